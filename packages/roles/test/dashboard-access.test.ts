@@ -34,6 +34,7 @@ it('programs send name and password with each request, and wrong ones are counte
   expect(await api.ask('/login', as('prometheus:a:b'))).toMatchObject({ status: 200, body: { role: 'view' } });
   for (let i = 0; i < 10; i++) expect((await api.ask('/login', as('prometheus:a'))).status).toBe(401);
   expect((await api.ask('/login', as('prometheus:a:b'))).status).toBe(429);
+  expect((await api.ask('/login', { body: { code: await api.newCode() } })).status).toBe(200);
 });
 
 it('rules and bans are changed as with the commands, and the answer names a field that is wrong', async () => {

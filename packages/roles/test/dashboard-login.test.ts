@@ -140,3 +140,24 @@ it('one user has fifty requests a second', async () => {
   api.broker.clock.advance('1s');
   expect((await api.ask('/login')).status).toBe(200);
 });
+
+it('wrong links lock out no user with a password', async () => {
+  await using api = await DashboardFixture.start();
+  const headers = { authorization: `Basic ${btoa('scraper:old')}` };
+  for (let i = 0; i < 10; i++) await api.ask('/login', { body: { code: `${i}` } });
+  expect((await api.ask('/login', { headers })).status).toBe(401);
+});
+
+it('refuses a request with very many fields before it is parsed, and names only the first wrong ones', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const fields = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`f${i}`, '']));
+  for (const body of [fields(1000), `${'['.repeat(1000)}${']'.repeat(1000)}`, { rules: Array(30_000).fill(1) }])
+    expect(await api.ask('/rules', { body })).toMatchObject({ status: 413, body: { code: 'TOO_LARGE' } });
+  expect((await api.ask(`/overview?${new URLSearchParams(fields(1000))}`)).status).toBe(413);
+  const { body } = await api.ask('/logout', { body: { ['x'.repeat(100_000)]: 1, ...fields(99) } });
+  expect([body.fields.length, body.detail.length < 2000]).toEqual([20, true]);
+  expect(body.detail).toMatch(/; and 80 more$/);
+  const text = JSON.stringify({ ...fields(1000), last: '\\' }); // punctuation in a string does not count
+  expect((await api.ask('/publish', { body: { text, topic: 'a' } })).status).toBe(200);
+});

@@ -13,6 +13,7 @@ import { entriesBelow } from '../metadata/entries-below.js';
 import { type Changes, WatchedPrefix } from '../metadata/watched-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type AclRule, DENY_ALL, parseAclRule, parseKeptRule } from './acl-rule.js';
+import { HashQueue } from './hash-queue.js';
 import { NOBODY, verifyPassword } from './password-hash.js';
 import { ProvenPasswords } from './proven-passwords.js';
 import { decodeUser, encodeUser, type UserRecord, withRole } from './user-record.js';
@@ -24,6 +25,8 @@ const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
 const NAME_BYTES_MAX = 1024;
 /** People and programs that use the dashboard. */
 const PROVEN_MAX = 1000;
+/** Logins over HTTP. Each holds a connection, and must leave some of the 64 to health probes. */
+const httpLogins = new HashQueue(32);
 assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key has room for a name and its prefix');
 
 export interface SetUserOptions {
@@ -85,12 +88,13 @@ export class AccessStore {
   /**
    * Checks a password. This takes 50 ms and more, also for a name that no user has, so that names cannot be found out
    * by timing. Only a password that was right before is recognized at once: programs send theirs with each request.
+   * Errors: QUOTA_EXCEEDED when too many checks are queued; MetaError.
    */
   async isPassword(name: string, password: string): Promise<boolean> {
     const hash = (await this.#user(name))?.hash;
     const given = Buffer.from(password);
     if (hash !== undefined && this.#proven.has(name, given, hash)) return true;
-    const outcome = await verifyPassword(given, hash ?? NOBODY);
+    const outcome = await httpLogins.run(() => verifyPassword(given, hash ?? NOBODY));
     if (outcome !== 'equal' || hash === undefined) return false;
     this.#proven.add(name, given, hash);
     return true;

@@ -67,14 +67,15 @@ export class KeptUsers implements UserSource, ScramSource {
     if (record === undefined) return;
     const text = password.toString('utf8');
     if (this.needsPassword(username)) {
-      const value = await withScram(record, text);
-      void this.#replace(username, { record, value, what: 'what SCRAM-SHA-256 needs' });
+      const value = await withScram(record, text).catch(() => undefined); // the next login tries again
+      if (value !== undefined) void this.#replace(username, { record, value, what: 'what SCRAM-SHA-256 needs' });
     } else if (this.#renewing === 'no' && isOutdated(this.hashOf(username) ?? IMPOSSIBLE)) {
       // One hash at a time: a fleet that comes back must not wait for this, and users that are passed over have a next
       // login.
       this.#renewing = 'yes';
       void withNewHash(record, text)
         .then((value) => this.#replace(username, { record, value, what: "a hash of today's cost" }))
+        .catch(() => {}) // the next login tries again
         .finally(() => {
           this.#renewing = 'no';
         });

@@ -13,6 +13,7 @@ import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { argon2id } from './argon2id.js';
+import { newPasswords } from './hash-queue.js';
 
 const deriveScrypt = promisify<Buffer, Buffer, number, { N: number; r: number; p: number; maxmem: number }, Buffer>(
   scrypt,
@@ -67,7 +68,7 @@ export const NOBODY: PasswordHash = { kind: 'scrypt', ...COST, salt: Buffer.allo
 /** The text to configure for a password. `salt` is 16 random bytes. */
 export async function hashPassword(password: string, salt: Buffer): Promise<string> {
   const hash: PasswordHash = { kind: 'scrypt', ...COST, salt, key: Buffer.alloc(KEY_BYTES) };
-  return formatPasswordHash({ ...hash, key: await derive(Buffer.from(password), hash) });
+  return formatPasswordHash({ ...hash, key: await newPasswords.run(() => derive(Buffer.from(password), hash)) });
 }
 
 /** Whether trying a password on it costs less than on what hashPassword() makes today. */
@@ -116,6 +117,7 @@ export function fitsQuickHash(password: Buffer, hash: PasswordHash): boolean {
 
 const sha512 = (password: Buffer, salt: Buffer): Buffer => createHash('sha512').update(password).update(salt).digest();
 
+/** Call it within a job of a HashQueue. */
 export async function verifyPassword(password: Buffer, hash: PasswordHash): Promise<'equal' | 'different'> {
   const key = await derive(password, hash);
   assert(key.length === hash.key.length, 'what is derived is as long as what it is compared with');

@@ -1,23 +1,19 @@
 import { assert } from '@robustmq/stdx/assert';
-import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
+import { HASHES_AT_ONCE, HashQueue } from './hash-queue.js';
 import { fitsQuickHash, NOBODY, type PasswordHash, parsePasswordHash, verifyPassword } from './password-hash.js';
 import { ProvenPasswords } from './proven-passwords.js';
 import { fitsScramVerifier, NOBODYS_VERIFIER, type ScramVerifier } from './scram-verifier.js';
 
-/**
- * Checks at one time, and those that wait. They run on the threads that also sync the journal: a flood of
- * logins must not hold them all.
- */
-const CHECKS_AT_ONCE = 2;
+/** Logins of one broker that are queued for hashing. */
 const WAITING_MAX = 128;
 /** How long the check of a wrong password takes. */
 const CHECK_MS = 200;
 assert(
-  (WAITING_MAX / CHECKS_AT_ONCE) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
+  (WAITING_MAX / HASHES_AT_ONCE) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
   'the last login that waits is served in time',
 );
 
@@ -37,11 +33,11 @@ export interface UserSource {
  * Users with a password. The first source that has a name decides what its password is.
  *
  *   - A refusal costs the same for a name that does not exist, so that names cannot be found out by timing.
- *   - At most CHECKS_AT_ONCE run; beyond WAITING_MAX that wait, a login is refused as "server busy".
+ *   - Checks run in the hash queue; beyond WAITING_MAX queued ones, a login is refused as "server busy".
  *   - A password that was right before needs no derivation (proven-passwords.ts), and neither does one that fits a
  *     quick hash, as Mosquitto writes them: a fleet is let in at once. A wrong one costs a derivation, as for a name
  *     that does not exist; where there is no room for it, it closes this quick way: nobody guesses faster than
- *     CHECKS_AT_ONCE let him.
+ *     the queue allows.
  *   - Where the verifier of SCRAM is kept as well, it is tried first: who has both tries passwords on the cheaper one
  *     anyway, and a fleet that comes back after a restart is let in ten times as fast. A wrong password costs both.
  */
@@ -50,8 +46,7 @@ export class PasswordUsers implements Authenticator {
   readonly #proven = new ProvenPasswords();
   /** Users with a quick hash whose password somebody has guessed at without the cost of a derivation. */
   readonly #guessed = new Set<string>();
-  readonly #waiting = new BoundedQueue<() => void>(WAITING_MAX);
-  #running = 0;
+  readonly #queue = new HashQueue(WAITING_MAX);
 
   constructor(sources: readonly UserSource[]) {
     this.#sources = sources;
@@ -76,52 +71,34 @@ export class PasswordUsers implements Authenticator {
     }
     const isProven = this.#proven.has(username, given, known ?? NOBODY);
     if (isProven && mayPass) return { kind: 'accepted', username };
-    const turn = this.#takeTurn();
-    if (turn === undefined) {
+    if (this.#queue.isFull) {
       this.#proven.forget(username);
       if (known !== undefined) this.#guessed.add(username);
       return { kind: 'refused', reasonCode: ReasonCode.serverBusy, why: 'too many logins at once' };
     }
-    await turn;
-    try {
-      const scram = source?.scramOf?.(username);
-      const isRight =
-        (scram !== undefined && (await fitsScramVerifier(given, scram))) || // the cheaper one first
-        (await verifyPassword(given, known ?? NOBODY)) === 'equal';
-      if (!isRight && scram === undefined) await fitsScramVerifier(given, NOBODYS_VERIFIER); // as long as for others
-      if (known === undefined) return { kind: 'unknown' };
-      const isCheap = known.kind === 'sha512' || known.kind === 'pbkdf2';
-      // a wrong guess at a cheap hash costs a derivation, too
-      if (!isRight && isCheap) await verifyPassword(given, NOBODY);
-      if (isRight) {
-        this.#proven.add(username, given, known);
-        this.#guessed.delete(username);
-        await source?.onVerified?.(username, given);
-        return { kind: 'accepted', username };
-      }
-    } finally {
-      this.#running--;
-      assert(this.#running >= 0, 'a check ends once');
-      this.#waiting.shift()?.();
-    }
-    return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: 'wrong user name or password' };
+    const scram = source?.scramOf?.(username);
+    const isRight = await this.#queue.run(() => fitsEither(given, known, scram));
+    if (known === undefined) return { kind: 'unknown' };
+    if (!isRight)
+      return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: 'wrong user name or password' };
+    this.#proven.add(username, given, known);
+    this.#guessed.delete(username);
+    await source?.onVerified?.(username, given);
+    return { kind: 'accepted', username };
   }
+}
 
-  /** Resolves when a derivation may begin; undefined when too many wait. */
-  #takeTurn(): Promise<void> | undefined {
-    if (this.#running < CHECKS_AT_ONCE) {
-      this.#running++;
-      return Promise.resolve();
-    }
-    if (this.#waiting.isFull) return undefined;
-    return new Promise((resolve) => {
-      this.#waiting.push(() => {
-        this.#running++;
-        assert(this.#running <= CHECKS_AT_ONCE, 'passwords do not take all threads: the journal needs some');
-        resolve();
-      });
-    });
-  }
+/** A wrong password costs the same, whatever is stored for the user. */
+async function fitsEither(
+  given: Buffer,
+  known: PasswordHash | undefined,
+  scram: ScramVerifier | undefined,
+): Promise<boolean> {
+  if (scram !== undefined && (await fitsScramVerifier(given, scram))) return true; // the cheaper one first
+  if ((await verifyPassword(given, known ?? NOBODY)) === 'equal') return true;
+  if (scram === undefined) await fitsScramVerifier(given, NOBODYS_VERIFIER);
+  if (known?.kind === 'sha512' || known?.kind === 'pbkdf2') await verifyPassword(given, NOBODY);
+  return false;
 }
 
 /** Users that are written in the configuration. Errors: INVALID_OPTION for a hash of another form. */

@@ -7,6 +7,7 @@
 // there was SCRAM: the next login with the password brings it (kept-users.ts).
 
 import { randomBytes } from 'node:crypto';
+import { newPasswords } from './hash-queue.js';
 import { hashPassword, type PasswordHash, parsePasswordHash } from './password-hash.js';
 import { saslPrep } from './sasl-prep.js';
 import { formatScramVerifier, parseScramVerifier, type ScramVerifier, scramVerifierOf } from './scram-verifier.js';
@@ -60,7 +61,7 @@ export function decodeUser(record: Buffer): UserRecord {
 /** `none` for a password that no client could send, because SASLprep prohibits it. */
 async function verifierFor(password: string): Promise<string> {
   if (saslPrep(password) === undefined) return 'none';
-  return formatScramVerifier(await scramVerifierOf(password, { salt: randomBytes(16) }));
+  return formatScramVerifier(await newPasswords.run(() => scramVerifierOf(password, { salt: randomBytes(16) })));
 }
 
 function fieldsOf(record: Buffer): { readonly hash?: unknown; readonly scram?: unknown; readonly role?: unknown } {

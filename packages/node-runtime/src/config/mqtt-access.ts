@@ -81,7 +81,7 @@ const httpAuthorizer = z
     ),
     max_at_once: setting(
       z.int().min(1).max(4096).prefault(64),
-      'Questions under way at one time; 4,096 more wait, and beyond those the answer is no.',
+      'Requests in flight at one time; 4,096 more are queued. A request beyond those counts as unanswered, not as denied.',
     ),
   })
   .prefault({});

@@ -35,6 +35,12 @@ export class Allowance {
     if (this.#used.size > NAMES_MAX && oldest !== undefined) this.#used.delete(oldest);
   }
 
+  /** Takes back a use that turned out not to count. */
+  refund(name: string): void {
+    const used = this.#current(name);
+    if (used !== undefined && --used.count === 0) this.#used.delete(name);
+  }
+
   #current(name: string) {
     const used = this.#used.get(name);
     return used !== undefined && used.untilMs > this.#clock.now() ? used : undefined;

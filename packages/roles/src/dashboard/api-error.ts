@@ -1,6 +1,7 @@
 // Errors of requests to the API: each becomes an answer of the type application/problem+json.
 
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { shortText } from '@robustmq/stdx/limited-log';
 import type { z } from 'zod';
 import type { ApiError } from '../api/index.js';
 
@@ -70,14 +71,18 @@ export class ApiFailure extends Error {
   }
 }
 
-/** Names every field at once. */
+const FIELDS_NAMED_MAX = 20;
+
+/** Names the first fields that are wrong, and counts the others. */
 export function wrongInput(error: z.ZodError): ApiFailure {
-  const fields = error.issues.flatMap((issue) =>
+  const all = error.issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys'
-      ? issue.keys.map((key) => ({ field: [...issue.path, key].join('.'), say: 'the route does not know this field' }))
-      : [{ field: issue.path.join('.'), say: issue.message }],
+      ? issue.keys.map((key) => ({ path: [...issue.path, key], say: 'the route does not know this field' }))
+      : [{ path: issue.path, say: issue.message }],
   );
+  const fields = all.slice(0, FIELDS_NAMED_MAX).map(({ path, say }) => ({ field: shortText(path.join('.')), say }));
   const named = fields.map(({ field, say }) => (field === '' ? say : `${field}: ${say}`));
+  if (all.length > fields.length) named.push(`and ${all.length - fields.length} more`);
   return new ApiFailure('WRONG_INPUT', named.join('; '), { fields });
 }
 

@@ -6,14 +6,11 @@ import { type Config, isLoopback } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { Login, LoginRequest } from '../api/index.js';
-import { Allowance } from './allowance.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
+import { LoginThrottle } from './login-throttle.js';
 import type { Identity, Logins } from './logins.js';
 import { basicLogin, cookieIn } from './request-checks.js';
-
-/** Wrong codes and passwords, for each address. */
-const WRONG = { times: 10, periodMs: 60_000 } as const;
 
 export interface LoginDeps {
   readonly config: Pick<Config, 'cluster_name' | 'http'>;
@@ -35,21 +32,17 @@ interface OpenLogins {
 /** People log in once and have a cookie, programs send a name and a password with each request (RFC 7617). */
 export function openLogins(deps: LoginDeps): OpenLogins {
   const { config, version, clock, logins } = deps;
-  const wrong = new Allowance(clock, WRONG);
+  const throttle = new LoginThrottle(clock);
 
   /** Errors: UNSAFE_LOGIN, TOO_MANY, WRONG_LOGIN, NO_ROLE; MetaError. */
   const check = async (given: LoginRequest, { socket }: IncomingMessage): Promise<Identity> => {
     const address = socket.remoteAddress ?? '';
     const isEncrypted = socket instanceof TLSSocket;
     if (config.http.login === 'safe' && !isEncrypted && !isLoopback(address.replace(/^::ffff:/, ''))) throw unsafe();
-    const retryAfterS = wrong.secondsLeft(address);
-    if (retryAfterS !== undefined)
-      throw new ApiFailure('TOO_MANY', `${WRONG.times} logins from your address were wrong.`, {
-        ...{ retryAfterS, todo: `Try again in ${retryAfterS} s.` },
-      });
-    const identity = 'code' in given ? await logins().takeCode(given.code) : await logins().userWith(given);
+    const identity = await throttle.attempt(address, given, async () =>
+      'code' in given ? await logins().takeCode(given.code) : await logins().userWith(given),
+    );
     if (identity !== undefined) return identity;
-    wrong.use(address);
     throw refused(given);
   };
 

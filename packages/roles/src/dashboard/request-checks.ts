@@ -6,6 +6,12 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { ApiFailure } from './api-error.js';
 
 const BODY_BYTES_MAX = MiB;
+/**
+ * Parsing and checking take one turn, whose length grows with these numbers and hardly with the bytes. No route has
+ * more than a dozen fields, or a list of more than 10,000 items.
+ */
+const FIELDS_MAX = 256;
+const ITEMS_MAX = 20_000;
 
 /**
  * A page of another site can have its own name lead to this server, and would then speak with it as if the page were
@@ -55,16 +61,36 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
     throw new ApiFailure('WRONG_INPUT', 'The body broke off.'); // its client has gone, or took too long
   }
   if (bytes > BODY_BYTES_MAX) throw tooLarge();
+  const text = Buffer.concat(chunks).toString('utf8');
+  checkStructure(text);
   try {
-    return JSON.parse(Buffer.concat(chunks).toString('utf8'));
+    return JSON.parse(text);
   } catch {
     throw new ApiFailure('WRONG_INPUT', 'The body is no JSON.');
   }
 }
 
-/** A field that is given several times is a list. */
+/** Counts the punctuation of JSON outside of its strings. Errors: TOO_LARGE. */
+function checkStructure(text: string): void {
+  let [fields, items, isInString] = [0, 0, false];
+  for (let i = 0; i < text.length; i++) {
+    const character = text[i];
+    if (character === '"') isInString = !isInString;
+    else if (isInString) i += character === '\\' ? 1 : 0;
+    else if (character === ',') items++;
+    else if (character === ':' || character === '[' || character === '{') fields++;
+    if (fields > FIELDS_MAX || items > ITEMS_MAX)
+      throw new ApiFailure(
+        'TOO_LARGE',
+        `A body may have ${FIELDS_MAX} fields, objects and lists, and ${ITEMS_MAX} items.`,
+      );
+  }
+}
+
+/** A field that is given several times is a list. Errors: TOO_LARGE. */
 export function queryOf({ url = '' }: IncomingMessage): Readonly<Record<string, string | string[]>> {
   const query = new URLSearchParams(url.split('?').slice(1).join('?'));
+  if (query.size > FIELDS_MAX) throw new ApiFailure('TOO_LARGE', `A query may have ${FIELDS_MAX} fields.`);
   const fields = [...new Set(query.keys())].map((name) => {
     const values = query.getAll(name);
     return [name, values.length === 1 ? (values[0] ?? '') : values] as const;
