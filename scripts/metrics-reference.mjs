@@ -2,6 +2,7 @@
 
 /** A metric belongs to the section with the longest prefix that its name begins with. */
 const SECTIONS = [
+  { prefix: 'health_', head: 'Health', about: 'Of this node. `robust-server status` says what is wrong.' },
   { prefix: 'mqtt_', head: 'MQTT broker', about: 'Of the broker on this node.' },
   {
     prefix: 'mqtt_cluster_',
@@ -128,7 +129,8 @@ const EXPLAINED = {
 };
 
 /** A name, and the sentence that follows it. The metrics of a write-ahead log take the first part of their names. */
-const REGISTERED = /['`]((?:mqtt|meta|journal|bridge|\$\{prefix\})_[a-z_]+)['`],\s*(?:help:\s*)?'((?:\\.|[^'])*)'/g;
+const REGISTERED =
+  /['`]((?:health|mqtt|meta|journal|bridge|\$\{prefix\})_[a-z_]+)['`],\s*(?:help:\s*)?'((?:\\.|[^'])*)'/g;
 const HISTOGRAM_OF_A_LOG = /\bhistogram\('([a-z_]+)', '([^']+)'/g;
 
 /** `sources`: the texts of the files that register metrics. */

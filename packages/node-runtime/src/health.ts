@@ -11,7 +11,12 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 const CHECK_MS_MAX = 1000;
 
 export type CheckResult =
-  | { readonly ok: true; readonly detail?: string }
+  | {
+      readonly ok: true;
+      readonly detail?: string;
+      /** Writes stall or are refused, as `detail` says. The node stays ready, because no other node does better. */
+      readonly degraded?: true;
+    }
   | {
       readonly ok: false;
       readonly reason: string;
@@ -129,7 +134,7 @@ export class Health {
 
   #spared(name: string, result: CheckResult): CheckResult {
     if (result.ok || !this.#sparings.some(({ names, isSpared }) => names.includes(name) && isSpared())) return result;
-    return { ok: true, detail: result.reason };
+    return { ok: true, degraded: true, detail: result.reason };
   }
 
   async #ask(check: Check | undefined): Promise<CheckResult> {

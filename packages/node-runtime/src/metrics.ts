@@ -70,7 +70,9 @@ class ProcessRegistry extends Registry {
     this.delay.enable();
     const text = await super.metrics();
     this.delay.reset();
-    return text;
+    // prom-client names three gauges like counters, which `promtool check metrics` rejects. Their names must keep
+    // working, and an untyped metric may have any name.
+    return text.replaceAll(/^(# TYPE nodejs_\w+_total) gauge$/gm, '$1 untyped');
   }
 }
 

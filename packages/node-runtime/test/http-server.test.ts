@@ -81,7 +81,7 @@ describe('/health/ready', () => {
     expect(answer.status).toBe(200);
     expect(await answer.json()).toEqual({
       status: 'ready',
-      checks: { quorum: { ok: true, detail: 'no leader' }, storage: { ok: true } },
+      checks: { quorum: { ok: true, degraded: true, detail: 'no leader' }, storage: { ok: true } },
     });
     others = 'have it';
     expect((await get('/health/ready')).status).toBe(503);

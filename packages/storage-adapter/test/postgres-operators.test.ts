@@ -51,6 +51,24 @@ withPostgres('postgres as operators run it', () => {
     await storage.close();
   });
 
+  it('names a synchronous standby that is offline, also to a user without privileges', async () => {
+    await server.ask("CREATE USER plain PASSWORD 'plain'; CREATE SCHEMA diagnosed AUTHORIZATION plain");
+    await using storage = await open('diagnosed', { url: server.url.replace(/\/\/[^@]*@/, '//plain:plain@') });
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    const setStandbys = async (names: string) => {
+      await server.ask(`ALTER SYSTEM SET synchronous_standby_names = '${names}'`);
+      await server.ask('SELECT pg_reload_conf()');
+    };
+    expect(await storage.diagnose(10_000)).toBeUndefined();
+    await setStandbys('ANY 1 (a, b)');
+    await until(async () => (await storage.diagnose(10_000)) !== undefined);
+    const stalled = storage.append(shard, [record('stalled')]);
+    expect(await storage.diagnose(10_000)).toMatch(/standby is offline \(.* = 'ANY 1 \(a, b\)'\)\. Start/);
+    await setStandbys('');
+    await stalled;
+    await until(async () => (await storage.diagnose(10_000)) === undefined);
+  });
+
   it('does again what an administrator has cancelled', async () => {
     const { storage, shard } = await openShard('cancelled');
     const other = new Client(server.url);

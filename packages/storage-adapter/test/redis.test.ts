@@ -223,7 +223,12 @@ withRedis('redis', () => {
     const cli = (value: string) => execFileSync('redis-cli', ['-u', server.url, 'config', 'set', 'maxmemory', value]);
     cli('1');
     expect(await codeOf(storage.append(shard, [record('too much')]))).toBe('DISK_FULL');
+    expect(await storage.diagnose(10_000)).toMatch(/has reached maxmemory \(1B\)\. Raise/);
     cli('0');
+    server.cli('config', 'set', 'min-replicas-to-write', '1');
+    expect(await storage.diagnose(10_000)).toMatch(/no replica is in sync/);
+    server.cli('config', 'set', 'min-replicas-to-write', '0');
+    expect(await storage.diagnose(10_000)).toBeUndefined();
     expect(await codeOf(storage.append(shard, [record('fits')]))).toBe('resolved');
   });
 });

@@ -35,5 +35,7 @@ it('every metric has a row in docs/reference/metrics.md', async () => {
 it('names follow Prometheus: counters end in _total, times are in seconds', () => {
   const counters = [...exposed.matchAll(/^# TYPE (\S+) counter/gm)].map(([, name = '']) => name);
   expect(counters.filter((name) => !name.endsWith('_total'))).toEqual([]);
+  expect(exposed.match(/^# TYPE \S+_total (gauge|histogram)$/gm)).toBeNull();
+  expect(exposed).toMatch(/^nodejs_active_handles_total\{/m);
   expect([...exposed.matchAll(/^# TYPE (\S+_(?:ms|millis)\S*)/gm)]).toEqual([]);
 });

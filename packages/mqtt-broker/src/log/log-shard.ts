@@ -51,6 +51,8 @@ export interface LogShard<P> {
   lastRefused: Batch<P> | undefined;
   /** The search for the first batch under way, when its answer was lost. */
   search: 'none' | 'running' | Timer;
+  /** Bounds the wait of the batches that are `waiting`. */
+  waitLimit?: Timer | undefined;
 }
 
 /**

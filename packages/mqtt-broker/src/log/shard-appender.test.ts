@@ -139,3 +139,21 @@ it('has settled when all has ended that was under way, also behind a refusal out
   await Promise.all(waits);
   expect(settled).toBe(2);
 });
+
+it('refuses records after 30 seconds behind an append whose outcome is unknown, and leaves that one open', async () => {
+  const { clock, answers, told, appender } = await newAppender('refused');
+  for (const publication of ['in doubt', 'in flight']) {
+    appender.enqueue(0, record, publication);
+    appender.flush(0);
+  }
+  answers[0]?.(new StorageError('UNKNOWN_OUTCOME', 'the commit did not return'));
+  await clock.advanceAndSettle(1);
+  for (const publication of ['second', 'third']) {
+    appender.enqueue(0, record, publication);
+    await clock.advanceAndSettle(29_000);
+    expect(told).toEqual([]);
+    await clock.advanceAndSettle(2_000);
+    expect(told.splice(0)).toEqual([`${publication} refused`]);
+  }
+  expect(answers).toHaveLength(2);
+});

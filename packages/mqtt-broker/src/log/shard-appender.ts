@@ -53,6 +53,8 @@ assert(2 * BATCH_BYTES_MAX <= appendingBytesMax.standard, 'a batch is gathered w
 assert(2 * BATCH_RECORDS_MAX <= appendingMessagesMax.standard, 'the same holds for small messages');
 /** Delay between attempts to read a shard whose storage is away. */
 const SEARCH_RETRY_MS = 1000;
+/** An append can be in doubt for as long as an outage lasts. Records behind it are refused after this time. */
+const WAITING_MS_MAX = 30_000;
 
 export interface ShardAppenderHandler<P> {
   /**
@@ -256,12 +258,25 @@ export class ShardAppender<P> {
     const isBehindWaiting = target.underWay.at(-1)?.outcome.kind === 'waiting'; // nothing overtakes what waits
     const mustWait = isBehindWaiting || (this.#behindRefused === 'refused' && isInDoubt(target));
     target.underWay.push(batch);
-    if (mustWait) batch.outcome = { kind: 'waiting' };
-    else this.#send(target, batch);
+    if (mustWait) {
+      batch.outcome = { kind: 'waiting' };
+      target.waitLimit ??= this.#clock.setTimer(WAITING_MS_MAX, () => this.#refuseWaiting(target));
+    } else this.#send(target, batch);
+  }
+
+  /** Storage was never given these batches, so it is certain that they are not stored. */
+  #refuseWaiting(target: LogShard<P>): void {
+    target.waitLimit = undefined;
+    const error = notDone('the outcome of an earlier append is still unknown');
+    for (const batch of this.#notSent(target)) this.#drop(target, batch, error);
   }
 
   #sendWaiting(target: LogShard<P>): void {
-    if (target.underWay.at(-1)?.outcome.kind !== 'waiting' || isInDoubt(target)) return;
+    const isAnyWaiting = target.underWay.at(-1)?.outcome.kind === 'waiting';
+    if (isAnyWaiting && isInDoubt(target)) return;
+    target.waitLimit?.cancel();
+    target.waitLimit = undefined;
+    if (!isAnyWaiting) return;
     const waiting = target.underWay.filter(({ outcome }) => outcome.kind === 'waiting');
     for (const batch of waiting) batch.outcome = { kind: 'under-way' };
     for (const batch of waiting) this.#send(target, batch);

@@ -3,6 +3,7 @@
 import { statfs } from 'node:fs/promises';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
+import { healthProblems } from '../node/health-problems.js';
 import type { Node } from '../node/node.js';
 import type { History } from './history.js';
 import type { Answer } from './questions.js';
@@ -27,6 +28,7 @@ export async function nodeNow(node: NodeWithHistory): Promise<Answer<'node'>> {
     isDrained: facts.isDrained?.() ?? false,
     away: Math.max(0, sessions - (facts.broker?.stats.sessionsOnline ?? 0)),
     remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
+    problems: healthProblems({ checks }),
     losing: facts.broker === undefined ? [] : losing(facts.broker, clock.wallTime()),
   };
 }

@@ -21,3 +21,23 @@ it('says whether the cluster goes on by the nodes that have the metadata', () =>
     `${goesOn} One more silent node would stop the cluster.`,
   );
 });
+
+it('shows failing writes once for all nodes that share the cause, with what to do', () => {
+  const told = [1, 2].map((node) => {
+    const text = `writes have stalled for ${node + 5} s. Start the standby`;
+    return { node, problems: [text], remarks: [text] };
+  });
+  expect(problemsOf([there(1, BROKER), there(2, BROKER)], told)).toMatchObject([
+    { grave: true, say: 'Nodes 1, 2: writes have stalled for 6 s', todo: [{ say: 'Start the standby.' }] },
+  ]);
+});
+
+it('says why a node is not ready, and what to do', () => {
+  const node = { ...there(1, BROKER), isReady: false, state: 'not ready: registration: late; storage: it is full' };
+  const [problem, ...others] = problemsOf([node], [{ node: 1, problems: ['it is full. Free 3 MiB', 'late'] }]);
+  expect([problem?.say, problem?.todo[0], others]).toEqual([
+    'Node 1 is not ready: it is full',
+    { say: 'Free 3 MiB.' },
+    [],
+  ]);
+});

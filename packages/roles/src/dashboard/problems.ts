@@ -5,7 +5,7 @@ import type { Answer } from './questions.js';
 import { DROPS, DROPS_TODO, sentence } from './words.js';
 
 /** The report of a node, besides its health. */
-type Told = Pick<Answer<'node'>, 'remarks' | 'losing'> & { readonly node: number };
+type Told = Pick<Answer<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };
 
 /** A disk with less room will soon be full. */
 const FULL = 0.9;
@@ -16,9 +16,12 @@ export function problemsOf(nodes: readonly NodeRow[], told: readonly Told[]): Pr
   const full = nodes.filter(({ diskUsed = 0 }) => diskUsed > FULL);
   const losing = told.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
   return [
-    ...badNodes(nodes),
+    ...badNodes(nodes, told),
+    ...degradedNodes(nodes, told),
     ...full.map(diskFull),
-    ...told.flatMap(({ node, remarks = [] }) => remarks.map((text) => remarked(node, text))),
+    ...told.flatMap(({ node, remarks = [], problems = [] }) =>
+      remarks.filter((text) => !problems.includes(text)).map((text) => remarked(node, text)),
+    ),
     ...losing.slice(0, LOSING_MAX).map(clientLoses),
   ];
 }
@@ -33,13 +36,38 @@ const diskFull = ({ node, diskUsed = 0 }: NodeRow): Problem => ({
 
 /** Checks of health name the command that helps behind what they found. */
 function remarked(node: number, text: string): Problem {
-  const [, say = text, command] = /^(.*): ((?:robust-server|broker-only) .*)$/.exec(text) ?? [];
+  const [, found = text, command] = /^(.*): ((?:robust-server|broker-only) .*)$/.exec(text) ?? [];
+  const { say, todo } = splitAdvice(found);
   return {
     id: `node-${node}-${say.replaceAll(/\d+/g, 'n')}`,
     grave: false,
     say: `Node ${node}: ${say}`,
-    todo: command === undefined ? [] : [{ say: 'See what it is about.', command }],
+    todo: command === undefined ? todo : [{ say: 'See what it is about.', command }],
   };
+}
+
+/** Health checks say why in their first sentence, and what to do in the others. */
+function splitAdvice(text: string): Pick<Problem, 'say' | 'todo'> {
+  const [, say = text, advice] = /^(.*?)\. ([A-Z/].*)$/s.exec(text) ?? [];
+  return { say, todo: advice === undefined ? [] : [{ say: /[.?]$/.test(advice) ? advice : `${advice}.` }] };
+}
+
+/** Nodes that share a failure, such as that of their database, appear as one problem. */
+function degradedNodes(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
+  const byCause = new Map<string, { readonly text: string; readonly affected: number[] }>();
+  for (const { node, problems = [] } of told) {
+    if (nodes.some((row) => row.node === node && isBad(row))) continue;
+    for (const text of problems) {
+      const cause = splitAdvice(text).say.replaceAll(/\d+/g, 'n');
+      const known = byCause.get(cause);
+      byCause.set(cause, { text: known?.text ?? text, affected: [...(known?.affected ?? []), node] });
+    }
+  }
+  return Array.from(byCause, ([cause, { text, affected }]) => {
+    const { say, todo } = splitAdvice(text);
+    const who = `${affected.length === 1 ? 'Node' : 'Nodes'} ${affected.join(', ')}`;
+    return { id: `degraded-${cause}`, grave: true, say: `${who}: ${say}`, todo };
+  });
 }
 
 function clientLoses({ client, reason, sinceMs }: NonNullable<Told['losing']>[number]): Problem {
@@ -53,12 +81,12 @@ function clientLoses({ client, reason, sinceMs }: NonNullable<Told['losing']>[nu
 
 const isBad = ({ isReady, state }: NodeRow): boolean => !isReady && !state.startsWith('standing by');
 
-function badNodes(nodes: readonly NodeRow[]): Problem[] {
+function badNodes(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
   const bad = nodes.filter(isBad);
   const silent = bad.filter(({ version }) => version === undefined);
   return [
     ...(silent.length === 0 ? [] : [silentNodes(silent, nodes)]),
-    ...bad.filter((node) => !silent.includes(node)).map(({ node, state }) => notReady(node, state)),
+    ...bad.filter((node) => !silent.includes(node)).map((row) => notReady(row, told)),
   ];
 }
 
@@ -89,12 +117,14 @@ function silentNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Probl
   };
 }
 
-function notReady(node: number, state: string): Problem {
+function notReady({ node, state }: NodeRow, told: readonly Told[]): Problem {
+  const cause = told.find((one) => one.node === node)?.problems?.[0];
+  const { say, todo } = splitAdvice(cause ?? state.replace(/^not ready: /, ''));
   return {
     id: `node-${node}-not-ready`,
     grave: true,
-    say: `Node ${node} is not ready: ${state.replace(/^not ready: /, '')}`,
-    todo: [{ say: 'Read the end of its log; health names each check.', command: 'robust-server status' }],
+    say: `Node ${node} is not ready: ${say}`,
+    todo: [...todo, { say: 'Read the end of its log; health names each check.', command: 'robust-server status' }],
   };
 }
 

@@ -94,6 +94,8 @@ export const QUESTIONS = {
       isDrained: z.boolean().optional(),
       /** Remarks of health checks that are worth knowing though the node is ready. */
       remarks: z.array(z.string()).optional(),
+      /** Why the node is not ready, or why its writes fail, each with what to do; the most serious first. */
+      problems: z.array(z.string()).optional(),
       /** Clients that lost messages in the last half minute, those with most first. */
       losing: z
         .array(z.object({ client: z.string(), reason: z.string(), count: z.number(), sinceMs: z.number() }))

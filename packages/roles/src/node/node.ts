@@ -32,6 +32,7 @@ import type { BridgeReport } from './bridge-report.js';
 import { carryOutRecovery } from './carry-out-recovery.js';
 import { mendWithoutLoss } from './mend-without-loss.js';
 import type { MessageCopies } from './message-copies.js';
+import { registerHealthMetric } from './metrics.js';
 import { randomSeed } from './random-seed.js';
 import { OrderWatch } from './recovery-order.js';
 import { type Reload, type Reloadable, reloadOnHangUp } from './reload.js';
@@ -212,6 +213,7 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
     firstSteps: [],
     facts: {},
   };
+  registerHealthMetric(node);
   node.facts.reload = reloadOnHangUp(node, load);
   try {
     return await serveUntilStopped(app, node, quiet);

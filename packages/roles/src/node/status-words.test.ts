@@ -32,7 +32,7 @@ it('begins with what a server does that is not', () => {
     'stand-by; node 3 is the active broker (h:1883)',
   );
   expect(first({ activity, health: waits })).toBe('stand-by; node 3 is the broker');
-  expect(first({ activity, health: unready })).toBe('not ready; node 3 is the broker');
+  expect(first({ activity, health: unready })).toBe('not ready; no leader');
   const cannotCheck = 'standing by: cannot check which nodes are brokers: The time limit passed.';
   expect(first({ activity: cannotCheck, health: unready })).toBe('not ready; no leader');
   expect(first({ activity: 'starting meta', waitingFor: 'waiting for node 2 (h:1)', health: unready })).toBe(
@@ -40,6 +40,30 @@ it('begins with what a server does that is not', () => {
   );
   expect(first({ activity: 'closing broker', health: stopping })).toBe('stopping (closing broker)');
   expect(statusInWords({ ...READY, health: unready }, NOW_MS)).toContain('  metadata: no leader');
+});
+
+it('says in the first line why writes fail and what to do, whether the node is ready or not', () => {
+  const checks = {
+    registration: { ok: false, reason: 'no heartbeat' },
+    metadata: { ok: false, reason: 'no quorum. Start nodes 1 and 2' },
+    listeners: { ok: false, reason: 'not started yet' },
+  } as const;
+  for (const activity of ['serving', 'starting ready', 'standing by: the other brokers have taken over'])
+    expect(first({ activity, health: { status: 'not ready', checks } })).toBe(
+      'not ready; no quorum. Start nodes 1 and 2',
+    );
+  const health = {
+    status: 'ready',
+    checks: { storage: { ok: true, degraded: true, detail: 'it is full. Free space' } },
+  } as const;
+  expect(first({ health })).toBe('ready, with 1 problem: it is full. Free space');
+  expect(first({ health, silentNodes: [{ node: 3, since: new Date(NOW_MS).toISOString() }] })).toBe(
+    'ready, with 2 problems: it is full. Free space. Also: node 3 silent since 02:18 (0 min)',
+  );
+});
+
+it('says ready during the last step of a start', () => {
+  expect(first({ activity: 'starting ready' })).toBe('ready');
 });
 
 it('breaks no line for a terminal that says it has 0 columns', () => {

@@ -4,8 +4,10 @@ import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import type { SilentNode } from '../claim/silent-nodes.js';
 import { fromHere } from './from-here.js';
+import { healthProblems, NOT_STARTED } from './health-problems.js';
 import { brokersInWords, processesInWords, type ServingTogether, silentInWords } from './in-words.js';
 import { type Row, rows } from './rows.js';
+import { AWAITING_READINESS } from './steps.js';
 
 /**
  * The answers of /status and /health/ready together. Fields with a question mark are missing in answers of earlier
@@ -63,7 +65,7 @@ export function statusInWords(status: ServerStatus, nowMs: number, columns?: num
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a link that logs in`],
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
-  return [headline(status) + problemOf(status, nowMs), ...rows(shown, columns), ...remarks(status)];
+  return [headline(status, nowMs), ...rows(shown, columns), ...remarks(status)];
 }
 
 /** Of a server that listens on every address of its machine the port says where. */
@@ -72,28 +74,39 @@ function placeOf(text: string): string {
   return address !== undefined && isWildcard(address.host) ? `port ${address.port}` : text;
 }
 
-function headline({ activity, waitingFor, activeBroker, health }: ServerStatus): string {
+/** The state of the node, then its most serious problem with what to do about it. */
+function headline(status: ServerStatus, nowMs: number): string {
+  const { activity, health, silentNodes = [] } = status;
   if (health.checks['process']?.ok === false || activity.startsWith('closing ')) return `stopping (${activity})`;
+  const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(STANDING_BY);
+  const problems = isStarted ? healthProblems(health) : [];
+  const [worst] = problems;
+  const silent = silentNodes.length === 0 ? undefined : describeSilent(silentNodes, nowMs);
+  const also = silent === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${silent.who}`;
+  if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
+  const text = worst === undefined ? silent && `${silent.who}. ${silent.todo}` : `${worst}${also}`;
+  if (text === undefined) return stateOf(status);
+  const count = problems.length + silentNodes.length;
+  return `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}`;
+}
+
+function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): string {
   if (activity.startsWith(STANDING_BY) && health.status === 'standing by') {
     if (!activeBroker) return `stand-by; ${activity.slice(STANDING_BY.length)}`;
     const where = activeBroker.mqtt === undefined ? '' : ` (${activeBroker.mqtt})`;
     return `stand-by; node ${activeBroker.node} is the active broker${where}`;
   }
-  // A node that hears no leader of the metadata cannot check the brokers: the check of the metadata says why.
-  const { metadata } = health.checks;
-  if (activity.startsWith(CANNOT_CHECK) && metadata?.ok === false) return `not ready; ${metadata.reason}`;
   if (activity.startsWith(STANDING_BY)) return `not ready; ${activity.slice(STANDING_BY.length)}`;
-  if (activity === 'serving') return health.status;
+  // The activity and the health are separate requests, and the start may end between them.
+  if (activity === 'serving' || activity === AWAITING_READINESS || health.status === 'ready') return health.status;
   return waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
 }
 
 /** So many silent nodes are named in the first line. */
 const NAMED_MAX = 3;
 
-/** What a person should see to, behind how the server is; empty when there is nothing. */
-function problemOf({ silentNodes = [] }: ServerStatus, nowMs: number): string {
-  const [first] = silentNodes;
-  if (first === undefined) return '';
+function describeSilent(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
+  const first = silentNodes[0]?.node;
   const named = silentNodes.slice(0, NAMED_MAX).map((silent) => silentInWords(silent, nowMs));
   const more = silentNodes.length - named.length;
   const who = [...named, ...(more > 0 ? [`${more} more (\`brokers list\`)`] : [])].join(', ');
@@ -101,13 +114,10 @@ function problemOf({ silentNodes = [] }: ServerStatus, nowMs: number): string {
     silentNodes.length === 1
       ? 'If it runs, look at its network: it comes back by itself. If not, start it. Replace it when its disk is lost'
       : 'Those that run come back by themselves: look at their network. Start the others. Replace those whose disks are lost';
-  const count = silentNodes.length === 1 ? '1 problem' : `${silentNodes.length} problems`;
-  return `, with ${count}: ${who}. ${todo}; \`brokers forget ${first.node}\` if node ${first.node} is not to come back`;
+  return { who, todo: `${todo}; \`brokers forget ${first}\` if node ${first} is not to come back` };
 }
 
 const STANDING_BY = 'standing by: ';
-const CANNOT_CHECK = `${STANDING_BY}cannot check`;
-const NOT_STARTED = 'not started yet';
 
 /** Lines about what is wrong, and about what is worth knowing though nothing is wrong. */
 function remarks({ health }: ServerStatus): string[] {

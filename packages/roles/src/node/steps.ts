@@ -12,3 +12,6 @@ export const STEPS = {
   broker: { number: 6, name: 'broker' },
   ready: { number: 7, name: 'ready', notDone: 'this node did not become ready' },
 } as const;
+
+/** The activity during the last step. Everything has started by then, so health says how the node is. */
+export const AWAITING_READINESS = `starting ${STEPS.ready.name}`;

@@ -11,7 +11,10 @@ describe('the health of a journal', () => {
   it('names the disk whose shards take nothing, and is not ready while there are any', () => {
     expect(check(disk('/a', writable, 3), disk('/b', writable, 2))).toEqual({ ok: true });
     const named = 'the journal in /b has failed: EIO: i/o error';
-    expect(check(disk('/a', writable, 3), disk('/b', failed, 2))).toEqual({ ok: false, reason: named });
+    expect(check(disk('/a', writable, 3), disk('/b', failed, 2))).toEqual({
+      ok: false,
+      reason: `${named}. Check or replace the disk, then restart this node`,
+    });
     expect(check(disk('/a', writable, 5), disk('/b', failed, 0))).toEqual({
       ok: true,
       detail: `${named}; its shards went on elsewhere`,
@@ -19,9 +22,9 @@ describe('the health of a journal', () => {
   });
 
   it('is not ready without a disk that takes anything, whatever is written there', () => {
-    expect(check(disk('/a', { kind: 'read-only', reason: 'it is full' }, 0))).toEqual({
+    expect(check(disk('/a', { kind: 'read-only', reason: 'it is full. Free 3 MiB' }, 0))).toEqual({
       ok: false,
-      reason: 'the journal in /a takes no appends: it is full',
+      reason: 'the journal in /a takes no appends: it is full. Free 3 MiB',
       serves: 'reads',
     });
   });

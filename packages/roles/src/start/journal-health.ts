@@ -2,6 +2,7 @@ import type { EngineStatus, RunningJournal } from '@robustmq/journal-engine';
 import type { CheckResult } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { withAdvice } from './write-monitor.js';
 
 /** Ready as long as every shard that is written here takes messages. A failed disk without shards is only named. */
 export function checkJournal({
@@ -16,7 +17,10 @@ export function checkJournal({
   const text = troubles.map((trouble) => trouble.text).join('; ');
   if (troubles.length === disks.length || troubles.some(({ shards }) => shards > 0)) {
     const passes = troubles.every(({ status }) => status.kind === 'read-only');
-    return { ok: false, reason: text, ...(passes ? { serves: 'reads' } : {}) };
+    const advice = passes
+      ? 'Check the disk (dmesg) or the volume'
+      : 'Check or replace the disk, then restart this node';
+    return { ok: false, reason: withAdvice(text, advice), ...(passes ? { serves: 'reads' } : {}) };
   }
   if (text !== '') return { ok: true, detail: `${text}; its shards went on elsewhere` };
   // Lost messages do not make the node unready: it serves everything else.
@@ -26,7 +30,10 @@ export function checkJournal({
       detail: `DATA_LOSS: ${lostRanges} ranges of records are damaged, and no disk that answers has them intact`,
     };
   if (waitingShards > 0)
-    return { ok: true, detail: `${waitingShards} shards wait until this node can write them: too few others answer` };
+    return {
+      ok: true,
+      detail: `${waitingShards} shards wait until this node can write them: too few others answer. This ends when they respond: if it lasts, start the journal nodes that are offline`,
+    };
   return { ok: true };
 }
 

@@ -51,7 +51,7 @@ export class LostRecords {
       );
     }
     if (this.#text === undefined) return result;
-    return { ok: true, detail: result.detail === undefined ? this.#text : `${result.detail}; ${this.#text}` };
+    return { ...result, detail: result.detail === undefined ? this.#text : `${result.detail}; ${this.#text}` };
   }
 
   #textOf(ranges: readonly { readonly shard: string }[]): string | undefined {

@@ -11,12 +11,12 @@ import {
   type RpcServer,
 } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
-import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { writeKnownMembers } from '../node/known-members.js';
 import { metaClientFor } from '../node/meta-client.js';
 import { closesWhenRecalled, type Node, pathOf } from '../node/node.js';
 import { lastLook } from './last-look.js';
+import { ETCD_ALARMS, MetadataWrites } from './metadata-writes.js';
 import { watchMissingPeers } from './missing-peers.js';
 import { refuseCopy } from './refuse-copy.js';
 
@@ -82,14 +82,19 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     await close();
     throw refusal;
   }
-  node.health.bind('metadata', () => standingOf(meta));
+  const writes = new MetadataWrites('embedded', meta.client, clock);
+  node.health.bind('metadata', () => standingOf(meta, writes));
+  const otherGroups = config.meta.groups.filter((group) => group !== 'metadata');
+  const others = new Map<GroupName, MetaClient>(
+    otherGroups.map((group) => [group, writes.monitored(meta.group(group).client)]),
+  );
   node.facts.removedMembers = () => [
     ...(meta.status().membership.retired ?? []),
     ...(isRemoved ? [config.node_id] : []),
   ];
   return {
-    client: meta.client,
-    clientOf: (group) => (config.meta.groups.includes(group) ? meta.group(group).client : meta.client),
+    client: writes.client,
+    clientOf: (group) => others.get(group) ?? writes.client,
     [Symbol.asyncDispose]: close,
   };
 }
@@ -103,12 +108,16 @@ function noSpace({ config }: Node, meta: MetaService): MetaError {
 }
 
 /** A full disk does not make a node unready: it reads on, and another node could do no better. */
-function standingOf(meta: MetaService): CheckResult {
-  if (!meta.isReady())
-    return { ok: false, reason: meta.whyLeaderless() ?? 'no leader with a quorum behind it is known' };
+async function standingOf(meta: MetaService, writes: MetadataWrites): Promise<CheckResult> {
+  if (!meta.isReady()) return { ok: false, reason: meta.whyLeaderless() ?? NO_QUORUM };
   const warnings = meta.warnings();
-  return warnings.length === 0 ? { ok: true } : { ok: true, detail: warnings.join('; ') };
+  if (warnings.length === 0) return await writes.check('after a failure');
+  const detail = `${warnings.join(' ')} Free space there`;
+  return meta.isWritable() ? { ok: true, detail } : { ok: true, degraded: true, detail };
 }
+
+const NO_QUORUM =
+  'no leader with a quorum behind it is known. Start the metadata nodes that are offline, or check the network between them';
 
 /**
  * What to look at when the metadata does not come up in time. Nothing for a node that is alone: its log has said it.
@@ -155,13 +164,16 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     await client.close();
     throw error;
   }
-  node.health.bind(
-    'metadata',
-    lastLook(() => lookAt(client, clock), clock),
-  );
+  const writes = new MetadataWrites(config.meta.backend, client, clock);
+  for (const [group, other] of others) others.set(group, writes.monitored(other));
+  const check = async () => {
+    const [read, written] = await Promise.all([lookAt(node, client), writes.check('always')]);
+    return read.ok ? written : read;
+  };
+  node.health.bind('metadata', lastLook(check, clock));
   return {
-    client,
-    clientOf: (group) => others.get(group) ?? client,
+    client: writes.client,
+    clientOf: (group) => others.get(group) ?? writes.client,
     [Symbol.asyncDispose]: async () => {
       for (const each of [client, ...others.values()]) await each.close();
     },
@@ -200,13 +212,15 @@ async function firstAnswer(
 /** Any key will do: what counts is whether a linearizable read is answered. */
 const WELL_KNOWN_KEY = 'nodes/';
 
-async function lookAt(client: MetaClient, clock: Clock): Promise<CheckResult> {
+async function lookAt({ config, clock }: Node, client: MetaClient): Promise<CheckResult> {
   const limit = limitedSignal({ afterMs: LOOK_MS_MAX, clock });
   try {
     await client.get(WELL_KNOWN_KEY, { signal: limit.signal });
     return { ok: true };
   } catch (error) {
-    return { ok: false, reason: `the metadata cannot be reached: ${errorMessage(error)}` };
+    const alarm = config.meta.backend === 'etcd' && error instanceof MetaError ? ETCD_ALARMS[error.code] : undefined;
+    const why = errorMessage(error).replace(/\.$/, '');
+    return { ok: false, reason: alarm ?? `the metadata cannot be reached: ${why}. ${metaHint({ config })}`.trim() };
   } finally {
     limit.end();
   }

@@ -4,6 +4,7 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';
 import type { OwnAnswers } from '../node/all-nodes.js';
 import type { Node } from '../node/node.js';
+import { AWAITING_READINESS } from '../node/steps.js';
 
 const NOBODY: ConnectedClients = { total: 0, clients: [] };
 
@@ -33,7 +34,8 @@ export function ownAnswers(
 export async function summaryOf({ health, steps, facts }: Parameters<typeof ownAnswers>[0]): Promise<BrokerSummary> {
   const { status, waitsFor, checks } = await health.report();
   const failing = Object.entries(checks).flatMap(([name, check]) => (check.ok ? [] : [`${name}: ${check.reason}`]));
-  const why = status === 'standing by' ? waitsFor : (steps.inWords ?? failing.join('; '));
+  const step = steps.activity === AWAITING_READINESS ? undefined : steps.inWords;
+  const why = status === 'standing by' ? waitsFor : (step ?? failing.join('; '));
   return {
     state: status === 'ready' ? 'serves' : `${status}: ${why}`,
     clients: facts.connections?.() ?? 0,

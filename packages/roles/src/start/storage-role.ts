@@ -5,7 +5,6 @@ import { chmod } from 'node:fs/promises';
 import { RemoteShardStorage } from '@robustmq/journal-engine/client';
 import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import {
   LevelShardStorage,
   MemoryShardStorage,
@@ -13,12 +12,7 @@ import {
   type ShardStorage,
   StorageError,
 } from '@robustmq/storage-adapter';
-import {
-  ExternalShardStorage,
-  openPostgresStorage,
-  openRedisStorage,
-  openS3Storage,
-} from '@robustmq/storage-adapter/external';
+import { openPostgresStorage, openRedisStorage, openS3Storage } from '@robustmq/storage-adapter/external';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { BrokerPlace } from '../claim/shared-place.js';
 import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
@@ -26,6 +20,7 @@ import { whenThere } from '../node/when-there.js';
 import { JournalNodeList } from './journal-node-list.js';
 import { lastLook } from './last-look.js';
 import type { MetaRole } from './meta-role.js';
+import { StorageHealth } from './storage-health.js';
 
 type StorageType = Config['storage']['type'];
 
@@ -43,8 +38,6 @@ export interface StorageRoleDeps {
   readonly claim: BrokerPlace;
 }
 
-/** Milliseconds a look at a storage elsewhere may take before health says that it cannot be reached. */
-const LOOK_MS_MAX = 800;
 /** So long publishers are held while a shard takes nothing, in milliseconds; then they are refused. */
 const HELD_MS_MAX = 300_000;
 /** Offsets to a millisecond: more than a stream ever takes, so that each life begins above the one before. */
@@ -73,20 +66,25 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
   try {
     const main = await open(type);
     // A node that carries the journal answers for its own part of it.
-    if (!takesPart(node, 'journal') || type !== 'journal')
+    if (!takesPart(node, 'journal') || type !== 'journal') {
+      const health = new StorageHealth(type, main, node.clock);
       node.health.bind(
         'storage',
-        lastLook(() => lookAt(type, main), node.clock),
+        lastLook(() => health.check(), node.clock),
       );
-    else if (main instanceof RemoteShardStorage) node.health.bind('shards', () => writableOf(main));
+    } else if (main instanceof RemoteShardStorage) {
+      const health = new StorageHealth(type, main, node.clock);
+      node.health.bind('shards', () => health.checkWrites());
+    }
     const others: Partial<Record<StorageType, ShardStorage>> = {};
     for (const name of otherStorages(config)) {
       // `-`: what lies there is given up
       const other = rules.includes(`-${name}`) ? fleetingStorage(node) : await open(name);
       others[name] = other;
+      const health = new StorageHealth(name, other, node.clock);
       node.health.bind(
         `storage ${name}`,
-        lastLook(async () => withoutHarm(await lookAt(name, other)), node.clock),
+        lastLook(async () => withoutHarm(await health.check()), node.clock),
       );
     }
     return { storage: withMemoryStreams(node, main), others, [Symbol.asyncDispose]: close };
@@ -181,20 +179,5 @@ function openRemoteJournal(
 }
 
 /** The topics of all other storages are served, so clients may be sent here. */
-const withoutHarm = (result: CheckResult): CheckResult => (result.ok ? result : { ok: true, detail: result.reason });
-
-/** A broker that cannot keep messages holds its publishers: others may be sent elsewhere. */
-function writableOf({ trouble }: RemoteShardStorage): CheckResult {
-  return trouble === undefined ? { ok: true } : { ok: false, reason: `publishers wait: ${trouble}` };
-}
-
-async function lookAt(name: StorageType, storage: ShardStorage): Promise<CheckResult> {
-  if (storage.state !== 'open') return { ok: false, reason: `the storage ${name} is ${storage.state}` };
-  try {
-    if (storage instanceof RemoteShardStorage || storage instanceof ExternalShardStorage)
-      await storage.probe(LOOK_MS_MAX);
-    return storage instanceof RemoteShardStorage ? writableOf(storage) : { ok: true };
-  } catch (error) {
-    return { ok: false, reason: `the storage ${name} cannot be reached: ${errorMessage(error)}` };
-  }
-}
+const withoutHarm = (result: CheckResult): CheckResult =>
+  result.ok ? result : { ok: true, degraded: true, detail: result.reason };

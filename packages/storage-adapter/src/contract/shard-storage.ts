@@ -103,6 +103,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   abstract readonly capabilities: Capabilities;
   #state: StorageState = 'open';
   #claim: OwnClaim | undefined;
+  #appendObserver: ((shard: ShardId, appended: Promise<unknown>) => void) | undefined;
 
   get state(): StorageState {
     return this.#state;
@@ -196,7 +197,13 @@ export abstract class ShardStorage implements AsyncDisposable {
     if (problem) return Promise.reject(problem);
     const appended = this._append(shard, records, options);
     if (claim) appended.catch((error: unknown) => noticeFence(claim, error)); // before the caller hears it
+    this.#appendObserver?.(shard, appended);
     return appended;
+  }
+
+  /** Passes each valid append to the observer, for monitoring. Replaces the previous observer. */
+  observeAppends(observer: (shard: ShardId, appended: Promise<unknown>) => void): void {
+    this.#appendObserver = observer;
   }
 
   #findEndProblem(ifEnd: Offset | undefined): StorageError | undefined {

@@ -96,6 +96,8 @@ export interface ExternalEngine {
   endsOf(shards: readonly ShardId[]): Promise<readonly (number | undefined)[]>;
   /** Resolves when the engine answers. */
   probe(): Promise<void>;
+  /** Says why the engine accepts no writes although it responds, and what to do; undefined if it knows no reason. */
+  diagnose?(): Promise<string | undefined>;
   /** Applies retention and lets old tombstones go, in all shards. */
   housekeep(): Promise<void>;
   close(): Promise<void>;

@@ -5,6 +5,7 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { Rounds } from '@robustmq/stdx/rounds';
 import type { Capabilities } from '../contract/capabilities.js';
@@ -96,6 +97,12 @@ export class ExternalShardStorage extends ShardStorage {
     } finally {
       timer?.cancel();
     }
+  }
+
+  /** See ExternalEngine.diagnose(). Undefined also if the engine does not respond in time, which probe() reports. */
+  async diagnose(timeoutMs: number): Promise<string | undefined> {
+    const diagnosis = Promise.resolve(this.#engine.diagnose?.()).catch(() => undefined);
+    return (await waitAtMost(this.#clock, timeoutMs, diagnosis)) === 'done' ? await diagnosis : undefined;
   }
 
   protected override _claim(epoch: number): Promise<void> {

@@ -23,6 +23,7 @@ import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../
 import { appendInTransaction, hashOf, lockShard, type ShardRow, shardOf } from './postgres-append.js';
 import { claimAll, claimAs, fenceWriter, holdClaim, type OwnClaim } from './postgres-claim.js';
 import { type Ask, PostgresConnections, type Row, type TimeLimit } from './postgres-connections.js';
+import { diagnosePostgres } from './postgres-diagnosis.js';
 import { type PostgresStorageOptions, resolvePostgresStorageOptions } from './postgres-options.js';
 import { createTables, createWriterClaim, judgeServer } from './postgres-tables.js';
 
@@ -41,8 +42,9 @@ export async function openPostgresStorage(
   try {
     const durability = await judgeServer(connections);
     await createTables(connections, options.schema);
+    const diagnostics = await PostgresConnections.open({ ...options, connectionsMax: 1 }, deps.logger ?? nullLogger);
     return new ExternalShardStorage(
-      new PostgresEngine({ connections, schema: options.schema, clock: deps.clock, durability }),
+      new PostgresEngine({ connections, diagnostics, schema: options.schema, clock: deps.clock, durability }),
       options,
       deps,
     );
@@ -58,6 +60,7 @@ class PostgresEngine implements ExternalEngine {
   readonly manyWriters: ManyWriters;
   readonly durability: Durability;
   readonly #connections: PostgresConnections;
+  readonly #diagnostics: PostgresConnections;
   readonly #clock: Clock;
   /** The schema in quotes, for statements outside of a transaction. */
   readonly #schema: string;
@@ -65,11 +68,13 @@ class PostgresEngine implements ExternalEngine {
 
   constructor(parts: {
     readonly connections: PostgresConnections;
+    readonly diagnostics: PostgresConnections;
     readonly schema: string;
     readonly clock: Clock;
     readonly durability: Durability;
   }) {
     this.#connections = parts.connections;
+    this.#diagnostics = parts.diagnostics;
     this.#schema = `"${parts.schema}"`;
     this.#clock = parts.clock;
     this.durability = parts.durability;
@@ -263,6 +268,10 @@ class PostgresEngine implements ExternalEngine {
     await this.#connections.probe();
   }
 
+  diagnose(): Promise<string | undefined> {
+    return diagnosePostgres(this.#diagnostics);
+  }
+
   async housekeep(): Promise<void> {
     for (const shard of await this.listShards('')) {
       try {
@@ -313,7 +322,7 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async close(): Promise<void> {
-    await this.#connections.close();
+    await Promise.all([this.#connections.close(), this.#diagnostics.close()]);
   }
 
   /** Changes something that is not fenced by the row of one shard. */

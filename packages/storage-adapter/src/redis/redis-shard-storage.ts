@@ -29,6 +29,7 @@ import {
 } from '../engine/external-engine.js';
 import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
 import { RedisConnection, type RedisReply } from './redis-connection.js';
+import { diagnoseRedis } from './redis-diagnosis.js';
 import {
   type RedisStorageOptions,
   type ResolvedRedisStorageOptions,
@@ -208,6 +209,10 @@ class RedisEngine implements ExternalEngine {
 
   async probe(): Promise<void> {
     await this.#connection.probe();
+  }
+
+  async diagnose(): Promise<string | undefined> {
+    return diagnoseRedis(await this.#connection.info('default'));
   }
 
   async housekeep(): Promise<void> {

@@ -1,0 +1,20 @@
+// Selects the problems in a health report that `status` and the dashboard show first. Pure.
+
+import type { HealthReport } from '@robustmq/node-runtime';
+
+export const NOT_STARTED = 'not started yet';
+
+/** Causes before consequences: without the metadata, the registration and the shards fail too. */
+const ORDER = ['metadata', 'storage', 'shards'];
+
+/** The texts of the failing checks, then those of the degraded ones. Each says why, then what to do. */
+export function healthProblems({ checks }: Pick<HealthReport, 'checks'>): string[] {
+  const rank = (name: string) => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length);
+  const results = Object.entries(checks)
+    .sort(([one], [other]) => rank(one) - rank(other))
+    .map(([, result]) => result);
+  return [
+    ...results.flatMap((result) => (result.ok || result.reason === NOT_STARTED ? [] : [result.reason])),
+    ...results.flatMap((result) => (result.ok && result.degraded ? (result.detail ?? []) : [])),
+  ];
+}

@@ -1,0 +1,97 @@
+// Whether the metadata accepts writes, for its health check. If it responds but accepts none, the node stays ready, and
+// degraded: all nodes share the metadata, and messages do not pass through it.
+
+import type { MetaClient, Transaction } from '@robustmq/meta-raft/client';
+import type { CheckResult, Config } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { describeFailure, WriteMonitor } from './write-monitor.js';
+
+const PROBE_EVERY_MS = 5_000;
+/** A slower probe continues in the background, and a later check reports its outcome. */
+const PROBE_WAIT_MS = 500;
+
+const PROBE_KEY = 'health/probe';
+/**
+ * The condition never holds, so this changes nothing and creates no revision. It still goes through Raft, and etcd
+ * refuses it during an alarm, because it contains a put.
+ */
+const PROBE: Transaction = {
+  when: [{ key: PROBE_KEY, target: 'version', is: 'less', than: 0 }],
+  then: [{ put: { key: PROBE_KEY, value: Buffer.alloc(0) } }],
+};
+
+const BACKENDS = {
+  embedded: { name: 'the metadata', advice: 'Check the disks of the metadata nodes and the network between them' },
+  etcd: { name: 'etcd', advice: 'Check `etcdctl alarm list` and `etcdctl endpoint status`' },
+} as const;
+
+export class MetadataWrites {
+  readonly #backend: Config['meta']['backend'];
+  readonly #clock: Clock;
+  readonly #monitor: WriteMonitor;
+  /** The given client, with its writes monitored. */
+  readonly client: MetaClient;
+  #probe: Promise<void> | undefined;
+  #probedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(backend: Config['meta']['backend'], client: MetaClient, clock: Clock) {
+    this.#backend = backend;
+    this.#clock = clock;
+    this.#monitor = new WriteMonitor(clock);
+    this.client = this.monitored(client);
+  }
+
+  /** Returns a client whose writes count for this check. Deletions do not: a full store accepts them. */
+  monitored(client: MetaClient): MetaClient {
+    const tracked = <Result>(write: Promise<Result>): Promise<Result> => {
+      this.#monitor.track('', write);
+      return write;
+    };
+    return {
+      put: (...args) => tracked(client.put(...args)),
+      transact: (...args) => tracked(client.transact(...args)),
+      grantLease: (...args) => tracked(client.grantLease(...args)),
+      get: (...args) => client.get(...args),
+      range: (...args) => client.range(...args),
+      delete: (...args) => client.delete(...args),
+      keepLeaseAlive: (...args) => client.keepLeaseAlive(...args),
+      revokeLease: (...args) => client.revokeLease(...args),
+      watch: (...args) => client.watch(...args),
+      close: () => client.close(),
+    };
+  }
+
+  /**
+   * Never rejects. A probe costs a sync of the Raft log, so metadata in this process, which reports its own disks, is
+   * probed only after a failure.
+   */
+  async check(probe: 'always' | 'after a failure'): Promise<CheckResult> {
+    if (probe === 'always' || this.#monitor.failure !== undefined) await this.#probeIfDue();
+    const { failure } = this.#monitor;
+    if (failure === undefined) return { ok: true };
+    const { name, advice } = BACKENDS[this.#backend];
+    const isAlarm = this.#backend === 'etcd' && failure.kind === 'refused';
+    const alarm = isAlarm ? ETCD_ALARMS[failure.error.code] : undefined;
+    return { ok: true, degraded: true, detail: alarm ?? describeFailure(name, failure, advice) };
+  }
+
+  async #probeIfDue(): Promise<void> {
+    if (this.#probe === undefined && this.#clock.now() - this.#probedMs >= PROBE_EVERY_MS) {
+      this.#probedMs = this.#clock.now();
+      const end = () => {
+        this.#probe = undefined;
+      };
+      this.#probe = this.client.transact(PROBE).then(end, end); // the monitor has the outcome
+    }
+    if (this.#probe !== undefined) await waitAtMost(this.#clock, PROBE_WAIT_MS, this.#probe);
+  }
+}
+
+/** By the code of the MetaError with which etcd refuses requests during the alarm. */
+export const ETCD_ALARMS: Readonly<Record<string, string>> = {
+  NO_SPACE:
+    'etcd is full (alarm NOSPACE), so persistent sessions and subscriptions are refused. Compact and defragment etcd, or raise --quota-backend-bytes, then run `etcdctl alarm disarm`',
+  DAMAGED:
+    'etcd has found corrupt data (alarm CORRUPT) and refuses requests. Replace the member that `etcdctl alarm list` names, then run `etcdctl alarm disarm`',
+};

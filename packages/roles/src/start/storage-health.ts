@@ -1,0 +1,87 @@
+// The health check of a message storage: whether it responds, and whether it accepts writes.
+//
+// A database or bucket that responds but accepts no writes leaves the node ready, and degraded: all nodes share it, so
+// a client gains nothing elsewhere, and subscribers must be able to connect to drain it.
+
+import { RemoteShardStorage } from '@robustmq/journal-engine/client';
+import type { CheckResult, Config } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { ShardStorage } from '@robustmq/storage-adapter';
+import { ExternalShardStorage } from '@robustmq/storage-adapter/external';
+import { describeFailure, type WriteFailure, WriteMonitor, withAdvice } from './write-monitor.js';
+
+type StorageType = Config['storage']['type'];
+
+const PROBE_MS_MAX = 800;
+/** A node that is not ready may get no further write that would clear a refusal, so only a recent one counts. */
+const RECENT_REFUSAL_MS = 30_000;
+
+const ADVICE: Readonly<Record<StorageType, { readonly failing: string; readonly full: string }>> = {
+  journal: {
+    failing: 'Start the journal nodes that are offline (`journal nodes`), or check their disks and network',
+    full: 'Free disk space on the journal nodes',
+  },
+  level: { failing: 'Check the disk of data_path (dmesg)', full: 'Free space on the disk of data_path' },
+  memory: { failing: 'Restart this node', full: 'Give this node more memory' },
+  postgres: {
+    failing: 'Check PostgreSQL (its log, disk, locks and standbys) and the network to storage.postgres.url',
+    full: 'Free space on the disk of PostgreSQL',
+  },
+  redis: {
+    failing: 'Check Redis (its log and replicas) and the network to storage.redis.url',
+    full: 'Raise maxmemory of Redis, or free space on its disk',
+  },
+  s3: {
+    failing: 'Check the object store, the permissions on storage.s3.bucket, and the network',
+    full: 'Raise the quota of the bucket',
+  },
+};
+
+export class StorageHealth {
+  readonly #type: StorageType;
+  readonly #storage: ShardStorage;
+  readonly #monitor: WriteMonitor;
+
+  constructor(type: StorageType, storage: ShardStorage, clock: Clock) {
+    this.#type = type;
+    this.#storage = storage;
+    this.#monitor = new WriteMonitor(clock);
+    storage.observeAppends(this.#monitor.track);
+  }
+
+  /** Probes the storage, then judges its writes. Never rejects. */
+  async check(): Promise<CheckResult> {
+    const storage = this.#storage;
+    if (storage.state !== 'open') return { ok: false, reason: `the storage ${this.#type} is ${storage.state}` };
+    const isExternal = storage instanceof ExternalShardStorage;
+    const probed = isExternal || storage instanceof RemoteShardStorage ? storage.probe(PROBE_MS_MAX) : undefined;
+    const [unavailable, diagnosis] = await Promise.all([
+      probed?.then(() => undefined, errorMessage),
+      isExternal ? storage.diagnose(PROBE_MS_MAX) : undefined,
+    ]);
+    // The diagnosis comes first: stalled writes can occupy all connections, and then the probe times out.
+    if (diagnosis !== undefined) return { ok: true, degraded: true, detail: diagnosis };
+    if (unavailable === undefined) return this.checkWrites();
+    const reason = withAdvice(`the storage ${this.#type} is unavailable: ${unavailable}`, ADVICE[this.#type].failing);
+    return { ok: false, reason };
+  }
+
+  /** Judges the writes of this node, without a request to the storage. */
+  checkWrites(): CheckResult {
+    const advice = ADVICE[this.#type];
+    // Another node may reach the journal, so clients are better off there.
+    const stall = this.#storage instanceof RemoteShardStorage ? this.#storage.trouble : undefined;
+    if (stall !== undefined) return { ok: false, reason: withAdvice(`publishers wait: ${stall}`, advice.failing) };
+    const { failure } = this.#monitor;
+    if (failure === undefined) return { ok: true };
+    const isFull = failure.kind === 'refused' && failure.error.code === 'DISK_FULL';
+    const text = describeFailure(`the storage ${this.#type}`, failure, isFull ? advice.full : advice.failing);
+    // LevelDB is on the disk of this node, and counts like the disk of its journal.
+    if (this.#type === 'level' && isOngoing(failure)) return { ok: false, reason: text, serves: 'reads' };
+    return { ok: true, degraded: true, detail: text };
+  }
+}
+
+const isOngoing = (failure: WriteFailure): boolean =>
+  failure.kind === 'stalled' || failure.error.code === 'FAILED' || failure.agoMs < RECENT_REFUSAL_MS;
