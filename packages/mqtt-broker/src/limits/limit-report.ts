@@ -24,7 +24,7 @@ export const LIMIT_SETTINGS = {
   queue: 'mqtt.limits.max_queued_messages, mqtt.limits.max_queued_bytes',
   node_queue: 'mqtt.limits.max_node_queued_bytes',
   unread: 'mqtt.limits.max_unread_bytes',
-  retention: 'journal.retention_ms, journal.retention_bytes',
+  retention: 'journal.retention_ms, journal.retention_total_bytes, journal.retention_bytes',
   delayed: 'mqtt.topics.max_delayed_messages, mqtt.topics.max_delayed_bytes',
   retained: 'mqtt.limits.max_retained_messages, mqtt.limits.max_retained_bytes',
   brokers: 'mqtt.cluster.max_unconfirmed_bytes',

@@ -432,11 +432,17 @@ export const SESSION_OPTIONS = {
    */
   messageRetentionMs: { setting: 'journal.retention_ms', standard: 7 * DAY_MS, low: 0, high: ANY },
   /**
-   * A sixteenth of the bytes of messages that are kept: 1 GiB here keeps 16 GiB. The oldest beyond it are removed, in
-   * the journal by whole segments. 0 sets no limit.
+   * Bytes of queued messages in total, per replica; the oldest beyond it are removed, in the journal by whole segments.
+   * Streams have a limit of their own, and each further storage gets this limit again. 0 sets no limit.
    *
-   * Default 0: how much is too much only who sized the disk knows. With `messageShards` it is the bytes of each of
-   * these shards.
+   * Default 0: the right value depends on the disk. With `messageShards` each shard gets an equal share.
+   */
+  messageRetentionTotalBytes: { setting: 'journal.retention_total_bytes', standard: 0, low: 0, high: ANY },
+  /**
+   * A sixteenth of the limit on queued messages: 1 GiB here retains 16 GiB. Prefer journal.retention_total_bytes; if
+   * both are set, the lower limit applies. 0 sets no limit.
+   *
+   * Default 0. With `messageShards` it is the limit of each shard.
    */
   messageRetentionBytes: { setting: 'journal.retention_bytes', standard: 0, low: 0, high: ANY },
   /**

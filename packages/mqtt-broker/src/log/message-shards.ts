@@ -17,6 +17,7 @@ export interface MessageShardOptions {
   readonly messageShards: number | undefined;
   readonly messageRetentionMs: number;
   readonly messageRetentionBytes: number;
+  readonly messageRetentionTotalBytes: number;
   readonly storageRules: readonly StorageRule[];
   readonly streams: readonly ResolvedStreamPolicy[];
 }
@@ -72,14 +73,9 @@ export async function openMessageShards(
     );
   const written = options.messageShards ?? 1;
   assert(written <= messageShards, 'new messages go to shards that exist');
-  const retentionBytes = options.messageRetentionBytes * (options.messageShards === undefined ? SHARDS_ONCE : 1);
-  const config: ShardConfig = {
-    cleanup: 'delete',
-    ...(options.messageRetentionMs > 0 ? { retentionMs: options.messageRetentionMs } : {}),
-    ...(retentionBytes > 0 ? { retentionBytes } : {}),
-  };
+  const config = shardConfig(options, written);
   const named = new Set(options.storageRules.map((rule) => rule.storage).filter((name) => name !== DEFAULT_STORAGE));
-  const ofRules = [...named].map((name) => ({ name: '', storage: name, config }));
+  const ofRules = [...named].map((name) => ({ name: '', storage: name, config: shardConfig(options, 1) }));
   const [spread, slots] = await Promise.all([
     openSpread(storage, { config, prefix, count: messageShards }),
     openSlots([...options.streams.map(holderOf), ...ofRules], {
@@ -117,6 +113,19 @@ export async function openMessageShards(
     written,
     retired: new Set(Array.from({ length: messageShards - written }, (_, n) => written + n)),
     trimmed: new Set([...spread.ids.keys(), ...[...slots.ofRules].map((slot) => messageShards + slot)]),
+  };
+}
+
+/** The retention of one of `count` shards that share a storage's total. */
+function shardConfig(options: MessageShardOptions, count: number): ShardConfig {
+  const limits = [
+    options.messageRetentionBytes * (options.messageShards === undefined ? SHARDS_ONCE : 1),
+    Math.ceil(options.messageRetentionTotalBytes / count),
+  ].filter((bytes) => bytes > 0);
+  return {
+    cleanup: 'delete',
+    ...(options.messageRetentionMs > 0 ? { retentionMs: options.messageRetentionMs } : {}),
+    ...(limits.length > 0 ? { retentionBytes: Math.min(...limits) } : {}),
   };
 }
 

@@ -235,12 +235,19 @@ export const BROKER_OPTIONS = {
       sentence:
         'Milliseconds a message is kept for sessions that have not fetched it; 0 sets no limit. Holds for every storage.type; another value takes effect at the next start, for the messages that are there as well.',
     },
+    retention_total_bytes: {
+      standard: 0,
+      low: 0,
+      high: 9007199254740991,
+      sentence:
+        'Bytes of queued messages in total, per replica; the oldest beyond it are removed, in the journal by whole segments. Streams have a limit of their own, and each further storage gets this limit again. 0 sets no limit.',
+    },
     retention_bytes: {
       standard: 0,
       low: 0,
       high: 9007199254740991,
       sentence:
-        'A sixteenth of the bytes of messages that are kept: 1 GiB here keeps 16 GiB. The oldest beyond it are removed, in the journal by whole segments. 0 sets no limit.',
+        'A sixteenth of the limit on queued messages: 1 GiB here retains 16 GiB. Prefer journal.retention_total_bytes; if both are set, the lower limit applies. 0 sets no limit.',
     },
   },
 } as const;

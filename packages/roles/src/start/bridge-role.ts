@@ -35,9 +35,9 @@ export async function startBridgeRole(
   const { config, clock, prng, log, metrics, facts } = node;
   if (!hasBridges(config)) return undefined;
   await checkBridges(config);
-  if (config.journal.retention_bytes === 0)
+  if (config.journal.retention_bytes === 0 && config.journal.retention_total_bytes === 0)
     log.warn(
-      'messages for a bridge whose other side is away wait on the disk, and journal.retention_bytes sets no bound for them: set one below the size of the disk',
+      'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_bytes below the size of the disk',
     );
   const { keepMessages, registerBridgeMetrics, startBridges } = await import('@robustmq/bridges');
   const deps: StartBridgesDeps = {
