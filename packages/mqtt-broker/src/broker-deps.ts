@@ -111,6 +111,7 @@ export function connectionDepsOf({ engine, options, deps, plane }: BrokerParts):
     denials: new LimitedLog(clock, logger, { level: deps.refusalsAt ?? 'info' }),
     denialCause: new DenialCause(deps.access?.acl),
     bans: deps.bans,
+    removedUsers: deps.access?.removedUsers,
     ownership: deps.ownership ?? new OwnershipCheck(clock),
     reached,
     checks: new ProtocolChecks(options.checks, { clock, logger }),

@@ -6,7 +6,6 @@ import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
-import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
 import type { Access } from './access/access.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { Ban } from './access/ban.js';
@@ -20,6 +19,7 @@ import { bridgeLinkDeps, type LinkOptions } from './connection/bridge-link.js';
 import type { ClientHooksDeps } from './connection/client-hooks.js';
 import { Connection } from './connection/connection.js';
 import type { ConnectionDeps } from './connection/connection-deps.js';
+import { excludeOnChange } from './connection/exclude-clients.js';
 import { type AskedRequest, type JudgedAnswer, judgeRequest } from './connection/judge-request.js';
 import { isRedirect, type Redirect } from './connection/redirect.js';
 import type { ListenedTo, MessageListener } from './delivery/local-message.js';
@@ -114,17 +114,13 @@ export class Broker implements AsyncDisposable {
     this.#bans = deps.bans;
     this.#openListener = deps.openListener ?? openListener;
     this.#connections = new ChurnSet();
-    const banned = new PortionedLoop<Connection>(clock, {
-      items: () => this.#connections,
-      visit: (connection) => connection.checkBans(),
-    });
-    this.#bans?.onChange(() => banned.begin());
     this.aedes = plane.aedes;
     this.#connectLimiter = new ConnectLimiter(options.connects, clock);
     this.#sockets = new OpenSockets(options.connects.connectionsMax + REFUSED_AT_ONCE, (address) =>
       this.#countRejected('connections', address),
     );
     this.#connectionDeps = connectionDepsOf(parts);
+    excludeOnChange(this.#connections, this.#connectionDeps);
     const numbers: BrokerNumbers = {
       ...this.#connectionDeps,
       connections: () => this.connectionCount,

@@ -73,7 +73,9 @@ describe('users', () => {
     const ann = { username: 'ann', password: 'secret' };
     expect(await connectUntil(ReasonCode.badUserNameOrPassword, { ...ann, password: 'x' })).toBe(0x86);
     expect(await connectUntil(0, ann)).toBe(0);
-    expect(await type(['users', 'remove', 'ann'])).toEqual(['ann is removed; who is connected stays so']);
+    expect(await type(['users', 'remove', 'ann'])).toEqual([
+      'ann is removed; its connections are closed on every node',
+    ]);
     expect(await type(['users', 'remove', 'ann'])).toEqual(['there is no user "ann"']);
     expect(await type(['users', 'list'])).toEqual([]);
   });

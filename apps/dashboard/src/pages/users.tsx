@@ -94,7 +94,7 @@ function UserTable({ users, onChange }: { users: readonly User[]; onChange: () =
                 <Confirm
                   label="Remove…"
                   isPlain
-                  question={`${name} cannot log in any more. Clients that are connected as ${name} stay so.`}
+                  question={`${name} cannot log in any more. Clients that are connected as ${name} are disconnected.`}
                   verb="Remove the user"
                   act={() => change(remove<Done>('/users', { name }))}
                   isGrave

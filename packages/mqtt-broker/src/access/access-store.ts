@@ -16,7 +16,7 @@ import { type AclRule, DENY_ALL, parseAclRule, parseKeptRule } from './acl-rule.
 import { HashQueue } from './hash-queue.js';
 import { NOBODY, verifyPassword } from './password-hash.js';
 import { ProvenPasswords } from './proven-passwords.js';
-import { decodeUser, encodeUser, type UserRecord, withRole } from './user-record.js';
+import { decodeUser, encodeUser, KEEP_CONNECTIONS, type UserRecord, withRole } from './user-record.js';
 import type { UserRole } from './user-role.js';
 
 export const usersPrefix = (tenant: string): string => `mqtt/${tenant}/users/`;
@@ -34,6 +34,11 @@ export interface SetUserOptions {
   readonly scram?: 'kept' | 'none';
   /** The role of the user in the dashboard. Default: as before; for a new user none. */
   readonly role?: UserRole | 'none';
+}
+
+export interface RemoveUserOptions {
+  /** Default: close. */
+  readonly connections?: 'close' | 'keep';
 }
 
 export interface User {
@@ -100,8 +105,14 @@ export class AccessStore {
     return true;
   }
 
-  removeUser(name: string): Promise<'removed' | 'unknown'> {
-    return this.#remove(usersPrefix(this.#tenant) + name);
+  /** Every broker closes the user's connections, unless `connections` is 'keep'. Errors: MetaError. */
+  async removeUser(name: string, { connections }: RemoveUserOptions = {}): Promise<'removed' | 'unknown'> {
+    const key = usersPrefix(this.#tenant) + name;
+    if (connections === 'keep') {
+      if ((await this.#meta.get(key)) === undefined) return 'unknown';
+      await this.#meta.put(key, KEEP_CONNECTIONS);
+    }
+    return await this.#remove(key);
   }
 
   async users(): Promise<readonly User[]> {

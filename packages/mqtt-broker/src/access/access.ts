@@ -21,6 +21,7 @@ import { JwtAuthenticator } from './jwt-authenticator.js';
 import { KeptUsers } from './kept-users.js';
 import { PasswordFile } from './password-file.js';
 import { configuredUsers, PasswordUsers, type UserSource } from './password-users.js';
+import { RemovedUsers } from './removed-users.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
 
 export interface AccessDeps {
@@ -38,6 +39,7 @@ export interface AccessDeps {
 export interface Access {
   readonly authenticators: readonly Authenticator[];
   readonly enhanced: readonly EnhancedAuthenticator[];
+  readonly removedUsers?: RemovedUsers;
   readonly acl: Acl;
   /** The rules, and then the service over HTTP where there is one. */
   readonly authorizer: Authorizer;
@@ -55,6 +57,9 @@ export interface Access {
   onRules(listener: () => void): void;
   close(): void;
 }
+
+/** Covers the pass over all connections after a removal. */
+const REMOVAL_MARGIN_MS = 60_000;
 
 /** Earlier versions took more than counts, so it is no error. */
 function withinTime<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
@@ -114,11 +119,13 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     );
     const authenticators: Authenticator[] = [];
     const enhanced: EnhancedAuthenticator[] = [];
-    const opening: Opening = { options, deps, closers, files, enhanced };
+    const removedUsers = new RemovedUsers(deps.clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
+    const opening: Opening = { options, deps, closers, files, enhanced, removedUsers };
     for (const method of orderOf(order, options)) authenticators.push(await open(method, opening));
     return {
       authenticators,
       enhanced,
+      removedUsers,
       acl,
       authorizer,
       close,
@@ -164,9 +171,11 @@ interface Opening {
   readonly files: PasswordFile[];
   /** Authenticators by the method of the client, which are opened beside the others. */
   readonly enhanced: EnhancedAuthenticator[];
+  readonly removedUsers: RemovedUsers;
 }
 
-async function open(method: AuthMethod, { options, deps, closers, files, enhanced }: Opening): Promise<Authenticator> {
+async function open(method: AuthMethod, opening: Opening): Promise<Authenticator> {
+  const { options, deps, closers, files, enhanced, removedUsers } = opening;
   const { certificate, jwt, http, users = {}, passwordFile } = options;
   if (method === 'certificate' && certificate !== undefined) return new CertificateUsers(certificate);
   if (method === 'jwt' && jwt !== undefined) return await JwtAuthenticator.open(jwt, deps.clock);
@@ -185,6 +194,9 @@ async function open(method: AuthMethod, { options, deps, closers, files, enhance
   closers.push(kept);
   // The configuration and the password file decide about their users, and the metadata do not.
   const isElsewhere = (username: string): boolean => sources.some((source) => source.hashOf(username) !== undefined);
+  for (const source of [...files, kept])
+    source.onRemoved = (usernames) =>
+      removedUsers.add(usernames.filter((name) => !isElsewhere(name) && kept.hashOf(name) === undefined));
   const scramOf = (username: string) => (isElsewhere(username) ? undefined : kept.scramOf(username));
   enhanced.push(
     new ScramAuthenticator({

@@ -8,7 +8,7 @@ import { isOutdated, type PasswordHash } from './password-hash.js';
 import type { UserSource } from './password-users.js';
 import type { ScramSource } from './scram-authenticator.js';
 import type { ScramVerifier } from './scram-verifier.js';
-import { decodeUser, type UserRecord, withNewHash, withScram } from './user-record.js';
+import { decodeUser, KEEP_CONNECTIONS, type UserRecord, withNewHash, withScram } from './user-record.js';
 
 interface Replacement {
   readonly record: Buffer;
@@ -27,6 +27,7 @@ export class KeptUsers implements UserSource, ScramSource {
   #watched: WatchedPrefix | undefined;
   #renewing: 'yes' | 'no' = 'no';
   scramSize = 0;
+  onRemoved: ((usernames: readonly string[]) => void) | undefined;
 
   private constructor(deps: WatchDeps) {
     this.#deps = deps;
@@ -104,7 +105,10 @@ export class KeptUsers implements UserSource, ScramSource {
   }
 
   #change(changes: Changes): void {
+    const removed: string[] = [];
     for (const [username, record] of changes) {
+      if (record === undefined && this.#records.get(username)?.equals(KEEP_CONNECTIONS) === false)
+        removed.push(username);
       if (hasScram(this.#records.get(username))) this.scramSize--;
       if (hasScram(record)) this.scramSize++;
       assert(this.scramSize >= 0, 'a user leaves the count once');
@@ -112,6 +116,7 @@ export class KeptUsers implements UserSource, ScramSource {
       else this.#records.set(username, ownCopy(record)); // what brought it may be much larger
       assert(this.scramSize <= this.#records.size, 'who can log in by SCRAM is a user');
     }
+    this.onRemoved?.(removed);
   }
 }
 

@@ -31,6 +31,7 @@ export class PasswordFile implements UserSource {
   #hashes: ReadonlyMap<string, PasswordHash>;
   #timer: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
+  onRemoved: ((usernames: readonly string[]) => void) | undefined;
 
   private constructor(path: string, deps: PasswordFileDeps, text: string) {
     this.#path = path;
@@ -60,10 +61,12 @@ export class PasswordFile implements UserSource {
     try {
       text = await read(this.#path);
       if (text === this.#text) return;
+      const before = this.#hashes;
       this.#hashes = parsePasswordFile(this.#path, text);
       this.#text = text;
       this.#refused = undefined;
       logger.info({ file: this.#path, users: this.#hashes.size }, 'a new password file is in force');
+      this.onRemoved?.([...before.keys()].filter((username) => !this.#hashes.has(username)));
     } catch (error) {
       const problem = text ?? 'unreadable';
       if (problem !== this.#refused) {

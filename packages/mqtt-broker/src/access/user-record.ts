@@ -48,6 +48,12 @@ export function withRole(record: Buffer, role: UserRole | undefined): Buffer {
   return Buffer.from(JSON.stringify({ ...fieldsOf(record), role }));
 }
 
+/**
+ * Written just before a user is deleted whose connections stay open: brokers see it and the deletion in that order.
+ * It has no hash, so no password matches it.
+ */
+export const KEEP_CONNECTIONS = Buffer.from('{"scram":"none","keepConnections":true}');
+
 export function decodeUser(record: Buffer): UserRecord {
   const { hash, scram, role } = fieldsOf(record);
   const verifier = typeof scram === 'string' ? (parseScramVerifier(scram) ?? 'none') : 'not yet';

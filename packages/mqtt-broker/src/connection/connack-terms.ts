@@ -60,7 +60,7 @@ export function terms(
 }
 
 /** MQTT 3 has no interval: a session without clean start stays as long as it may. */
-function askedExpiry(connect: ConnectPacket): number {
+export function askedExpiry(connect: ConnectPacket): number {
   if (connect.protocolVersion === 5) return connect.properties?.sessionExpiryInterval ?? 0;
   return connect.cleanStart ? 0 : Number.POSITIVE_INFINITY;
 }

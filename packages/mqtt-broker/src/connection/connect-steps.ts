@@ -7,6 +7,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Ban, bannedBecause } from '../access/ban.js';
 import { isBridge } from '../access/bridge-names.js';
+import { USER_REMOVED } from '../access/removed-users.js';
 import type { ConnectTicket } from '../cluster/session-questions.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import { GONE_BEFORE_CONNACK, type LinkToSession } from '../engine/engine-contract.js';
@@ -38,6 +39,8 @@ export interface ConnectingOwner extends SessionPort {
   /** Whether the connection still waits for the end of these steps. */
   isAt(steps: ConnectSteps): boolean;
   banFor(username: string | undefined): Ban | undefined;
+  /** Whether its user was removed since CONNECT arrived. */
+  readonly isUserRemoved: boolean;
   /** Reads nothing behind CONNECT before CONNACK, and sets the time limit of the client. */
   awaitAnswer(terms: ConnackTerms): void;
   /** Calls steps.onProved() once. Errors: PROTOCOL_ERROR when nobody authenticates by the method. */
@@ -188,6 +191,7 @@ export class ConnectSteps {
     if (username === undefined) owner.claimedName = this.#connect.username;
     const ban = owner.banFor(username);
     if (ban !== undefined) throw notAuthorized(bannedBecause(ban), ReasonCode.banned);
+    if (owner.isUserRemoved) throw notAuthorized(USER_REMOVED);
     if (expiresAtMs !== undefined) owner.expireAt(expiresAtMs);
   }
 

@@ -9,6 +9,7 @@ import type { PolicyRights } from '../access/current-rights.js';
 import type { DenialCause } from '../access/denial-cause.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
 import type { Permission } from '../access/permission.js';
+import type { RemovedUsers } from '../access/removed-users.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { OutboxLimits } from '../delivery/outbox.js';
 import type { PacketMemory } from '../delivery/packet-memory.js';
@@ -160,6 +161,7 @@ export interface ConnectionDeps {
   readonly checks: ProtocolChecks;
   /** Undefined where clients cannot be banned. */
   readonly bans: Bans | undefined;
+  readonly removedUsers?: RemovedUsers | undefined;
   readonly ownership: OwnershipCheck;
   readonly limits: ConnectionLimits;
   readonly counters: ConnectionCounters;

@@ -9,7 +9,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { type Ban, bannedBecause } from '../access/ban.js';
+import type { Ban } from '../access/ban.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
 import { Outbox, type OutboxOwner } from '../delivery/outbox.js';
@@ -27,7 +27,7 @@ import { reasonText } from '../protocol/reason-text.js';
 import { closedBecause } from '../transport/connection-closed.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
 import { ClientProof, noMethod, offered, type ProofOwner } from './client-proof.js';
-import type { ConnackTerms } from './connack-terms.js';
+import { askedExpiry, type ConnackTerms } from './connack-terms.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
 import { type ConnectionDeps, countUp, type ProvedIdentity } from './connection-deps.js';
 import { AWAITING, CLOSED, CLOSING, type ConnectionState, type End } from './connection-state.js';
@@ -68,7 +68,8 @@ export class Connection
   /** While congested, the unread bytes at the last look. */
   #unreadBytes = 0;
   /** The expiry interval in CONNECT, which the server may have shortened. */
-  #sessionExpiryAsked = 0;
+  sessionExpiryAsked = 0;
+  #usersGeneration = 0;
   /** Set if CONNECT names a method of authentication, or the client's proof has an end. */
   #proof: ClientProof | undefined;
   /** Whether the transport is gone; the connection may live on to serve what was read. */
@@ -93,7 +94,7 @@ export class Connection
     this.#turnedAway = life.turnedAway;
     this.#transport = transport;
     this.#deps = deps;
-    this.maySend = deps.hooks.seesDeliver ? (message, at) => deps.hooks.maySend(this, message, at) : undefined;
+    this.maySend = deps.hooks.seesDeliver ? (message, how) => deps.hooks.maySend(this, message, how) : undefined;
     this.#packets = new PacketHandler(this, transport, deps);
     this.outbox = new Outbox(transport, { turn: deps.turn, limits: deps.limits.outbox, owner: this });
     this.#lastSeen = deps.wheel.tick;
@@ -179,7 +180,7 @@ export class Connection
   }
 
   /** Disconnects the client, and logs why in one line. */
-  #sendAway(reason: ReasonCode, cause: string): void {
+  sendAway(reason: ReasonCode, cause: string): void {
     this.#deps.clients.sentAway(this, cause);
     this.#endSaying(reason, { kind: 'server', detach: { kind: 'lost', cause }, log: 'said' });
   }
@@ -338,7 +339,8 @@ export class Connection
     this.#deps.counters.connectReceived++;
     assert(this.#state.phase === 'awaiting-connect', 'a connection has one CONNECT [MQTT-3.1.0-2]');
     this.profile = wireProfile(packet);
-    this.#sessionExpiryAsked = packet.properties?.sessionExpiryInterval ?? 0;
+    this.sessionExpiryAsked = askedExpiry(packet);
+    this.#usersGeneration = this.#deps.removedUsers?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;
     const steps = new ConnectSteps(this, packet, this.#deps);
     this.#state = steps;
@@ -428,13 +430,13 @@ export class Connection
     else {
       const { clientId, username, peer } = this;
       this.#deps.refusals.say({ clientId, username, address: peer.address }, `a client is sent away: ${why}`);
-      this.#sendAway(reasonCode, why); // [MQTT-4.12.1-2]
+      this.sendAway(reasonCode, why); // [MQTT-4.12.1-2]
     }
   }
 
   onDisconnect(packet: DisconnectPacket): void {
     const asked = packet.properties?.sessionExpiryInterval;
-    if (asked !== undefined && asked > 0 && this.#sessionExpiryAsked === 0) {
+    if (asked !== undefined && asked > 0 && this.sessionExpiryAsked === 0) {
       throw new MqttError('PROTOCOL_ERROR', 'DISCONNECT prolongs a session that was to end with the connection', {
         clause: 'MQTT-3.14.2-2',
       });
@@ -473,7 +475,7 @@ export class Connection
   redirect(redirect: Redirect): void {
     if (this.#state.phase !== 'attached') return;
     this.noteRedirect(redirect);
-    this.#sendAway(reasonOfRedirect(redirect), 'the client is sent to another server');
+    this.sendAway(reasonOfRedirect(redirect), 'the client is sent to another server');
   }
 
   noteRedirect({ kind, serverReference }: Redirect): void {
@@ -501,22 +503,8 @@ export class Connection
     return ban;
   }
 
-  /** Bans have changed: sends the client away where one concerns it. */
-  checkBans(): void {
-    const { phase } = this.#state;
-    const ban = phase === 'attached' || phase === 'connecting' ? this.banFor(this.username) : undefined;
-    if (ban === undefined) return;
-    if (phase === 'connecting') {
-      this.onRefused(ReasonCode.banned, bannedBecause(ban));
-      return;
-    }
-    const { clientId, username, peer } = this;
-    this.#deps.refusals.say(
-      { clientId, username, address: peer.address },
-      `a client is sent away: ${bannedBecause(ban)}`,
-    );
-    // DISCONNECT has no word for a ban (MQTT5 §3.14.2.1)
-    this.#sendAway(ReasonCode.administrativeAction, bannedBecause(ban));
+  get isUserRemoved(): boolean {
+    return this.#deps.removedUsers?.isRemovedSince(this.#usersGeneration, this.username) === true;
   }
 
   #setKeepAlive(seconds: number): void {

@@ -67,9 +67,13 @@ export class WatchedPrefix {
     try {
       const { signal } = this.#abort;
       for await (const { events } of meta.watch({ prefix: this.#prefix }, { fromRevision, signal })) {
-        const changes = new Map<string, Buffer | undefined>();
+        let changes = new Map<string, Buffer | undefined>();
         for (const event of events) {
           const key = (event.type === 'put' ? event.kv.key : event.key).slice(this.#prefix.length);
+          if (changes.has(key)) {
+            this.#deps.onChange(changes, 'watch'); // the listener sees every value of a key
+            changes = new Map();
+          }
           changes.set(key, event.type === 'put' ? event.kv.value : undefined);
           if (event.type === 'put') this.#keys.add(key);
           else this.#keys.delete(key);

@@ -28,6 +28,11 @@ export type SetUser = z.infer<typeof SetUser>;
 
 export const Named = z.strictObject({ name });
 
+export const RemoveUser = z.strictObject({
+  name,
+  connections: z.enum(['close', 'keep']).optional().describe('`keep` leaves open connections of the user open.'),
+});
+
 export const RuleSet = z.object({
   name: z.string().describe('Rule sets count in the order of their names.'),
   rules: z.array(z.string()).describe('In their order: the first rule that fits decides.'),

@@ -10,6 +10,7 @@ export {
   Changes,
   Done,
   Named,
+  RemoveUser,
   RuleSet,
   Rules,
   SetRules,

@@ -51,10 +51,10 @@ function userCommands(run: Run): Command<Promise<ExitCode>>[] {
     }),
     command({
       typed: 'users remove <name>',
-      about: 'remove a user',
+      about: 'remove a user, and close its connections on every node',
       args,
-      flags,
-      examples: [{ typed: 'users remove ann', does: 'ann cannot log in any more' }],
+      flags: { ...flags, 'keep-connections': { type: 'boolean', describe: 'leave open connections of the user open' } },
+      examples: [{ typed: 'users remove ann', does: 'disconnects ann, who cannot log in any more' }],
       run: run(async (...given) => (await import('./access-commands.js')).removeUser(...given)),
     }),
     command({

@@ -32,6 +32,7 @@ export interface AccessFlags {
   readonly for?: string | undefined;
   readonly reason?: string | undefined;
   readonly withoutScram?: boolean | undefined;
+  readonly keepConnections?: boolean | undefined;
   readonly role?: UserRole | 'none' | undefined;
   readonly json?: boolean | undefined;
 }
@@ -57,15 +58,16 @@ export async function addUser(
 
 export async function removeUser(
   config: Config,
-  { name = '' }: AccessFlags,
+  { name = '', keepConnections }: AccessFlags,
   { print }: AccessTerminal,
 ): Promise<ExitCode> {
   const outcome = await changeAccess(
     config,
     (found) => (found === 'removed' ? userRemoved(name) : undefined),
-    (store) => store.removeUser(name),
+    (store) => store.removeUser(name, { connections: keepConnections ? 'keep' : 'close' }),
   );
-  print(outcome === 'removed' ? `${name} is removed; who is connected stays so` : `there is no user "${name}"`);
+  const connections = keepConnections ? 'its connections stay open' : 'its connections are closed on every node';
+  print(outcome === 'removed' ? `${name} is removed; ${connections}` : `there is no user "${name}"`);
   return EXIT_CODES.ok;
 }
 

@@ -12,6 +12,7 @@ import {
   Changes,
   Done,
   Named,
+  RemoveUser,
   Rules,
   SetRules,
   SetUser,
@@ -80,12 +81,13 @@ function userRoutes({ meta, changes }: AccessDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/users', role: 'admin', about: 'Removes a user' },
-      ...{ input: Named, output: Done },
+      ...{ method: 'DELETE', path: '/users', role: 'admin', about: 'Removes a user, and closes its connections' },
+      ...{ input: RemoveUser, output: Done },
       changes: ({ name }) => userRemoved(name),
-      answer: async ({ name }) => {
-        if ((await store().removeUser(name)) === 'unknown') throw noUser(name);
-        return { say: `${name} cannot log in any more. Clients that are connected stay so.` };
+      answer: async ({ name, connections = 'close' }) => {
+        if ((await store().removeUser(name, { connections })) === 'unknown') throw noUser(name);
+        const outcome = connections === 'keep' ? 'stay open' : 'are closed on every node';
+        return { say: `${name} cannot log in any more. Its connections ${outcome}.` };
       },
     }),
     route({

@@ -1,0 +1,32 @@
+// Ends the connections of clients that are banned, or whose user is removed, while they are connected.
+
+import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
+import { bannedBecause } from '../access/ban.js';
+import { USER_REMOVED } from '../access/removed-users.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { Connection } from './connection.js';
+import type { ConnectionDeps } from './connection-deps.js';
+
+/** Checks all connections after each change of the bans and each removal of a user. */
+export function excludeOnChange(connections: Iterable<Connection>, deps: ConnectionDeps): void {
+  const pass = new PortionedLoop<Connection>(deps.clock, {
+    items: () => connections,
+    visit: (connection) => endIfExcluded(connection, deps),
+  });
+  deps.bans?.onChange(() => pass.begin());
+  deps.removedUsers?.onChange(() => pass.begin());
+}
+
+function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): void {
+  const { phase, clientId, username, peer } = connection;
+  if (phase !== 'attached' && phase !== 'connecting') return;
+  const ban = connection.banFor(username);
+  if (ban === undefined && !connection.isUserRemoved) return;
+  const why = ban === undefined ? USER_REMOVED : bannedBecause(ban);
+  if (phase === 'connecting') {
+    connection.onRefused(ban === undefined ? ReasonCode.notAuthorized : ReasonCode.banned, why);
+    return;
+  }
+  refusals.say({ clientId, username, address: peer.address }, `a client is sent away: ${why}`);
+  connection.sendAway(ReasonCode.administrativeAction, why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
+}

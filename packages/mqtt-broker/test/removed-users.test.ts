@@ -1,0 +1,84 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '../src/access/access-store.js';
+import { hashPassword } from '../src/access/password-hash.js';
+import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { TestBroker } from '../src/testing/index.js';
+
+const login = (username: string) => ({ username, password: 'secret' });
+
+async function withUsers(...names: string[]) {
+  const meta = createMemoryMeta();
+  const store = new AccessStore(meta);
+  for (const name of names) await store.setUser(name, 'secret');
+  return { meta, store };
+}
+
+describe('Removing a user', () => {
+  it('closes the connections of that user, and no others', async () => {
+    const { meta, store } = await withUsers('ann', 'bob');
+    await using broker = await TestBroker.start({ meta });
+    const [ann, again, bob] = [
+      await broker.connect(login('ann')),
+      await broker.connect({ ...login('ann'), version: 4 }),
+      await broker.connect(login('bob')),
+    ];
+    await store.removeUser('ann');
+    await broker.idle();
+    expect([ann.isOpen, again.isOpen, bob.isOpen]).toEqual([false, false, true]);
+    expect(ann.pending).toMatchObject([{ reasonCode: ReasonCode.administrativeAction }]);
+  });
+
+  it('leaves them open on request, also when another user is removed later', async () => {
+    const { meta, store } = await withUsers('ann', 'bob', 'eve');
+    await using broker = await TestBroker.start({ meta });
+    const ann = await broker.connect(login('ann'));
+    expect(await store.removeUser('ann', { connections: 'keep' })).toBe('removed');
+    expect(await store.removeUser('ann', { connections: 'keep' })).toBe('unknown');
+    await store.removeUser('bob');
+    await broker.idle();
+    expect([ann.isOpen, await store.users()]).toMatchObject([true, [{ name: 'eve' }]]);
+    expect((await broker.open().connect(login('ann'))).reasonCode).toBe(ReasonCode.badUserNameOrPassword);
+  });
+
+  it('does not affect the same name when it is added again', async () => {
+    const { meta, store } = await withUsers('ann', 'bob');
+    await using broker = await TestBroker.start({ meta });
+    await store.removeUser('ann');
+    await store.setUser('ann', 'secret');
+    await broker.idle();
+    const ann = await broker.connect(login('ann'));
+    await store.removeUser('bob');
+    await broker.idle();
+    expect(ann.isOpen).toBe(true);
+  });
+
+  it('refuses a login that was being verified at that moment', async () => {
+    const { meta, store } = await withUsers('ann');
+    const authenticate = async () => {
+      await store.removeUser('ann');
+      await broker.idle();
+      return { kind: 'accepted', username: 'ann' } as const;
+    };
+    await using broker = await TestBroker.start({ meta, hooks: { authenticators: [{ authenticate }] } });
+    expect((await broker.open().connect({})).reasonCode).toBe(ReasonCode.notAuthorized);
+  });
+
+  it('from the password file closes its connections, unless the name is a user elsewhere', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'removed-users-'));
+    const passwordFile = join(folder, 'passwords');
+    const hash = await hashPassword('secret', Buffer.alloc(16));
+    await writeFile(passwordFile, `ann:${hash}\nbob:${hash}\n`);
+    const { meta } = await withUsers('bob');
+    await using broker = await TestBroker.start({ meta, auth: { passwordFile } });
+    const [ann, bob] = [await broker.connect(login('ann')), await broker.connect(login('bob'))];
+    await writeFile(passwordFile, `eve:${hash}\n`);
+    await broker.broker.reconfigure({ rules: [], limits: {} });
+    await broker.idle();
+    await rm(folder, { recursive: true });
+    expect([ann.isOpen, bob.isOpen]).toEqual([false, true]);
+  });
+});
