@@ -176,11 +176,8 @@ describe('onPublish', () => {
   });
 
   // [attack 38]
-  it('that throws or answers nonsense refuses (attack 38)', async () => {
+  it('that answers nonsense refuses (attack 38)', async () => {
     const answers: Record<string, () => unknown> = {
-      throws: () => {
-        throw new TypeError('no');
-      },
       odd: () => 'yes',
       no: () => false,
       wrong: () => ({ payload: 'text' }),
@@ -206,11 +203,15 @@ describe('onPublish', () => {
   });
 
   it.each([
+    ['throws', 4],
     ['rejects', 4],
     ['is late', 5],
   ] as const)('that %s leaves the message with an MQTT %i client, which sends it again', async (how, version) => {
     let state: 'away' | 'back' = 'away';
-    const answer = () => (how === 'rejects' ? Promise.reject(new TypeError('no')) : new Promise<never>(() => {}));
+    const answer = () => {
+      if (how === 'throws') throw new TypeError('no');
+      return how === 'rejects' ? Promise.reject(new TypeError('no')) : new Promise<never>(() => {});
+    };
     await using broker = await start({ onPublish: () => (state === 'away' ? answer() : 'allow') });
     const device = await broker.connect({ version });
     device.publish({ topicName: 't', qos: 1 });
@@ -310,6 +311,27 @@ describe('onDeliver', () => {
     expect([again.dup, again.topicName, String(again.payload)]).toEqual([true, 'shown/t', '***']);
   });
 
+  it.each([1, 2] as const)('that throws at QoS %i leaves the message in a persistent session', async (qos) => {
+    let isBroken = true;
+    const onDeliver: BrokerHooks['onDeliver'] = ({ payload }) => {
+      if (isBroken && `${payload}` === '2') throw new TypeError('a bug');
+      return 'send';
+    };
+    await using broker = await start({ onDeliver });
+    const stays = { clientId: 'c', cleanStart: false, version: 4 } as const;
+    const first = await broker.connect(stays);
+    await first.subscribe('t', { qos });
+    for (const payload of ['2', '3']) await broker.broker.publish({ topicName: 't', payload, qos });
+    await broker.idle();
+    const second = await broker.connect(stays);
+    await broker.idle();
+    expect([first.isOpen, seenBy(first), second.isOpen, seenBy(second)]).toEqual([false, [], false, []]);
+    isBroken = false;
+    const third = await broker.connect(stays);
+    await broker.idle();
+    expect(seenBy(third)).toEqual(['t 2', 't 3']);
+  });
+
   it('that answers with no message keeps the message back', async () => {
     const answers = [{ payload: 'text' }, { topicName: 'a/#' }, { allow: true }, { retain: 1 }];
     await using broker = await start({ onDeliver: () => answers.pop() as never }); // what a program without types may do
@@ -367,5 +389,59 @@ describe('onDeliver', () => {
     expect(seenBy(watched).sort()).toEqual(['stream/1 open stream', 't open 0', 't open 1', 't open 2']);
     expect(seenBy(others[0] as TestClient)).toHaveLength(6); // there are nine
     expect(broker.broker.stats.messagesDropped.hook).toBe(6 + 10);
+  });
+});
+
+describe('An authorizer that throws', () => {
+  const failing = () => {
+    const state = { isBroken: false };
+    const answer = () => {
+      if (state.isBroken) throw new TypeError('no database');
+      return 'allow' as const;
+    };
+    return { state, authorizer: { mayPublish: answer, maySubscribe: answer } };
+  };
+
+  it('leaves a message with its publisher', async () => {
+    const { state, authorizer } = failing();
+    await using broker = await start({ authorizer });
+    const device = await broker.connect({ version: 4 });
+    state.isBroken = true;
+    device.publish({ topicName: 't', qos: 1 });
+    await broker.idle();
+    expect([device.isOpen, device.pending]).toEqual([false, []]);
+  });
+
+  it.each(['returns', 'is connected'])('keeps the queue of a client that %s, and sends none of it', async (when) => {
+    const { state, authorizer } = failing();
+    await using broker = await start({ authorizer });
+    const stays = { clientId: 'c', cleanStart: false, version: 4 } as const;
+    const first = await broker.connect(stays);
+    await first.subscribe('t', { qos: 1 });
+    state.isBroken = true;
+    if (when === 'returns') first.disconnect();
+    else broker.broker.recheckPermissions();
+    await first.closed;
+    await broker.broker.publish({ topicName: 't', payload: 'queued', qos: 1 });
+    const second = broker.open({ version: 4 });
+    await second.connect(stays).catch(() => undefined); // it may be closed before CONNACK
+    await broker.idle();
+    expect([second.isOpen, seenBy(second)]).toEqual([false, []]);
+    state.isBroken = false;
+    const third = await broker.connect(stays);
+    await broker.idle();
+    expect([third.connack.sessionPresent, third.isOpen, seenBy(third)]).toEqual([true, true, ['t queued']]);
+  });
+
+  it('does not drop a delayed message that it has allowed', async () => {
+    const { state, authorizer } = failing();
+    await using broker = await start({ authorizer });
+    const client = await broker.connect({ keepAlive: 0 });
+    await client.subscribe('t');
+    client.publish({ topicName: '$delayed/5/t', payload: 'due', qos: 1 });
+    await client.receive('puback');
+    state.isBroken = true;
+    await broker.advance(6000);
+    expect(seenBy(client)).toEqual(['t due']);
   });
 });

@@ -15,6 +15,8 @@ export interface ClientIdentity {
   readonly peer: PeerAddress;
   /** 3 is MQTT 3.1, 4 is 3.1.1, 5 is 5.0. */
   readonly version: 3 | 4 | 5;
+  /** Set when a message that was accepted earlier comes due. The client may be offline then. */
+  readonly due?: 'will' | 'delayed message';
 }
 
 export type Verdict = 'allow' | 'deny';
@@ -24,8 +26,8 @@ export type Decision = Verdict | 'undecided';
 
 /**
  * Decides about every PUBLISH and every filter of a SUBSCRIBE. An answer at once keeps the message on the fast path; a
- * promise holds back the client's next packets, so that their order is kept. Callers treat a throw as 'deny', and a
- * promise that rejects or does not settle in time as no answer: the client keeps its message and sends it again, and a
+ * promise holds back the client's next packets, so that their order is kept. Callers treat a throw, and a promise that
+ * rejects or does not settle in time, as no answer: the client keeps its message and sends it again, and a
  * subscription is refused.
  */
 export interface Authorizer {

@@ -4,7 +4,8 @@
 //   - The access rules count, and the authorizer of the program where it answers at once. Where an answer takes time
 //     the first one stands: a will fires when it is due, in the order of what else happens. The service over HTTP is
 //     never asked again.
-//   - A throw and an unknown answer are 'deny'.
+//   - An unknown answer is 'deny'. A throw decides nothing: a due message is published, as it was allowed when it was
+//     accepted, and a subscription is 'undecided'.
 //   - What waits for a client, or is sent again, is judged by the access rules alone. An authorizer is asked about
 //     filters, and may know them by heart: a topic it has never heard of must not cost a message that was subscribed
 //     to.
@@ -16,6 +17,7 @@ import {
   both,
   bridgeAuthorizer,
   type ClientIdentity,
+  type Decision,
   reservedTopicsAuthorizer,
   type Verdict,
 } from './authorizer.js';
@@ -30,9 +32,9 @@ export interface CurrentRights {
   /** How often rights have changed: an answer that was given before the last time may be out of date. */
   readonly changes: number;
   /** Whether a will or a delayed message that comes due may be published. */
-  mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username'>, message: Will): Verdict;
+  mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username' | 'due'>, message: Will): Verdict;
   /** Whether a client may keep a subscription; `topicFilter` is without its prefix. */
-  maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Verdict;
+  maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Decision;
   /** Whether a message that waits for a client, or is sent again, may still be sent. */
   mayRead(client: ClientIdentity, topicName: string): Verdict;
   /** Whether the client has a subscription of which it may read only a part: mayRead() decides for each message. */
@@ -75,12 +77,13 @@ export class PolicyRights implements CurrentRights {
     this.#changes++;
   }
 
-  mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username'>, message: Will): Verdict {
+  mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username' | 'due'>, message: Will): Verdict {
     const packet = { ...message, dup: false, packetId: 0 };
-    return atOnce(() => this.#authorizerFor(who).mayPublish({ ...ABSENT, ...who }, message.topicName, packet));
+    const ask = () => this.#authorizerFor(who).mayPublish({ ...ABSENT, ...who }, message.topicName, packet);
+    return atOnce(ask) === 'deny' ? 'deny' : 'allow';
   }
 
-  maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Verdict {
+  maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Decision {
     return atOnce(() => this.#authorizerFor(client).maySubscribe(client, topicFilter, request));
   }
 
@@ -98,13 +101,13 @@ export class PolicyRights implements CurrentRights {
   }
 }
 
-function atOnce(question: () => unknown): Verdict {
+function atOnce(question: () => unknown): Decision {
   try {
     const answer = question();
     if (!isThenable(answer)) return answer === 'allow' ? answer : 'deny';
     answer.then(undefined, () => {}); // it comes too late either way
     return 'allow'; // the answer of the first time stands
   } catch {
-    return 'deny';
+    return 'undecided';
   }
 }

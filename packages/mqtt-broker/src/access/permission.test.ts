@@ -13,7 +13,7 @@ const CLIENT: ClientIdentity = {
 const REQUEST = { topicFilter: 'a/b', qos: 0 } as SubscriptionRequest; // what permission looks at
 
 describe('permission from an authorizer that fails', () => {
-  it('denies each time, and writes no more than twenty lines in ten seconds', async () => {
+  it('decides nothing each time, and writes no more than twenty lines in ten seconds', async () => {
     const lines: string[] = [];
     const say = (_fields: object, message: string) => lines.push(message);
     const logger = { debug: say, info: say, warn: say, error: say };
@@ -25,14 +25,14 @@ describe('permission from an authorizer that fails', () => {
       },
     };
     const permission = new Permission({ authorizer, clock, logger: logger as never, timeoutMs: 1000 });
-    for (let i = 0; i < 1000; i++) expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('deny');
+    for (let i = 0; i < 1000; i++) expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
     expect(lines).toHaveLength(20);
 
     await clock.advance(10_000);
-    expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('deny');
+    expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
     expect(lines.slice(20)).toEqual([
       expect.stringContaining('lines were left out'),
-      expect.stringContaining('denied'),
+      expect.stringContaining('did not answer'),
     ]);
   });
 

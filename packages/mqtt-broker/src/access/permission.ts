@@ -22,8 +22,8 @@ const UNANSWERED =
 
 /**
  * The authorizer, fail closed:
- *   - A throw and an unknown answer are 'deny': the same question would fail again.
- *   - A rejection and no answer in time are 'undecided': whom the authorizer asks may be back soon.
+ *   - An unknown answer is 'deny'.
+ *   - A throw, a rejection and a timeout are 'undecided': a bug or an outage must not drop an acknowledged message.
  *   - All of them are logged: some, when there are many.
  *   - An answer at once stays an answer at once: no promise on the fast path.
  */
@@ -41,7 +41,7 @@ export class Permission {
       const answer = this.#deps.authorizer.mayPublish(client, packet.topicName, packet);
       return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
     } catch (error) {
-      return this.#failed(error, client);
+      return this.#unanswered(error, client);
     }
   }
 
@@ -50,7 +50,7 @@ export class Permission {
       const answer = this.#deps.authorizer.maySubscribe(client, withoutPrefix(request.topicFilter), request);
       return answer === 'allow' || answer === 'deny' ? answer : this.#settle(answer, client);
     } catch (error) {
-      return this.#failed(error, client);
+      return this.#unanswered(error, client);
     }
   }
 

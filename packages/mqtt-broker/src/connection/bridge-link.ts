@@ -2,12 +2,12 @@
 // part of this process: it need not prove who it is, and limits and rules for clients from elsewhere do not hold for
 // it.
 
-import { bridgeAuthorizer, type ClientIdentity } from '../access/authorizer.js';
+import { bridgeAuthorizer } from '../access/authorizer.js';
 import { Permission } from '../access/permission.js';
+import type { DeliveryContext } from '../delivery/client-port.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
-import type { StoredAt } from '../log/stored-at.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
-import { ClientHooks, type ClientHooksDeps } from './client-hooks.js';
+import { ClientHooks, type ClientHooksDeps, type Recipient } from './client-hooks.js';
 import { ClientTopics } from './client-topics.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
@@ -66,11 +66,12 @@ class DatingHooks extends BridgeHooks {
     this.#now = () => deps.clock.wallTime();
   }
 
-  override maySend(client: ClientIdentity, message: DeliveredMessage, at: StoredAt | undefined): boolean | DeliveredAs {
-    const answer = super.maySend(client, message, at);
+  override maySend(client: Recipient, message: DeliveredMessage, context: DeliveryContext): boolean | DeliveredAs {
+    const answer = super.maySend(client, message, context);
     if (answer === false) return answer;
     const publishedAt = String(message.publishedAtMs || this.#now());
     const { userProperties: given = [] } = message.properties ?? {};
+    const { at } = context;
     const place = at === undefined ? [] : [[STORED_AT, `${at.shard}-${at.offset}`] as const];
     const userProperties = [...given, ...place, [PUBLISHED_AT, publishedAt] as const];
     return { ...(answer === true ? {} : answer), properties: { ...message.properties, userProperties } };

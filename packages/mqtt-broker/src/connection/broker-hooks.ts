@@ -1,8 +1,8 @@
 // Functions by which an embedding program may take part in the life of clients and messages. All are optional.
 //
-// A hook that throws is a refusal. So is one that rejects, or does not answer within `limits.permissionTimeoutMs`, but
-// for a message, which its client sends again. The log says so. One that answers without a promise keeps messages on
-// the fast path; one that is not given costs nothing.
+// A hook that throws, rejects, or does not answer within `limits.permissionTimeoutMs` refuses a connection or a
+// subscription, and leaves a message unacknowledged, so that it is sent again. The failure is logged. A hook that
+// answers without a promise keeps messages on the fast path; one that is not given costs nothing.
 
 import type { Authenticator } from '../access/authenticator.js';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
@@ -71,7 +71,12 @@ export interface BrokerHooks {
   /**
    * A message is about to be sent to a client; 'drop' keeps it from this one, and counts it, and a change of topic,
    * payload and retain is for this client alone. Called in the turn of the delivery, so there is no promise; a wide
-   * fan-out is not encoded once for all. Called again for what is sent again.
+   * fan-out is not encoded once for all. Called again for what is sent again. `message.retain` is the flag of the
+   * publisher, and `delivery.retain` the one that the client receives.
    */
-  readonly onDeliver?: (message: DeliveredMessage, client: ClientIdentity) => DeliveryAnswer;
+  readonly onDeliver?: (
+    message: DeliveredMessage,
+    client: ClientIdentity,
+    delivery?: { readonly retain: boolean },
+  ) => DeliveryAnswer;
 }

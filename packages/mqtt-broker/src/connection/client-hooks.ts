@@ -1,8 +1,8 @@
 // Asks the hooks of an embedding program, so that their mistakes let no client through.
 //
-// - A throw and an answer of no known form (hook-answers.ts) are refusals: the same question would fail again.
-// - A rejection and no answer in time decide nothing about a message or a subscription, as with an authorizer
-//   (permission.ts): whom the hook asks may be back soon. A CONNECT is refused.
+// - An answer of no known form (hook-answers.ts) is a refusal.
+// - A throw, a rejection and a timeout decide nothing about a message or a subscription, as with an authorizer
+//   (permission.ts): a bug must not drop an acknowledged message. A CONNECT is refused.
 // - All of them are logged: some, when there are many.
 // - An answer at once stays an answer at once: no promise on the fast path.
 
@@ -12,9 +12,10 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
 import { isThenable, settledInTime, tell } from '../access/foreign-code.js';
+import type { DeliveryContext, SessionPort } from '../delivery/client-port.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/local-message.js';
-import type { StoredAt } from '../log/stored-at.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
 import type { BrokerHooks, ConnectionEnd, ConnectRequest } from './broker-hooks.js';
 import { changedDelivery, changedPacket, changedRequest } from './hook-answers.js';
 import { isRedirect, type Redirect } from './redirect.js';
@@ -29,7 +30,7 @@ export interface ClientHooksDeps {
 
 interface Question<Answer> {
   readonly hook: keyof BrokerHooks;
-  /** The answer for a rejection, and for no answer in time. */
+  /** The outcome of a throw, a rejection and a timeout. */
   readonly unanswered: Answer | 'deny';
   readonly client: ClientIdentity;
   readonly ask: () => unknown;
@@ -41,8 +42,17 @@ interface Question<Answer> {
 export type Changed<Packet> = Packet | Exclude<Decision, 'allow'>;
 
 const UNANSWERED =
-  'a hook did not answer: clients keep what they publish at QoS 1 and 2, are disconnected and send it again; ' +
+  'a hook failed or did not answer: publishers at QoS 1 and 2 are disconnected and send the message again; ' +
   'QoS 0 is dropped, and subscriptions are refused';
+const UNDELIVERED =
+  'the onDeliver hook threw: a persistent session keeps a message of QoS 1 or 2, and its client is disconnected; ' +
+  'other messages are dropped';
+
+/** A client that messages are delivered to. */
+export interface Recipient extends ClientIdentity, Pick<SessionPort, 'outbox' | 'disconnect'> {
+  /** 0 for a session that ends with its connection. */
+  readonly sessionExpiryAsked: number;
+}
 
 export class ClientHooks {
   readonly #deps: ClientHooksDeps;
@@ -106,9 +116,9 @@ export class ClientHooks {
     return this.#ask<Changed<SubscriptionRequest>>({ hook: 'onSubscribe', unanswered: 'undecided', client, ask, read });
   }
 
-  maySend(client: ClientIdentity, message: DeliveredMessage, _at: StoredAt | undefined): boolean | DeliveredAs {
+  maySend(client: Recipient, message: DeliveredMessage, { retain }: DeliveryContext): boolean | DeliveredAs {
     try {
-      const answer: unknown = this.#deps.hooks.onDeliver?.(message, client);
+      const answer: unknown = this.#deps.hooks.onDeliver?.(message, client, { retain });
       if (answer === undefined || answer === 'send') return true;
       if (answer === 'drop') return false;
       const isLate = isThenable(answer);
@@ -116,10 +126,19 @@ export class ClientHooks {
       if (change !== undefined) return change;
       if (isLate) answer.then(undefined, () => {}); // nobody waits for it: its rejection must not end the process
       this.#failed('onDeliver', client, `it answered neither 'send' nor 'drop' nor a change, at once`);
+      return false;
     } catch (error) {
-      this.#failed('onDeliver', client, error);
+      this.#failures.say({ clientId: client.clientId, hook: 'onDeliver', error: errorMessage(error) }, UNDELIVERED);
+      return message.qos > 0 && client.sessionExpiryAsked > 0 && this.#leaveInFlight(client);
     }
-    return false;
+  }
+
+  /** The delivery completes into a closed outbox: the message is in flight without being sent, and is sent again. */
+  #leaveInFlight(client: Recipient): true {
+    client.outbox.flush();
+    client.outbox.close();
+    this.#deps.clock.setImmediate(() => client.disconnect(ReasonCode.serverBusy, 'the onDeliver hook threw'));
+    return true;
   }
 
   #ask<Answer>(question: Question<Answer>): Answer | 'deny' | Promise<Answer | 'deny'> {
@@ -136,7 +155,7 @@ export class ClientHooks {
       // what was answered at once needs no promise
       return isThenable(answer) ? settledInTime(answer, this.#deps, { read: judge, failed }) : judge(answer);
     } catch (error) {
-      return refused(error);
+      return failed(error);
     }
   }
 

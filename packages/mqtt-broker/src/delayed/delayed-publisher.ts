@@ -470,7 +470,8 @@ export class DelayedPublisher {
     const { rights, stats } = this.#deps;
     if (publisherId === '') return true; // code in this process
     const who = { clientId: publisherId, username: publisherName };
-    if (rights.mayPublish(who, { topicName, payload, qos, retain, properties }) === 'allow') return true;
+    const message = { topicName, payload, qos, retain, properties };
+    if (rights.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
     stats.drop('revoked', { client: publisherId, topic: topicName });
     this.#refusals.say({ ...who, topic: topicName }, 'a delayed message is not published: its client may not any more');
     return false;

@@ -26,7 +26,7 @@ export interface SessionPort extends ClientIdentity {
    * Whether an embedding program lets a message go to this client, or what it makes of it; undefined when it does not
    * look at them.
    */
-  readonly maySend: ((message: DeliveredMessage, at: StoredAt | undefined) => boolean | DeliveredAs) | undefined;
+  readonly maySend: ((message: DeliveredMessage, context: DeliveryContext) => boolean | DeliveredAs) | undefined;
   /** Set where a program follows this client. */
   observer?: ClientObserver | undefined;
   /**
@@ -54,4 +54,12 @@ export interface SessionPort extends ClientIdentity {
   resumeReading(): void;
   /** Sends DISCONNECT where the version has one, then closes. */
   disconnect(reason: ReasonCode, text?: string): void;
+}
+
+/** The circumstances of one delivery. */
+export interface DeliveryContext {
+  /** Undefined for a message that is not in the log. */
+  readonly at: StoredAt | undefined;
+  /** The RETAIN flag that the client receives. */
+  readonly retain: boolean;
 }

@@ -516,7 +516,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
       return;
     }
     const { message: asPublished, terms } = this.#asSent(found, entry, link);
-    const message = asChanged(link.port, { message: asPublished, at: entry.at }, this.#deps.stats);
+    const message = asChanged(link.port, { message: asPublished, terms, at: entry.at }, this.#deps.stats);
     if (message === undefined) {
       this.#giveUp(entry);
       return;

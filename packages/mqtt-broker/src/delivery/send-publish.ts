@@ -89,10 +89,10 @@ function asAllowed(port: SessionPort, sending: Sending, stats: DeliveryStats): O
 /** The message as the embedding program changes it for this client; undefined where the program keeps it back. */
 export function asChanged(
   { maySend, clientId }: SessionPort,
-  { message, at }: Pick<Sending, 'message' | 'at'>,
+  { message, terms, at }: Sending,
   stats: DeliveryStats,
 ): OutgoingMessage | undefined {
-  const answer = maySend === undefined ? true : maySend(message, at);
+  const answer = maySend?.(message, { at, retain: message.retain && terms.retainAsPublished }) ?? true;
   if (answer === true) return message;
   if (answer !== false) return message.changed(answer);
   stats.drop('hook', { client: clientId, topic: message.topicName });

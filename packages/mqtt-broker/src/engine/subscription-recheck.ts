@@ -14,6 +14,7 @@ import { inPortions, PortionedLoop } from '@robustmq/stdx/portioned-loop';
 import type { CurrentRights } from '../access/current-rights.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { EventLog } from '../insight/event-log.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import type { Session } from '../session/session.js';
@@ -134,16 +135,19 @@ export class SubscriptionRecheck {
 
   #withdraw(session: Session, port: SessionPort, topicFilters: readonly string[]): readonly string[] {
     const { rights, subscriptions, logger, events } = this.#deps;
-    const ended = subscriptions.withdrawWhere(
-      session,
-      topicFilters,
-      ({ record, target }) => rights.maySubscribe(port, target.filter, record) !== 'allow',
-    );
+    let isUndecided = false;
+    const ended = subscriptions.withdrawWhere(session, topicFilters, ({ record, target }) => {
+      const decision = rights.maySubscribe(port, target.filter, record);
+      isUndecided ||= decision === 'undecided';
+      return decision === 'deny';
+    });
     const { clientId: client, username: user } = port;
     for (const topic of ended.slice(0, EVENTS_MAX))
       events.add('refused', { client, user, topic, action: 'subscribe', reason: WITHDRAWN });
     // A crash before it is kept brings them back, to be asked for again.
     if (ended.length > 0 && session.lifetime === 'durable') void session.note(logger, 'subscriptions');
+    // The session keeps its queue, and the client receives none of it until the authorizer answers.
+    if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'the authorizer threw while it checked a subscription');
     return ended;
   }
 

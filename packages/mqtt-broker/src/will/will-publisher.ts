@@ -196,7 +196,7 @@ export class WillPublisher {
 
   /** Whether its client may still publish it: the right may have gone since CONNECT. */
   #mayPublish({ session: { clientId }, record: { will, username } }: DueWill): boolean {
-    if (this.#deps.rights.mayPublish({ clientId, username }, will) === 'allow') return true;
+    if (this.#deps.rights.mayPublish({ clientId, username, due: 'will' }, will) === 'allow') return true;
     this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
     const fields = { clientId, username, topic: will.topicName };
     this.#refusals.say(fields, 'a will is not published: its client may not any more');
