@@ -17,6 +17,7 @@ import type { AedesEvents } from './aedes/events.js';
 import { hooksFor } from './aedes/handler-hooks.js';
 import { asMessage, ofGiven, type PublishInput } from './aedes/packets.js';
 import { peerOfRequest } from './aedes/peer-of-request.js';
+import { PendingWills } from './aedes/pending-wills.js';
 import { openPlace } from './aedes-cluster.js';
 import { type AedesOptions, brokerOptionsOf, DEFAULTS, ignoredOptions, STANDARD_HANDLERS } from './aedes-options.js';
 import type { Broker } from './broker.js';
@@ -50,11 +51,15 @@ export type { PublishInput } from './aedes/packets.js';
 export type { AedesCluster } from './aedes-cluster.js';
 export type { AedesOptions } from './aedes-options.js';
 
+const AEDES_VERSION = '1.2.0';
+
 type Done = (error?: Error) => void;
 type Deliver = (packet: AedesPublishPacket, done: () => void) => void;
 
 export class Aedes extends EventEmitter<AedesEvents> implements ClientOwner {
   readonly id: string;
+  /** The version of aedes whose API this class has. */
+  readonly version: string = AEDES_VERSION;
   readonly keepaliveLimit: number;
   readonly maxClientsIdLength: number;
   preConnect: Handlers['preConnect'];
@@ -79,6 +84,7 @@ export class Aedes extends EventEmitter<AedesEvents> implements ClientOwner {
   /** Clients by the address object of their connection: each connection has its own. */
   readonly #byPeer = new WeakMap<PeerAddress, Client>();
   readonly #subscribed = new Map<Deliver, Map<string, () => void>>();
+  readonly #wills = new PendingWills();
   #published: Handlers['published'];
   #broker: Broker | undefined;
   #place: Awaited<ReturnType<typeof openPlace>> | undefined;
@@ -140,7 +146,7 @@ export class Aedes extends EventEmitter<AedesEvents> implements ClientOwner {
     const find = (peer: PeerAddress) => this.#byPeer.get(peer);
     return createBroker({
       ...brokerOptionsOf(options),
-      hooks: hooksFor(this, find),
+      hooks: hooksFor(this, find, this.#wills),
       newClientId: options.newClientId ?? (() => `aedes_${randomUUID()}`),
       control: (registry) => controlFor(registry, this, (peer) => find(peer) ?? this.#newClient(peer)),
       ...(cluster && { cluster }),
@@ -158,6 +164,7 @@ export class Aedes extends EventEmitter<AedesEvents> implements ClientOwner {
     const { heartbeatInterval = DEFAULTS.heartbeatInterval } = this.#options;
     this.#heartbeat = systemClock.setTimer(heartbeatInterval, () => {
       this.announce('heartbeat', this.id);
+      this.#wills.expire(systemClock.now());
       this.#beatLater();
     });
   }
@@ -275,7 +282,7 @@ export class Aedes extends EventEmitter<AedesEvents> implements ClientOwner {
     if (this.#broker === undefined || this.#stopHearing !== undefined) return;
     const listener = (message: DeliveredMessage) => {
       const { publisherId = '' } = message;
-      const client = this.clients[publisherId] ?? null;
+      const client = this.clients[publisherId] ?? this.#wills.take(publisherId, message.topicName) ?? null;
       // among other brokers this may be a message of one of their clients, which is told of there
       const isOurs = client !== null || this.broker.cluster === undefined;
       return isOurs && publisherId !== '' ? this.#onPublished(message, client) : undefined;
@@ -323,6 +330,7 @@ export class Aedes extends EventEmitter<AedesEvents> implements ClientOwner {
   onLeft(client: Client): void {
     if (this.clients[client.id] === client) delete this.clients[client.id];
     this.connectedClients--;
+    this.#wills.add(client, systemClock.now());
     if (client.clean) client.onUnsubscribed(Object.keys(client.subscriptions)); // they end with its session
     this.tell('clientDisconnect', client);
     this.announce('disconnect/clients', client.id);

@@ -155,6 +155,50 @@ describe('The handlers', () => {
     expect(await first).toBe('yes lost');
   });
 
+  it.each([true, false])(
+    'authorizePublish and the event publish name the client of a will, clean: %s',
+    async (clean) => {
+      const aedes = await start({
+        authorizePublish: (client, { topic }, done) => done(topic === `of/${client?.id}` ? null : new Error('no')),
+      });
+      const published = told<string | undefined>((done) =>
+        aedes.on('publish', ({ topic }, client) => topic === 'of/ann' && done(client?.id)),
+      );
+      const will = { topic: 'of/ann', payload: Buffer.from('lost') };
+      (await connect(aedes, { clientId: 'ann', clean, will })).stream.destroy();
+      expect(await published).toBe('ann');
+    },
+  );
+
+  it('authorizeForward sees retain only for messages that were retained before the subscription', async () => {
+    const aedes = await start();
+    const seen: string[] = [];
+    aedes.authorizeForward = (_client, packet) => {
+      seen.push(`${packet.payload} ${packet.retain}`);
+      return packet;
+    };
+    await told((done) => aedes.publish({ topic: 't', payload: 'old', qos: 1, retain: true }, done));
+    const client = await connect(aedes);
+    const old = nextMessage(client);
+    await client.subscribeAsync('t');
+    await old;
+    const live = nextMessage(client);
+    aedes.publish({ topic: 't', payload: 'new', retain: true });
+    await live;
+    expect(seen).toEqual(['old true', 'new false']);
+  });
+
+  it('a resumed session shows its subscriptions from the event client on', async () => {
+    const aedes = await start();
+    const first = await connect(aedes, { clientId: 'ann', clean: false });
+    await first.subscribeAsync('a/#', { qos: 1 });
+    await first.endAsync();
+    const shown = told((done) => aedes.once('client', ({ subscriptions }: Client) => done({ ...subscriptions })));
+    await connect(aedes, { clientId: 'ann', clean: false });
+    const expected = { 'a/#': { topic: 'a/#', qos: 1 } };
+    expect([await shown, { ...aedes.clients['ann']?.subscriptions }]).toEqual([expected, expected]);
+  });
+
   it('authorizeSubscribe names another topic, or grants nothing', async () => {
     const aedes = await start();
     aedes.authorizeSubscribe = (client, subscription, done) => {

@@ -59,6 +59,11 @@ const WAITING_MAX = 1000;
 /** The answer of SUBACK of MQTT 3 to what is refused. */
 const REFUSED = 128;
 
+interface WillTerms {
+  readonly topicName: string;
+  readonly delaySeconds: number;
+}
+
 interface Waiting {
   readonly act: (link: LinkToSession) => void;
   readonly done: Done;
@@ -102,6 +107,8 @@ export class Client extends EventEmitter implements ClientObserver {
   emptiedAtMs = 0;
   /** The reason for the end of the connection: the socket has failed, or the program closes it. */
   failure: Error | undefined;
+  /** Topic and delay of its will; not its payload, which is a view of the socket's buffer. */
+  willTerms: WillTerms | undefined;
   /** Ends the connection. */
   onClosing: () => void;
   #link: LinkToSession | undefined;
@@ -213,7 +220,8 @@ export class Client extends EventEmitter implements ClientObserver {
   // Called by the broker with news of the client.
 
   /** Called when the client's CONNECT has come. */
-  begin({ clientId, cleanStart, protocolVersion }: ConnectPacket): void {
+  begin({ clientId, cleanStart, protocolVersion, will }: ConnectPacket): void {
+    this.willTerms = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
     this.id = clientId;
     this.clean = cleanStart;
     this.version = protocolVersion;
@@ -222,10 +230,19 @@ export class Client extends EventEmitter implements ClientObserver {
   join(link: LinkToSession, port: SessionPort): void {
     this.#link = link;
     port.observer = this;
+    this.#restoreSubscriptions();
+  }
+
+  /** A resumed session brings its subscriptions. */
+  #restoreSubscriptions(): void {
+    for (const filter of Object.keys(this.subscriptions)) delete this.subscriptions[filter];
+    for (const request of this.#link?.subscriptions?.() ?? [])
+      this.subscriptions[request.topicFilter] = asSubscription(request, this.version);
   }
 
   /** CONNACK was written. */
   ready(): void {
+    this.#restoreSubscriptions(); // authorizeSubscribe may have ended some
     this.connecting = false;
     this.connected = true;
     const waiting = this.#waiting;

@@ -13,10 +13,11 @@ import type { PeerAddress } from '../transport/transport.js';
 import { calledBack } from './called-back.js';
 import type { Client, ClientOwner } from './client.js';
 import { asPublish, asSubscription, changeOf, ofSubscription } from './packets.js';
+import type { PendingWills } from './pending-wills.js';
 
 type FindClient = (peer: PeerAddress) => Client | undefined;
 
-export function hooksFor(owner: ClientOwner, find: FindClient): BrokerHooks {
+export function hooksFor(owner: ClientOwner, find: FindClient, wills: PendingWills): BrokerHooks {
   return {
     onPublish: (packet, { peer }) => {
       const client = find(peer);
@@ -30,8 +31,8 @@ export function hooksFor(owner: ClientOwner, find: FindClient): BrokerHooks {
       const client = find(peer);
       return client === undefined ? 'deny' : judgeSubscribe(owner, client, request);
     },
-    onDeliver: (message, { peer }) => forwarded(owner, find(peer), message),
-    authorizer: authorizerFor(owner, find),
+    onDeliver: (message, { peer }, delivery) => forwarded(owner, find(peer), message, delivery?.retain === true),
+    authorizer: authorizerFor(owner, find, wills),
   };
 }
 
@@ -87,27 +88,30 @@ function askToSubscribe<Answer>(
 /** A handler may call back with anything else to refuse. */
 const isSubscription = (allowed: unknown): allowed is Subscription => typeof allowed === 'object' && allowed !== null;
 
-function forwarded(owner: ClientOwner, client: Client | undefined, message: DeliveredMessage): DeliveryAnswer {
+/** As in aedes, the handler sees `retain` as the client receives it, not as the message was published. */
+function forwarded(
+  owner: ClientOwner,
+  client: Client | undefined,
+  message: DeliveredMessage,
+  retain: boolean,
+): DeliveryAnswer {
   if (client === undefined) return 'drop';
-  const { publishedAtMs = 0, retain } = message;
+  const { publishedAtMs = 0, topicName, payload } = message;
   if (publishedAtMs > 0 && publishedAtMs < client.emptiedAtMs && !retain) return 'drop';
   if (!owner.seesDeliveries) return 'send';
-  const packet = owner.numbered(message);
-  const allowed = owner.authorizeForward(client, packet);
-  return allowed ? (changeOf(message, allowed) ?? 'send') : 'drop';
+  const allowed = owner.authorizeForward(client, { ...owner.numbered(message), retain });
+  return allowed ? (changeOf({ topicName, payload, retain }, allowed) ?? 'send') : 'drop';
 }
 
-function authorizerFor(owner: ClientOwner, find: FindClient): Authorizer {
+function authorizerFor(owner: ClientOwner, find: FindClient, wills: PendingWills): Authorizer {
   const isJudged = ({ peer }: ClientIdentity) => find(peer)?.connected === true;
   return {
     mayPublish: (identity, topicName, packet) => {
-      if (isJudged(identity)) return 'allow';
-      const connecting = find(identity.peer);
-      const client = connecting ?? owner.clients[identity.clientId] ?? null;
-      const verdict = calledBack<[(Error | null)?], Verdict>(
-        (done) => owner.authorizePublish(client, asPublish({ ...packet, topicName }), done),
-        (error) => (error ? 'deny' : 'allow'),
-      );
+      if (isJudged(identity) || identity.due === 'delayed message') return 'allow';
+      const { peer, clientId } = identity;
+      const connecting = find(peer);
+      const client = connecting ?? wills.clientOf(clientId) ?? owner.clients[clientId] ?? null;
+      const verdict = judgeWill(owner, client, { ...packet, topicName });
       // A will is judged when it is due; but an answer that takes time then comes too late.
       return connecting === undefined || isThenable(verdict) ? verdict : 'allow';
     },
@@ -119,4 +123,17 @@ function authorizerFor(owner: ClientOwner, find: FindClient): Authorizer {
       );
     },
   };
+}
+
+/** A throw refuses: unlike other due messages, this will has not been allowed before. */
+function judgeWill(owner: ClientOwner, client: Client | null, will: PublishPacket): Verdict | Promise<Verdict> {
+  try {
+    return calledBack<[(Error | null)?], Verdict>(
+      (done) => owner.authorizePublish(client, asPublish(will), done),
+      (error) => (error ? 'deny' : 'allow'),
+    );
+  } catch (error) {
+    if (client?.connecting === true) throw error; // logged, and CONNECT is refused
+    return 'deny';
+  }
 }

@@ -18,7 +18,13 @@ import type { ToldReadings } from '../cluster/told-readings.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/local-message.js';
 import type { BacklogKinds } from '../limits/backlog.js';
-import type { ConnectPacket, PublishPacket, SubscribePacket, UnsubscribePacket } from '../protocol/packets.js';
+import type {
+  ConnectPacket,
+  PublishPacket,
+  SubscribePacket,
+  SubscriptionRequest,
+  UnsubscribePacket,
+} from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { AckNumbers } from '../publish/ack-waits.js';
 import type { ConsumeOptions, StreamMessage } from '../streams/stream-consumers.js';
@@ -86,6 +92,8 @@ export interface LinkToSession {
   onPubcomp(packetId: number, reason: ReasonCode): void;
   /** `refusals[i]` refuses the i-th filter; undefined, or no list, permits it. There is no SUBACK to NO_PACKET. */
   onSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): void;
+  /** The subscriptions that the session has. */
+  subscriptions?(): readonly SubscriptionRequest[];
   /** A packet id of NO_PACKET gets no UNSUBACK. */
   onUnsubscribe(packet: UnsubscribePacket): void;
   /**

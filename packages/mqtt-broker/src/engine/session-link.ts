@@ -23,7 +23,13 @@ import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import { ackFirstByte, encodeAck, type WireProfile } from '../protocol/encode.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { PacketType, type PublishPacket, type SubscribePacket, type UnsubscribePacket } from '../protocol/packets.js';
+import {
+  PacketType,
+  type PublishPacket,
+  type SubscribePacket,
+  type SubscriptionRequest,
+  type UnsubscribePacket,
+} from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
 import type { PublishPath } from '../publish/publish-path.js';
@@ -108,6 +114,10 @@ export class SessionLink implements LinkToSession, LinkToClient {
 
   get isStarted(): boolean {
     return this.#state === 'started';
+  }
+
+  subscriptions(): readonly SubscriptionRequest[] {
+    return Array.from(this.session.subscriptions.values(), ({ record }) => record);
   }
 
   start(): void {

@@ -1,0 +1,45 @@
+// Remembers clients that have disconnected until their will is published: handlers and events name its client.
+
+import type { Client } from './client.js';
+
+/** Beyond this many the oldest are forgotten, and their wills have the client null, as after a restart. */
+const CLIENTS_MAX = 100_000;
+/** Covers the retries of a will that storage does not accept. */
+const GRACE_MS = 90_000;
+
+interface PendingWill {
+  readonly client: Client;
+  readonly topicName: string;
+  readonly untilMs: number;
+}
+
+export class PendingWills {
+  readonly #byClientId = new Map<string, PendingWill>();
+
+  add(client: Client, nowMs: number): void {
+    if (client.willTerms === undefined) return;
+    const { topicName, delaySeconds } = client.willTerms;
+    const untilMs = nowMs + delaySeconds * 1000 + GRACE_MS;
+    this.#byClientId.delete(client.id);
+    this.#byClientId.set(client.id, { client, topicName, untilMs });
+    if (this.#byClientId.size <= CLIENTS_MAX) return;
+    const [oldest = ''] = this.#byClientId.keys();
+    this.#byClientId.delete(oldest);
+  }
+
+  clientOf(clientId: string): Client | undefined {
+    return this.#byClientId.get(clientId)?.client;
+  }
+
+  /** Returns the client, and forgets it, if a message to this topic is its will. */
+  take(clientId: string, topicName: string): Client | undefined {
+    const pending = this.#byClientId.get(clientId);
+    if (pending?.topicName !== topicName) return undefined;
+    this.#byClientId.delete(clientId);
+    return pending.client;
+  }
+
+  expire(nowMs: number): void {
+    for (const [clientId, { untilMs }] of this.#byClientId) if (untilMs <= nowMs) this.#byClientId.delete(clientId);
+  }
+}
