@@ -16,13 +16,14 @@ const EVERYWHERE = ['0.0.0.0', '::'];
  *
  *   const broker = await createBroker({ port: 1883, directory: './mqtt-data' });
  *
- * Errors: INVALID_OPTION, those of startBroker(), and the signal's reason. Nothing is left open then.
+ * Errors: INVALID_OPTION, DIRECTORY_IN_USE, those of startBroker(), and the signal's reason. Nothing is left open then.
  */
 export function createBroker(): Promise<Broker>;
 export function createBroker(options: CreateBrokerOptions): Promise<Broker>;
 export async function createBroker(given: CreateBrokerOptions = {}): Promise<Broker> {
-  const options = withoutNulls(given);
-  const warnings = checkOptions(options);
+  const present = without(given, (_, value) => value === null); // the absent value of JSON and of databases
+  const { warnings, foreign } = checkOptions(present);
+  const options = without(present, (name) => foreign.includes(name));
   const { signal, port, host, directory, storage, meta, logger: givenLogger, ...others } = options;
   signal?.throwIfAborted();
   const logger = givenLogger === undefined ? standardLog() : loggerOf(givenLogger);
@@ -62,11 +63,13 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   return broker;
 }
 
-/** null is what JSON and databases have for a value that is absent. */
-function withoutNulls(options: CreateBrokerOptions): CreateBrokerOptions {
+function without(
+  options: CreateBrokerOptions,
+  isLeftOut: (name: string, value: unknown) => boolean,
+): CreateBrokerOptions {
   const entries = Object.entries(options ?? {});
-  if (entries.every(([, value]) => value !== null)) return options;
-  return Object.fromEntries(entries.filter(([, value]) => value !== null));
+  const kept = entries.filter(([name, value]) => !isLeftOut(name, value));
+  return kept.length === entries.length ? options : Object.fromEntries(kept);
 }
 
 /** A program may name its port twice: in an object that it spreads, and in `listeners`. */

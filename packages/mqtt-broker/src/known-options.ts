@@ -5,6 +5,7 @@ import { nearestKey } from '@robustmq/stdx/nearest-key';
 import { type AclOptions, AUTH_METHODS, type AuthOptions } from './access/auth-options.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
+import { WaitingMemory } from './delivery/waiting-memory.js';
 import { ENGINE_OPTIONS } from './engine/engine-options.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, FLAPPING_OPTIONS } from './limits/option-tables.js';
 import type { ListenerOptions } from './options.js';
@@ -15,6 +16,8 @@ interface Kind {
   readonly isLegal: (value: unknown) => boolean;
   /** `a function`: what is legal, for people. */
   readonly legal: string;
+  /** Connects the broker to the server. A value of another kind is the program's own setting of the same name. */
+  readonly isInternal?: true;
 }
 
 /** Every name of a type: the compiler says which one is missing here. */
@@ -51,6 +54,7 @@ const oneOf = (...words: readonly string[]): Kind => ({
   isLegal: (value) => words.some((word) => word === value),
   legal: `one of ${words.join(', ')}`,
 });
+const internal = (kind: Kind): Kind => ({ ...kind, isInternal: true });
 
 const BROKER: KindsOf<CreateBrokerOptions> = {
   port: ANY,
@@ -78,17 +82,17 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   signal: OBJECT,
   prng: OBJECT,
   newClientId: FUNCTION,
-  control: FUNCTION,
-  access: OBJECT,
-  rights: OBJECT,
-  bans: OBJECT,
-  ownership: OBJECT,
-  waiting: OBJECT,
-  reached: OBJECT,
-  soleUntilMs: FUNCTION,
-  soleUntilWallMs: FUNCTION,
-  cluster: OBJECT,
-  datedBy: oneOf('this machine', 'several machines'),
+  control: internal(FUNCTION),
+  access: internal(having('rulesWith')),
+  rights: internal(having('mayRead')),
+  bans: internal(having('onChange')),
+  ownership: internal(having('refresh')),
+  waiting: internal({ ...OBJECT, isLegal: (value) => value instanceof WaitingMemory }),
+  reached: internal(having('countOf')),
+  soleUntilMs: internal(FUNCTION),
+  soleUntilWallMs: internal(FUNCTION),
+  cluster: internal(having('onLost')),
+  datedBy: internal(oneOf('this machine', 'several machines')),
 };
 
 const AUTH: KindsOf<AuthOptions> = {
@@ -158,14 +162,24 @@ const TLS: KindsOf<TlsOptions> = {
   minVersion: oneOf('TLSv1.2', 'TLSv1.3'),
 };
 
+/** Groups in which a misspelt name would turn off a security check. */
+const SECURITY_GROUPS = /^(hooks|auth(\.acl)?|listeners\[\d+\]\.tls)$/;
+
+export interface OptionFindings {
+  /** One for each name that has no effect. */
+  readonly warnings: string[];
+  /** Paths of values that are the program's own, although an internal option has their name. */
+  readonly foreign: string[];
+}
+
 /**
- * Refuses values of another kind, and unknown names that are near to one that was probably meant. Returns a warning for
- * each other unknown name: a program may keep more in an object than the options of its broker. Errors: INVALID_OPTION.
+ * Refuses values of another kind, and misspelt security options. Any other unknown name gets a warning: a program may
+ * pass its own configuration along with the options. Errors: INVALID_OPTION.
  */
-export function checkOptions(options: unknown): string[] {
-  const warnings: string[] = [];
+export function checkOptions(options: unknown): OptionFindings {
+  const findings: OptionFindings = { warnings: [], foreign: [] };
   const check = (group: unknown, place: string, kinds: Readonly<Record<string, Kind>>) =>
-    checkGroup(group, { place, kinds, warnings });
+    checkGroup(group, { place, kinds, ...findings });
   const given = check(options, '', BROKER);
   check(given['limits'], 'limits', anyOf(Object.keys(CONNECTION_OPTIONS)));
   check(given['engine'], 'engine', ENGINE);
@@ -179,37 +193,39 @@ export function checkOptions(options: unknown): string[] {
     const named = check(listener, `listeners[${i}]`, LISTENER);
     check(named['tls'], `listeners[${i}].tls`, TLS);
   }
-  return warnings;
+  return findings;
 }
 
 type Group = Readonly<Record<string, unknown>>;
 
-interface Checked {
+interface Checked extends OptionFindings {
   /** The path of the group of options; empty for the options themselves. */
   readonly place: string;
   readonly kinds: Readonly<Record<string, Kind>>;
-  readonly warnings: string[];
 }
 
-function checkGroup(group: unknown, { place, kinds, warnings }: Checked): Group {
+function checkGroup(group: unknown, { place, kinds, warnings, foreign }: Checked): Group {
   if (group === undefined) return {};
   const holder = place === '' ? 'createBroker()' : place;
   if (!OBJECT.isLegal(group))
     throw new MqttError('INVALID_OPTION', `${holder} has ${describe(group)}: an object with options is legal`);
   const values = group as Group; // an object, as was just seen
-  const known = Object.keys(kinds);
+  const known = Object.keys(kinds).filter((name) => kinds[name]?.isInternal !== true);
   for (const name in values) {
     const value = values[name];
     if (value === undefined) continue;
     const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
     const path = place === '' ? name : `${place}.${name}`;
-    if (kind === undefined) {
-      const nearest = nearestKey(name, known);
-      const unknown = `${holder} has no option ${name}`;
-      if (nearest !== undefined) throw new MqttError('INVALID_OPTION', `${unknown}: did you mean ${nearest}?`);
-      warnings.push(`${unknown}, so it has no effect: there are ${known.join(', ')}`);
-    } else if (!kind.isLegal(value))
+    if (kind?.isLegal(value)) continue;
+    if (kind !== undefined && kind.isInternal !== true)
       throw new MqttError('INVALID_OPTION', `${path} is ${describe(value)}: ${kind.legal} is legal`);
+    if (kind !== undefined) foreign.push(path);
+    const nearest = nearestKey(name, known);
+    const unknown = `${holder} has no option ${name}`;
+    const advice = nearest === undefined ? `there are ${known.join(', ')}` : `did you mean ${nearest}?`;
+    if (nearest !== undefined && SECURITY_GROUPS.test(place))
+      throw new MqttError('INVALID_OPTION', `${unknown}: ${advice}`);
+    warnings.push(`${unknown}, so it has no effect: ${advice}`);
   }
   return values;
 }

@@ -1,10 +1,12 @@
 // Storage and metadata for a program that brings none: in a directory, or in memory.
 
+import { access, constants, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { assert } from '@robustmq/stdx/assert';
 import { systemClock } from '@robustmq/stdx/clock';
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LevelShardStorage, MemoryShardStorage, type ShardStorage } from '@robustmq/storage-adapter';
 import { MqttError } from './protocol/errors.js';
@@ -25,11 +27,12 @@ export interface Stores {
 /** The identity of a node that is alone, so every directory may have the same one. */
 const NODE = { nodeId: 1, clusterName: 'embedded' } as const;
 
-/** Errors: INVALID_OPTION; StorageError and MetaError of what is in the directory. */
+/** Errors: INVALID_OPTION, DIRECTORY_IN_USE; StorageError and MetaError of what is in the directory. */
 export async function openStores(given: GivenStores, logger: Logger): Promise<Stores> {
   const { directory, storage, meta } = given;
   if (storage !== undefined && meta !== undefined) return { storage, meta, close: async () => {} };
   if (directory === undefined) return inMemory(given, logger);
+  await prepareDirectory(directory);
   const ownMeta = meta === undefined ? await openMeta(join(directory, 'meta'), logger) : undefined;
   try {
     const ownStorage =
@@ -53,10 +56,26 @@ export async function openStores(given: GivenStores, logger: Logger): Promise<St
   }
 }
 
+async function prepareDirectory(directory: string): Promise<void> {
+  try {
+    await mkdir(directory, { recursive: true, mode: 0o750 });
+    await access(directory, constants.W_OK | constants.X_OK);
+  } catch (cause) {
+    const isFile = Reflect.get(Object(cause), 'code') === 'EEXIST';
+    const why = isFile ? 'is a file' : `cannot be created or written (${errorMessage(cause)})`;
+    const message = `directory is ${JSON.stringify(directory)}, which ${why}: name a directory that this process may write`;
+    throw new MqttError('INVALID_OPTION', message, { cause });
+  }
+}
+
 /** Loaded when it is needed: it brings gRPC and LevelDB, which other programs can do without. */
 async function openMeta(dataDirectory: string, logger: Logger) {
   const { startMeta } = await import('@robustmq/meta-raft');
-  return await startMeta({ ...NODE, dataDirectory }, { logger });
+  return await startMeta({ ...NODE, dataDirectory }, { logger }).catch((error: unknown) => {
+    const lock = error instanceof CodedError ? error.cause : undefined;
+    const isInUse = lock instanceof CodedError && lock.code === 'DIRECTORY_IN_USE';
+    throw isInUse ? new MqttError('DIRECTORY_IN_USE', lock.message, { cause: error }) : error;
+  });
 }
 
 function inMemory({ storage, meta }: GivenStores, logger: Logger): Stores {

@@ -96,17 +96,19 @@ describe('with a directory', () => {
     const port = taken.addresses[0]?.port ?? 0;
     await expect(createBroker({ port, directory, logger: quiet })).rejects.toMatchObject({ code: 'ADDRESS_IN_USE' });
     await using _first = await createBroker({ directory, logger: quiet });
-    await expect(createBroker({ directory, logger: quiet })).rejects.toThrow(/in use/);
+    await expect(createBroker({ directory, logger: quiet })).rejects.toMatchObject({
+      code: 'DIRECTORY_IN_USE',
+      next: 'later',
+      message: expect.stringContaining('in use'),
+      cause: { code: 'DIRECTORY_MISMATCH' },
+    });
   });
 });
 
 describe('options', () => {
   it.each([
-    [{ prot: 1883 }, /createBroker\(\) has no option prot: did you mean port\?/],
-    [{ limits: { conectionsMax: 5 } }, /limits has no option conectionsMax: did you mean connectionsMax\?/],
     [{ hooks: { onPubish: () => 'deny' } }, /hooks has no option onPubish: did you mean onPublish\?/],
     [{ auth: { anonymus: 'nowhere' } }, /auth has no option anonymus: did you mean anonymous\?/],
-    [{ listeners: [{ kind: 'tcp', port: 0, hots: '::' }] }, /listeners\[0\] has no option hots: did you mean host\?/],
     [{ listeners: [{ kind: 'tcp' }] }, /listeners\[0\]\.port is undefined/],
     [{ listeners: [{ kind: 'udp', port: 0 }] }, /listeners\[0\]\.kind is udp: tcp, tls/],
     [{ listeners: [{ kind: 'tls', port: 0 }] }, /listeners\[0\]\.tls is missing/],
@@ -114,6 +116,8 @@ describe('options', () => {
     [{ listeners: { kind: 'tcp', port: 0 } }, /listeners is an object: a list is legal/],
     [{ port: 70_000 }, /port is 70000/],
     [{ port: 'http' }, /^port is the text "http": a whole number from 0/],
+    [{ directory: process.execPath }, /^directory is ".*", which is a file/],
+    [{ directory: `${process.execPath}/data` }, /^directory is ".*", which cannot be created or written/],
     [{ directory: 5 }, /directory is 5/],
     [{ port: 1, host: 'mqtt://localhost' }, /^host is "mqtt:\/\/localhost": a name or an address alone/],
     [{ port: 1, listeners: [{ kind: 'tcp', port: -1 }] }, /^listeners\[0\]\.port is -1/],
@@ -158,6 +162,22 @@ describe('options', () => {
       [expect.stringMatching(/^engine has no option maxQueued/)],
       [expect.stringMatching(/^listeners\[0\] has no option label/)],
     ]);
+  });
+
+  it.each([
+    [{ prot: 1883 }, /has no option prot, so it has no effect: did you mean port\?/],
+    [{ limits: { conectionsMax: 5 } }, /^limits has no option conectionsMax.*did you mean connectionsMax\?/],
+    [{ session: { secret: 'x' } }, /has no option session/],
+    [{ cluster: 'production' }, /has no option cluster/],
+    [{ cluster: { name: 'production' } }, /has no option cluster/],
+    [{ bans: ['10.0.0.1'] }, /has no option bans/],
+    [{ reached: { today: 5 } }, /has no option reached/],
+    [{ control: true }, /has no option control, so it has no effect: there are (?!.*datedBy)/],
+  ])('%j of an application get a warning, and the broker starts', async (options, warning) => {
+    const warn = jest.fn();
+    await using broker = await createBroker(untyped({ ...options, logger: { warn } }));
+    await broker.publish({ topicName: 't', payload: '', qos: 1 });
+    expect(warn.mock.calls[0]).toEqual([expect.stringMatching(warning)]);
   });
 
   it('may be null where nothing is meant, and hold the port as the text of an environment variable', async () => {

@@ -110,6 +110,11 @@ export const MQTT_ERRORS = {
     when: 'a listener cannot bind its address because another process holds it, or it is not ours',
     reasonCode: ReasonCode.serverUnavailable,
   },
+  DIRECTORY_IN_USE: {
+    next: 'later',
+    reasonCode: ReasonCode.unspecifiedError,
+    when: 'another broker has the `directory` of createBroker(); `cause` is the DIRECTORY_MISMATCH of the metadata',
+  },
   STORAGE_IN_USE: {
     next: 'never',
     when: 'another broker of the same process works on the storage that this one is given',

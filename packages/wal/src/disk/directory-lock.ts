@@ -23,6 +23,7 @@
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
+import { threadId } from 'node:worker_threads';
 import { assert } from '@robustmq/stdx/assert';
 import { WalError } from '../errors.js';
 import type { DiskLock } from './disk.js';
@@ -36,7 +37,8 @@ interface Holder {
 const NAME = /^LOCK-(\d+)-(\d+)-([0-9a-f]+)-\d+$/;
 /** Two that come at the same moment rarely meet again at the next. */
 const ATTEMPTS = 3;
-let count = 0;
+/** Threads share a pid, so each numbers its locks in a range of its own. */
+let count = threadId * 2 ** 24;
 let turn: Promise<unknown> = Promise.resolve();
 
 /** Takes the directory for this process. Callers within one process take turns, so that one of them wins. */
