@@ -138,7 +138,7 @@ export async function startBrokerRole(
       : startClaimedBroker(options, { ...deps, claim }, signal);
   const broker = await starting.catch(async (error: unknown) => {
     await listening?.close();
-    throw await withAllTakenPorts(withSetting(error, config), config);
+    throw await withAllTakenPorts(withSetting(error, config), config, node.addresses.values());
   });
   if (signal.aborted) {
     // The next broker of this node may have begun: what is known of this one would be taken for it.

@@ -70,7 +70,7 @@ export async function startGrpc(node: Node): Promise<RpcServer> {
     },
     { log: log.child({ part: 'grpc' }), clock, health, answers: ownAnswers(node), activity: () => steps.activity },
   ).catch(async (error: unknown) => {
-    throw await withAllTakenPorts(error, config);
+    throw await withAllTakenPorts(error, config, node.addresses.values());
   });
   node.addresses.set('grpc', formatAddress(rpc.address));
   const unreached = whyUnreached(config);
@@ -113,7 +113,8 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
   const tls = await loadHttpTls(config.http.tls);
   const http = await startHttpServer({ bind, tls }, deps).catch(async (error: unknown) => {
     const isTaken = error instanceof RuntimeError && error.code === 'PORT_IN_USE';
-    if (!isTaken || loaded.given.has('http.bind')) throw error;
+    if (!isTaken || loaded.given.has('http.bind'))
+      throw await withAllTakenPorts(error, config, node.addresses.values());
     const elsewhere = await startHttpServer({ bind: { ...bind, port: 0 }, tls }, deps);
     log.warn(
       `another program listens on ${formatAddress(bind)}, so health, status and metrics are at http://${formatAddress(elsewhere.address)} until this server stops. For an address that stays: ${bindFlag('http.bind', { ...bind, port: bind.port + 1 })}`,

@@ -20,7 +20,12 @@ const found = new RuntimeError('PORT_IN_USE', 'the port is in use');
 
 it('All ports that are taken are named at once, with a command that gives each a free one', async () => {
   const [grpc, tcp] = [await takenPort(), await takenPort()];
-  const set = [`grpc.bind=127.0.0.1:${grpc}`, `mqtt.listeners.tcp.bind=127.0.0.1:${tcp}`, 'mqtt.listeners.ws.bind=off'];
+  const set = [
+    `grpc.bind=127.0.0.1:${grpc}`,
+    `mqtt.listeners.tcp.bind=127.0.0.1:${tcp}`,
+    'mqtt.listeners.ws.bind=off',
+    'http.bind=off',
+  ];
   const error = await withAllTakenPorts(found, loadConfig({ set }).config);
   const [, flags = ''] = /ports of its own: (.*)$/.exec(String(error)) ?? [];
   expect(error).toMatchObject({
@@ -44,10 +49,15 @@ it('All ports that are taken are named at once, with a command that gives each a
   }
 });
 
-it('One port, and every other error, is told as it was', async () => {
-  const { config } = loadConfig({
-    set: [`grpc.bind=127.0.0.1:${await takenPort()}`, 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'],
-  });
-  expect(await withAllTakenPorts(found, config)).toBe(found);
+it('A single port gets a replacement that is free, and ports of this process are not named', async () => {
+  const [own, http] = [await takenPort(), await takenPort()];
+  const set = [`grpc.bind=127.0.0.1:${own}`, `http.bind=127.0.0.1:${http}`];
+  const { config } = loadConfig({ set: [...set, 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
+  const guessed = new RuntimeError('PORT_IN_USE', `choose another port: --set http.bind=127.0.0.1:${own}`);
+  const error = await withAllTakenPorts(guessed, config, [`127.0.0.1:${own}`]);
+  const [, port] = /another port: --set http.bind=127.0.0.1:(\d+)$/.exec(String(error)) ?? [];
+  const server = createServer().listen(Number(port), '127.0.0.1');
+  others.push(server);
+  await once(server, 'listening');
   expect(await withAllTakenPorts('another', config)).toBe('another');
 });

@@ -10,15 +10,17 @@ const PORT_MAX = 65_535;
 const TRIED_MAX = 20;
 
 /**
- * The error of a listener whose port is taken, with the other ports of this node that are taken, too. Every other
- * error, and one port alone, stays as it is.
+ * Replaces the error of a listener whose port is taken by one that names every taken port of this node, and a free
+ * one for each. `own` are the addresses at which this process already listens. Any other error is returned as it is.
  */
-export async function withAllTakenPorts(error: unknown, config: Config): Promise<unknown> {
+export async function withAllTakenPorts(error: unknown, config: Config, own: Iterable<string> = []): Promise<unknown> {
   if (!(error instanceof RuntimeError) || error.code !== 'PORT_IN_USE') return error;
   const binds = bindsOf(config);
   const isTaken = await Promise.all(binds.map(({ bind }) => isInUse(bind)));
-  const taken = binds.filter((_, at) => isTaken[at]);
-  if (taken.length < 2) return error;
+  const listening = [...own];
+  const isOwn = ({ port }: Address) => listening.some((address) => address.endsWith(`:${port}`));
+  const taken = binds.filter(({ bind }, at) => isTaken[at] && !isOwn(bind));
+  if (taken.length === 0) return error;
   const given = new Set(binds.map(({ bind }) => bind.port));
   const flags: string[] = [];
   for (const { setting, bind } of taken) {
@@ -27,17 +29,23 @@ export async function withAllTakenPorts(error: unknown, config: Config): Promise
     given.add(free.port);
     flags.push(bindFlag(setting, free));
   }
+  const [only] = taken;
+  if (only !== undefined && taken.length === 1) {
+    const message = error.message.replace(new RegExp(`--set '?${only.setting}=\\S+`), () => flags.join(' '));
+    return new RuntimeError('PORT_IN_USE', message, { cause: error });
+  }
   const ports = taken.map(({ bind }) => formatAddress(bind)).join(', ');
   const todo = `Stop the other program (ss -ltnp shows it), or start this one with ports of its own: ${flags.join(' ')}`;
   return new RuntimeError('PORT_IN_USE', `the ports ${ports} are in use. ${todo}`, { cause: error });
 }
 
-/** QUIC has ports of its own, and HTTP takes another one by itself. */
-function bindsOf({ grpc, mqtt, roles }: Config): { readonly setting: string; readonly bind: Address }[] {
+/** QUIC uses UDP, and is left out. */
+function bindsOf({ grpc, http, mqtt, roles }: Config): { readonly setting: string; readonly bind: Address }[] {
   const { quic: _ofUdp, ...listeners } = mqtt.listeners;
   const ofBroker = roles.includes('broker') ? Object.entries(listeners) : [];
   return [
     { setting: 'grpc.bind', bind: grpc.bind },
+    ...(http.bind === 'off' || http.bind.port === 0 ? [] : [{ setting: 'http.bind', bind: http.bind }]),
     ...ofBroker.flatMap(([kind, { bind }]) =>
       bind === 'off' || bind.port === 0 ? [] : [{ setting: `mqtt.listeners.${kind}.bind`, bind }],
     ),
