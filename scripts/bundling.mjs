@@ -3,10 +3,12 @@
 /** CommonJS packages inside an ESM bundle still ask for require, __filename and __dirname. */
 const banner = [
   "import { createRequire as __createRequire } from 'node:module';",
-  "import { fileURLToPath as __fileURLToPath } from 'node:url';",
-  'const require = __createRequire(import.meta.url);',
-  'const __bundleFile = __fileURLToPath(import.meta.url);',
-  "const __bundleFolder = __fileURLToPath(new URL('.', import.meta.url));",
+  "import { fileURLToPath as __fileURLToPath, pathToFileURL as __pathToFileURL } from 'node:url';",
+  // A program that bundles this as CommonJS has no import.meta.
+  'const __bundleUrl = import.meta.url ?? __pathToFileURL(__filename).href;',
+  'const require = __createRequire(__bundleUrl);',
+  'const __bundleFile = __fileURLToPath(__bundleUrl);',
+  "const __bundleFolder = __fileURLToPath(new URL('.', __bundleUrl));",
 ].join('\n');
 
 /** Options of esbuild. */

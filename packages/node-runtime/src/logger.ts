@@ -8,6 +8,7 @@
 import type { Logger } from '@robustmq/stdx/logger';
 import pino, { type DestinationStream } from 'pino';
 import pretty from 'pino-pretty';
+import type { AddedMember } from './added-member.js';
 import type { Config } from './config/load-config.js';
 import { flattenError } from './error-report.js';
 import { type LogDestination, StandardOutput } from './standard-output.js';
@@ -32,18 +33,20 @@ export interface RuntimeLogger extends Logger {
   level: string;
   child(fields: object): RuntimeLogger;
   /** Changes the level of this logger, and of its children that have this level. */
-  setLevel?(level: string): void;
+  setLevel?: AddedMember;
   /** Writes what is buffered, now. Called before the process ends. */
   flush(): void;
   /**
    * Writes lines for a person as they are, in their place between those of the log; undefined where no person reads on
    * a terminal.
    */
-  readonly show?: ((lines: readonly string[]) => void) | undefined;
+  readonly show?: AddedMember;
 }
 
 /** The logger that createLogger() makes. */
 export interface NodeLogger extends Required<RuntimeLogger> {
+  setLevel(level: string): void;
+  readonly show: ((lines: readonly string[]) => void) | undefined;
   child(fields: object): NodeLogger;
 }
 

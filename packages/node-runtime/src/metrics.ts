@@ -9,12 +9,15 @@ import type {
   MetricsRegistry,
 } from '@robustmq/stdx/metrics';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
+import type { AddedMember } from './added-member.js';
 import { openHandles } from './open-handles.js';
 
 export interface PrometheusMetrics extends MetricsRegistry {
   readonly contentType: string;
   /** All metrics in the text format of Prometheus, read at this moment. */
   expose(): Promise<string>;
+  /** See `NodeMetrics`. */
+  part?: AddedMember;
 }
 
 /** The metrics that createMetrics() makes. */

@@ -4,6 +4,7 @@
 
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { AddedMember } from './added-member.js';
 import { type Environment, readEnvironment } from './config/environment.js';
 import { type ErrorReport, reportError } from './error-report.js';
 import { RuntimeError } from './errors.js';
@@ -25,7 +26,7 @@ export interface RunContext {
    * Calls the listener at SIGHUP, which a closed terminal sends as well, and does not end the process. The listener
    * given last counts.
    */
-  onHangUp?(listener: () => void): void;
+  onHangUp?: AddedMember;
   /** A part of the process cannot go on: an orderly stop begins, and the error decides the exit code. */
   fail(error: unknown): void;
   /** Called once the configuration is known. */
@@ -98,7 +99,7 @@ class Run {
       environment: this.#environment,
       stopSignal: this.#stop.signal,
       shutdownRequested: () => this.#stop.requested(),
-      onHangUp: (listener) => {
+      onHangUp: (listener: () => void) => {
         if (!this.#onHangUp) this.#host.on('SIGHUP', () => this.#onHangUp?.());
         this.#onHangUp = listener;
       },

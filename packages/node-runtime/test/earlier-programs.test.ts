@@ -4,6 +4,7 @@ import { ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import {
   createLogger,
+  createMetrics,
   Health,
   type PrometheusMetrics,
   type RunContext,
@@ -67,4 +68,15 @@ it('A part of a program changes the level of its log', () => {
 it('Credentials may be made without their files', () => {
   const tls: RpcTls = { server: ServerCredentials.createInsecure(), client: ChannelCredentials.createInsecure() };
   expect(Object.keys(tls)).toEqual(['server', 'client']);
+});
+
+it('Members that were added later are used without a check for undefined', () => {
+  const metrics: PrometheusMetrics = createMetrics();
+  metrics.part().end();
+  const log: RuntimeLogger = createLogger({
+    log: { level: 'info', format: 'json' },
+    destination: { isTerminal: false, write: () => {}, flush: () => {} },
+  });
+  log.setLevel('warn');
+  expect(log.level).toBe('warn');
 });

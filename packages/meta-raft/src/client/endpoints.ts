@@ -35,6 +35,8 @@ export interface EndpointsOptions {
 export const CHANNEL_OPTIONS = {
   // grpc-js waits 1 s to 120 s between attempts by default: far longer than a failover takes.
   'grpc.initial_reconnect_backoff_ms': 50,
+  /** @deprecated grpc-js ignores it. */
+  'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
   // A dead peer is noticed within six seconds; a stalled one that answers within five is kept.
   'grpc.keepalive_time_ms': 1000,

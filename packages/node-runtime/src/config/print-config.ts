@@ -4,7 +4,13 @@ import { type Setting, settingsIn } from './setting-tree.js';
 
 const MASK = '********';
 /** Defaults that the server works out at each start. In a file they would also hold for other machines. */
-const WORKED_OUT = new Set(['advertise_host', 'journal.replication_factor', 'mqtt.limits.max_connections']);
+const WORKED_OUT = new Set([
+  'advertise_host',
+  'journal.replication_factor',
+  'mqtt.limits.max_connections',
+  'storage.s3.region',
+  'journal.tier.region',
+]);
 
 /**
  * Returns the settings in force as TOML that can be loaded again, each with where it came from. Secrets are masked

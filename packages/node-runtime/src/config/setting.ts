@@ -69,7 +69,7 @@ export const bucketName = z
 /** Settings that every object store has. */
 export const objectStore = {
   region: setting(
-    z.string().min(1).optional(),
+    z.string().min(1).prefault('us-east-1'),
     'The region of the bucket. Left out: what the AWS SDK finds in AWS_REGION or in ~/.aws, else us-east-1, and what Amazon S3 then names. Stores that know none take any.',
   ),
   access_key_id: setting(

@@ -8,6 +8,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { FileInForce } from '@robustmq/stdx/expiry-report';
 import { mistakeInPair } from '@robustmq/stdx/pem-mistakes';
 import { readPemFile } from '@robustmq/stdx/text-file';
+import type { AddedMember } from '../added-member.js';
 import { RuntimeError } from '../errors.js';
 
 /** Paths of PEM files: all three, or none. */
@@ -23,13 +24,19 @@ export interface RpcTls {
   /** Shows this node's certificate, and demands one of the server, for the host that is called. */
   readonly client: ChannelCredentials;
   /** The files themselves, for connections without gRPC that show and demand certificates as well. */
-  readonly pem?: { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer };
+  readonly pem?: AddedMember;
   /** The certificates in force, which end one day. */
-  readonly files?: readonly FileInForce[];
+  readonly files?: AddedMember;
+}
+
+/** The credentials that loadRpcTls() returns. */
+export interface LoadedRpcTls extends RpcTls {
+  readonly pem: { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer };
+  readonly files: readonly FileInForce[];
 }
 
 /** Undefined without files: plain text. Rejects with CONFIG_UNREADABLE or CONFIG_INVALID. */
-export async function loadRpcTls(files: RpcTlsFiles): Promise<Required<RpcTls> | undefined> {
+export async function loadRpcTls(files: RpcTlsFiles): Promise<LoadedRpcTls | undefined> {
   const [cert, key, ca] = await Promise.all([pem('cert', files.cert), pem('key', files.key), pem('ca', files.ca)]);
   if (!cert || !key || !ca) return undefined;
   try {

@@ -24,7 +24,7 @@ export async function openTier(node: Node): Promise<S3Objects | undefined> {
     objects = await S3Objects.load({
       ...place,
       ...(endpoint === undefined ? {} : { endpoint }),
-      ...(region === undefined ? {} : { region }),
+      ...(node.loaded.given.has('journal.tier.region') && { region }), // otherwise the SDK looks for it
     });
     await probe(objects, node);
     return objects;

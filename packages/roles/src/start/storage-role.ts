@@ -139,10 +139,8 @@ async function openStorage(node: Node, type: StorageType, meta: StorageRoleDeps[
       const credentials =
         id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
       const place = { bucket, prefix: `${prefix}${cluster}/`, ...credentials };
-      return await openS3Storage(
-        { ...place, ...(endpoint === undefined ? {} : { endpoint }), ...(region === undefined ? {} : { region }) },
-        deps,
-      );
+      const givenRegion = node.loaded.given.has('storage.s3.region') && { region }; // otherwise the SDK looks for it
+      return await openS3Storage({ ...place, ...(endpoint === undefined ? {} : { endpoint }), ...givenRegion }, deps);
     }
     case 'postgres': {
       const { url = '', schema } = storage.postgres; // without a url it was refused

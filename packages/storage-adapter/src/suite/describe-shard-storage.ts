@@ -10,16 +10,10 @@ import { producerSuite } from './producer-suite.js';
 import { rangeSuite } from './range-suite.js';
 import { SuiteContext, type SuiteOptions } from './suite-context.js';
 
-const SUITES = [
-  appendSuite,
-  findSuite,
-  producerSuite,
-  claimSuite,
-  manyWritersSuite,
-  followSuite,
-  lifecycleSuite,
-  rangeSuite,
-];
+const HALVES = {
+  first: [appendSuite, findSuite, producerSuite, claimSuite],
+  second: [manyWritersSuite, followSuite, lifecycleSuite, rangeSuite],
+} as const;
 
 /**
  * The tests every driver passes. To be called in a jest test file:
@@ -40,6 +34,7 @@ export function describeShardStorage(name: string, options: SuiteOptions): void 
       expect(context.storage.state).toBe('open');
     });
 
-    for (const suite of SUITES) suite(context);
+    const { half } = options;
+    for (const suite of half === undefined ? [...HALVES.first, ...HALVES.second] : HALVES[half]) suite(context);
   });
 }

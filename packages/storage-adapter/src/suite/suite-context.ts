@@ -37,6 +37,8 @@ export interface SuiteOptions {
   readonly claimRounds?: number;
   /** Rounds of the race of 16 writers, for engines that take long over one. 200 unless given. */
   readonly raceRounds?: number;
+  /** Splits the tests of a slow storage between two test files. All of them unless given. */
+  readonly half?: 'first' | 'second';
 }
 
 /** A record as short as it can be written down in a test. */
