@@ -140,7 +140,7 @@ async function recoverEngine(
   const registry = new JournalRegistry(meta, options.nodeId);
   await registry.beginLife();
   for (const { directory, incarnation } of found.directories) await assertNotGivenUp(meta, directory, incarnation);
-  const loaded = await registry.load();
+  const loaded = await registry.load(onProgress);
   await assertRegistered(loaded, { ...options, ...found }, disk);
   disksToRegister({ ...options, present: found.directories, failed: found.failed }, loaded);
   const { disks, failed } = await openDisks(

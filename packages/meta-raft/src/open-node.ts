@@ -56,7 +56,10 @@ export async function openNode(
   await guard.makeRoom();
   const claimed = await claimNode(options, deps, closing);
   const { identity } = claimed.file;
-  const logStore = await RaftLogStore.open({ directory: logDirectoryIn(directory) }, { disk, clock, logger, metrics });
+  const logStore = await RaftLogStore.open(
+    { directory: logDirectoryIn(directory) },
+    { disk, clock, logger, metrics, onProgress: deps.onProgress },
+  );
   closing.push('raft log', () => logStore.close());
   refuseOtherGroups(options, identity, logStore.recoveredGroups);
   const machines = new Map<GroupName, MetaStateMachine>();

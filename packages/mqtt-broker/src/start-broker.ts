@@ -110,7 +110,7 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
       )
     : new OwnershipCheck(given.clock, deps.soleUntilMs, deps.soleUntilWallMs); // by the clock of who gave them
   const waiting = new WaitingMemory(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
-  const watching = { meta, tenant, clock, logger, metrics };
+  const watching = { meta, tenant, clock, logger, metrics, onProgress: deps.onProgress };
   const { permissionTimeoutMs, limits } = options;
   const [access, bans] = await bothOpen(
     openAccess(options.auth, { ...watching, permissionTimeoutMs, admissionTimeoutMs: limits.admissionTimeoutMs }),

@@ -17,10 +17,8 @@ import { RuntimeError } from './errors.js';
 
 /** Time limit of a close for steps that were given up, in milliseconds. */
 const GIVEN_UP_MS_MAX = 10_000;
-/**
- * Milliseconds after which the log says how far a step is. It says so again each time the step has taken twice as long.
- */
-const FIRST_PROGRESS_MS = 10_000;
+/** The log says how far a step is at this interval, and first after its deadline if that is shorter. */
+const PROGRESS_MS = 10_000;
 
 export interface StartStepsOptions {
   readonly log?: Logger;
@@ -107,7 +105,7 @@ export class StartSteps implements AsyncDisposable {
     this.#progress = { text, atMs };
     const tookMs = Math.round(atMs - begun.atMs);
     if (text === undefined || tookMs < begun.sayAfterMs) return;
-    begun.sayAfterMs = 2 * tookMs;
+    begun.sayAfterMs = tookMs + PROGRESS_MS;
     this.#log.warn({ tookMs }, `${begun.label} goes on: ${text}`); // info is not shown on a terminal at a start
   };
 
@@ -124,7 +122,7 @@ export class StartSteps implements AsyncDisposable {
     const label = `step ${title.number} (${title.name})`;
     const beganMs = this.#clock.now();
     this.#activity = `starting ${title.name}`;
-    this.#begun = { label, atMs: beganMs, sayAfterMs: FIRST_PROGRESS_MS };
+    this.#begun = { label, atMs: beganMs, sayAfterMs: Math.min(PROGRESS_MS, this.#options.deadlineMs) };
     try {
       const result = await this.#withDeadline(title, options, work);
       this.#keep(title.name, result);

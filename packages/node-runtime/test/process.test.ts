@@ -353,7 +353,7 @@ describe('StartSteps', () => {
       await clock.advanceAndSettle(999);
       steps.progress(`${MB} MB so far`);
     }
-    expect(said).toEqual([11, 22, 44, 88].map((MB) => `step 2 (meta) goes on: ${MB} MB so far`));
+    expect(said).toEqual([2, 13, 24, 35, 46, 57, 68, 79, 90].map((MB) => `step 2 (meta) goes on: ${MB} MB so far`));
     const checks = { metadata: { ok: false, reason: 'not started yet' } };
     const waitsFor = 'starting meta; 100 MB so far';
     expect(await health.report()).toEqual({ status: 'not ready', waitsFor, checks });

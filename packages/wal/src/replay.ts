@@ -10,6 +10,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
+import { reportMiB } from '@robustmq/stdx/progress';
 import { type Checkpoint, loadCheckpoint, type NewestFile, storeCheckpoint } from './checkpoint-file.js';
 import type { Disk, DiskFile } from './disk/disk.js';
 import { WalError } from './errors.js';
@@ -42,6 +43,7 @@ interface ReplayContext {
   readonly options: ResolvedWalOptions;
   readonly logger: Logger;
   readonly replay: (frame: WalFrame) => void;
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 interface Tail extends ScanResult {
@@ -139,11 +141,13 @@ async function scanLiveFiles(
   let tail: Tail | undefined;
   let replayedBytes = 0;
   let sequence = checkpoint.firstFileSequence;
+  const onRead = reportMiB(`replaying the write-ahead log in ${context.options.directory}`, context.onProgress);
   for (const number of needed) {
     // A gap between the numbers ends the log; what comes after it must then be empty.
     if (number !== checkpoint.firstFile + live.length) break;
     const result = await withFile(context, number, (target) =>
       scanFrames(target, sequence, (header, payload) => {
+        onRead(payload.length);
         if (header.sequence < checkpoint.firstNeeded) return;
         replayedBytes += payload.length;
         context.replay({ sequence: header.sequence, kind: header.kind, payload });

@@ -27,6 +27,8 @@ export interface WalDeps {
   readonly metrics?: MetricsRegistry;
   /** Told of every write with its sync: one that never returns is no error that the log could report. */
   readonly writes?: WriteWatch;
+  /** Called with the progress of the replay in words, about once for each MiB that was read. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 /** Hears when a write begins and when it has ended, however it did. There is at most one at a time. */
@@ -75,7 +77,7 @@ export class Wal {
     const lock = await disk.lock(options.directory);
     try {
       const startedMs = clock.now();
-      const recovered = await recover({ disk, options, logger, replay });
+      const recovered = await recover({ disk, options, logger, replay, onProgress: deps.onProgress });
       const files = new LogFiles(disk, options, recovered);
       await files.resume(recovered.position);
       const wal = new Wal({ options, deps, lock, files, recovered });

@@ -65,7 +65,7 @@ export async function openDisk(
   const replayed = new ReplayedBatches();
   const metrics = deps.metrics(directory);
   const hangs = new HangWatch(options, { clock, state });
-  const walDeps = { disk, clock, logger, metrics, writes: hangs };
+  const walDeps = { disk, clock, logger, metrics, writes: hangs, onProgress };
   const wal = await Wal.open(walOptions(options, walDirectory), walDeps, replayed.take);
   const opened = { replica, directory, lock, files, wal, state, guard, hangs, replayed };
   try {

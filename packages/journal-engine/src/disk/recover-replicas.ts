@@ -42,6 +42,7 @@ export async function recoverReplicas(
       if (!segment.replicas.some((replica) => isSameDisk(replica, context.replica))) continue;
       const copy = await recoverCopy(context, { shardUid: record.uid, record: segment, replayed, present });
       if (copy) found.push(copy);
+      context.onProgress?.(`opening the replicas on this disk, ${found.length} segments so far`);
     }
   }
   await context.files.syncAll();

@@ -9,6 +9,7 @@
 //   - A batch of the WAL goes exactly behind the one before it.
 
 import { assert } from '@robustmq/stdx/assert';
+import { reportMiB } from '@robustmq/stdx/progress';
 import { readHeader } from '../batch/batch-format.js';
 import type { StoredProducers } from '../batch/stored-producers.js';
 import { JournalError } from '../model/errors.js';
@@ -26,6 +27,8 @@ export interface SegmentEvidence {
   readonly replayed: readonly Buffer[];
   readonly floor: DurableSegment | undefined;
   readonly indexIntervalBytes: number;
+  /** See JournalDeps. */
+  readonly onProgress?: (text: string) => void;
 }
 
 /** Fills in everything about the segment, and the producers as of its end. The file is written but not synced. */
@@ -51,10 +54,13 @@ export async function recoverSegment(
     if (applyBatch(segment, producers, batch)) continue;
     throw new JournalError('CORRUPT', `the WAL lacks a batch of ${segment.fileName} at offset ${segment.endOffset}`);
   }
+  const onWritten = reportMiB(`restoring the segment ${segment.fileName}`, evidence.onProgress);
   for (let at = 0, position = mustHold; at < replayed.length; at += WRITE_PARTS) {
     const parts = replayed.slice(at, at + WRITE_PARTS);
     await files.write(segment.fileName, parts, position);
-    position += parts.reduce((sum, part) => sum + part.length, 0);
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0);
+    position += bytes;
+    onWritten(bytes);
   }
   segment.noteWritten(segment.bytes);
   assert(segment.bytes >= mustHold && segment.endOffset >= mustReach, 'what was durable is never shortened');
@@ -88,6 +94,7 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
     segment.goOnAt({ bytes, endOffset });
     damaged = false;
   };
+  const onRead = reportMiB(`checking the segment ${segment.fileName}`, part.onProgress);
   for await (const step of scanSegment(files, segment, { from, to: mustHold })) {
     if (step.kind === 'damage') {
       damaged = true;
@@ -95,6 +102,7 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
     }
     goOnAt(step.position, step.header.baseOffset);
     applyBatch(segment, producers, step.batch);
+    onRead(step.batch.length);
   }
   if (segment.endOffset < mustReach) goOnAt(mustHold, mustReach);
   const { corrupt, bytes, endOffset } = segment;

@@ -130,7 +130,8 @@ async function recoverChain(
   const disk = newest && diskOf(context, newest);
   const chain: Chain = { registered, disk, closed: [], reopened: [], holes: [], dropped: [], producers, end: 0 };
   let end = registered.record.logStart;
-  for (const record of records) {
+  for (const [index, record] of records.entries()) {
+    context.onProgress(`opening the shard ${registered.record.name}, ${index} of ${records.length} segments so far`);
     let segment = new Segment(
       { shardUid: registered.record.uid, epoch: record.epoch, generation: record.generation },
       record.state === 'prepared' ? end : record.base,

@@ -49,7 +49,7 @@ export async function shareShards(found: StartedShards, sharing: Sharing): Promi
   if (live + 1 < ackQuorum(options.replicationFactor)) return found;
   const shards = await registry.changeAll(shared.map((shard) => changeOf(shard, options)));
   logger.info({ shards: shards.length }, 'shards that only this node had get copies on other nodes');
-  const loaded = await registry.load();
+  const loaded = await registry.load(options.onProgress);
   const withCopies = found.disks.map(async (disk) => {
     const copies = await recoverReplicas({ ...options, ...disk }, { ...loaded, shards }, disk.replayed);
     return { ...disk, copies: [...disk.copies, ...copies] };

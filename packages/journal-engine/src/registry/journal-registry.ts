@@ -80,13 +80,13 @@ export class JournalRegistry {
     this.#nodeId = nodeId;
   }
 
-  async load(): Promise<LoadedRegistry> {
+  async load(onProgress?: (text: string) => void): Promise<LoadedRegistry> {
     return await translated(async () => {
       const nodeKey = JOURNAL_KEYS.node(this.#nodeId);
       const node = await this.#meta.get(nodeKey);
-      const shards = await this.#page(JOURNAL_KEYS.shards);
-      const segments = await this.#page(JOURNAL_KEYS.segments);
-      const tombstones = await this.#page(JOURNAL_KEYS.tombstones(this.#nodeId));
+      const shards = await this.#page(JOURNAL_KEYS.shards, onProgress);
+      const segments = await this.#page(JOURNAL_KEYS.segments, onProgress);
+      const tombstones = await this.#page(JOURNAL_KEYS.tombstones(this.#nodeId), onProgress);
       return {
         node: node && decodeNode(nodeKey, node.value),
         shards: shards.map((kv) => ({ record: decodeShard(kv.key, kv.value), revision: kv.modRevision })),
@@ -385,7 +385,7 @@ export class JournalRegistry {
     ];
   }
 
-  async #page(prefix: string): Promise<KeyValue[]> {
+  async #page(prefix: string, onProgress?: (text: string) => void): Promise<KeyValue[]> {
     const found: KeyValue[] = [];
     for (let after: string | undefined; ; ) {
       const { kvs } = await this.#meta.range(
@@ -395,6 +395,7 @@ export class JournalRegistry {
       found.push(...kvs);
       after = kvs.at(-1)?.key;
       if (kvs.length < PAGE_KEYS) return found;
+      onProgress?.(`reading ${prefix} from the metadata, ${found.length} keys so far`);
     }
   }
 }

@@ -21,6 +21,8 @@ export interface RaftLogStoreOptions {
 }
 
 export interface RaftLogStoreDeps {
+  /** See WalDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger?: Logger;
@@ -81,12 +83,12 @@ export class RaftLogStore implements LogStore {
    */
   static async open(options: RaftLogStoreOptions, deps: RaftLogStoreDeps): Promise<RaftLogStore> {
     const { directory, fileBytes } = options;
-    const { disk, clock, logger = nullLogger, metrics } = deps;
+    const { disk, clock, logger = nullLogger, metrics, onProgress } = deps;
     const mirrors = new Map<GroupId, LogMirror>();
     try {
       const wal = await Wal.open(
         { directory, name: 'meta', groupBytesMax: LOG_GROUP_BYTES, ...(fileBytes === undefined ? {} : { fileBytes }) },
-        { disk, clock, logger, ...(metrics === undefined ? {} : { metrics }) },
+        { disk, clock, logger, onProgress, ...(metrics === undefined ? {} : { metrics }) },
         (frame) => replay(mirrors, frame),
       );
       for (const mirror of mirrors.values()) checkComplete(mirror);

@@ -160,6 +160,8 @@ export interface WatchDeps {
   readonly tenant: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 /** Rules by the name under which they are kept. */

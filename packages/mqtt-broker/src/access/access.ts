@@ -25,6 +25,8 @@ import { RemovedUsers } from './removed-users.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
 
 export interface AccessDeps {
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
   readonly meta: MetaClient;
   readonly tenant: string;
   readonly clock: Clock;

@@ -40,6 +40,8 @@ export interface AdoptionDeps {
   readonly onAdopted: () => void;
   /** Called after a session was taken over because its client connected here. */
   readonly onReturned: () => void;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 /** Sessions taken over at once: enough to keep storage and metadata busy. */
@@ -137,6 +139,7 @@ export class Adoption {
     if (session === undefined) return undefined;
     left.takenMs = this.#deps.clock.now();
     this.taken++;
+    this.#deps.onProgress?.(`taking over the sessions of stopped brokers, ${this.taken} so far`);
     return session;
   }
 
@@ -218,12 +221,15 @@ export class Adoption {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
     let others: readonly string[] = [];
+    let takenAtScan = -1;
     let othersFromMs = Number.POSITIVE_INFINITY;
     for (let round = 0; !signal.aborted; round++) {
       if (!this.#mayWait(beganMs)) othersFromMs = Math.min(othersFromMs, clock.now() + OWN_MS);
       const part = clock.now() < othersFromMs ? 'own' : 'all';
       if (part === 'all' || !(await this.#isAnyLeft(others, epoch))) {
-        const found = await this.#find(epoch);
+        // A scan that follows no takeover is a poll, and no progress.
+        const found = await this.#find(epoch, this.taken > takenAtScan ? this.#deps.onProgress : undefined);
+        takenAtScan = this.taken;
         if (found.length === 0) return;
         others = await this.#takePart(epoch, found, part);
       }
@@ -244,13 +250,13 @@ export class Adoption {
   }
 
   /** The clients whose records name the broker. */
-  async #find(epoch: number): Promise<string[]> {
+  async #find(epoch: number, onProgress: AdoptionDeps['onProgress']): Promise<string[]> {
     const { held } = await this.#leftBy(epoch);
-    return held.size === 0 ? [] : [...(await this.#heldBy(epoch)).keys()];
+    return held.size === 0 ? [] : [...(await this.#heldBy(epoch, onProgress)).keys()];
   }
 
-  #heldBy(epoch: number): Promise<Map<string, HeldSession>> {
-    return this.#deps.store.heldBy((holder) => this.#isLeftBy(holder, epoch));
+  #heldBy(epoch: number, onProgress?: AdoptionDeps['onProgress']): Promise<Map<string, HeldSession>> {
+    return this.#deps.store.heldBy((holder) => this.#isLeftBy(holder, epoch), onProgress);
   }
 
   /** Whether sessions of the ended broker are left, judged by the first few. */
@@ -295,7 +301,7 @@ export class Adoption {
 
   async #read(epoch: number): Promise<Left> {
     const { clock, others, logs, floors, catchUp } = this.#deps;
-    const held = await this.#heldBy(epoch);
+    const held = await this.#heldBy(epoch, this.#deps.onProgress);
     this.#clients.set(epoch, held); // nobody writes for that broker any more: they only grow fewer
     const lostAtMs = others.ended.find((life) => life.epoch === epoch)?.lostAtMs;
     const prepared = new PreparedSessions(this.#deps, ({ record }) => this.#isLeftBy(record.holder, epoch));

@@ -74,23 +74,19 @@ export class EngineSessions {
   }
 
   /** Sessions as they were kept; their wills and timers come last, when everybody is back. Errors: StorageError. */
-  async restore(
-    sessions: readonly StoredSession[],
-    recovered: RecoveredLog,
-    onProgress: (text: string) => void = () => {},
-  ): Promise<void> {
+  async restore(sessions: readonly StoredSession[], recovered: RecoveredLog): Promise<void> {
     assert(this.among === undefined || sessions.length === 0, 'where others have sessions a start takes none');
-    const { messages, sessionLog } = this.#deps;
+    const { messages, sessionLog, onProgress } = this.#deps;
     const { shareGroups, handshakes, search, unreleased, groups } = this.#surroundings;
     for (let i = 0; i < sessions.length; i += RESTORED_TOGETHER) {
       await this.#restorePage(sessions.slice(i, i + RESTORED_TOGETHER), recovered.sessions);
-      onProgress(`the sessions are recovered, ${this.registry.size} of ${sessions.length} so far`);
+      onProgress?.(`the sessions are recovered, ${this.registry.size} of ${sessions.length} so far`);
     }
     assert(this.registry.size === sessions.length, 'every session that was kept is back');
-    await shareGroups.restore();
+    await shareGroups.restore(onProgress);
     if (recovered.places === 'lowered') await sessionLog.snapshot(this.#logEnds(), handshakes.states());
     await this.#takeFromMany();
-    await this.registry.startTimers();
+    await this.registry.startTimers(onProgress);
     messages.cursors.start({
       groups: () => shareGroups.owners(),
       sessions: () => this.#surroundings.deliveries(),
@@ -147,13 +143,15 @@ export class EngineSessions {
     const taken: Session[] = [];
     for (const session of this.registry.values())
       if (session.holder !== undefined && session.holder.broker !== BEFORE) taken.push(session);
-    for (let i = 0; i < taken.length; i += RESTORED_TOGETHER)
+    for (let i = 0; i < taken.length; i += RESTORED_TOGETHER) {
+      this.#deps.onProgress?.(`taking over the sessions of other brokers, ${i} of ${taken.length} so far`);
       await Promise.all(
         taken.slice(i, i + RESTORED_TOGETHER).map(async (session) => {
           session.holder = session.holder && { ...session.holder, broker: BEFORE };
           await session.writer.save();
         }),
       );
+    }
   }
 
   /** Ends all sending to clients: the first half of the end, since what is under way must end before the second. */

@@ -105,7 +105,7 @@ export async function createEngine(
   const sessionsMeta = cluster === undefined ? unfenced : cluster.others.behindFence(unfenced);
   const store = new SessionStore(sessionsMeta, options.tenant, { clock, logger });
   // among other brokers sessions come when it is known which broker has which
-  const stored = cluster === undefined ? await loadSessions(store, shards.ends) : [];
+  const stored = cluster === undefined ? await loadSessions(store, shards.ends, deps.onProgress) : [];
   const logs = new SessionLogs({ ...deps, logger, tenant: options.tenant, shards, delayedShard: delayed.id, losses });
   const recovered = cluster === undefined ? await logs.recoverAll(stored) : await logs.create(cluster.others.epoch);
   const ownership = deps.ownership ?? new OwnershipCheck(clock);
@@ -121,7 +121,7 @@ export async function createEngine(
   });
   const sessionLog = new SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax }, recovered);
   const sessions = new EngineSessions({ ...common, store, messages, sessionLog, logs });
-  await sessions.restore(stored, recovered, deps.onProgress);
+  await sessions.restore(stored, recovered);
   const amongOthers = cluster && new AmongOthers({ ...deps, cluster, ids: shards.ids, messages, sessions });
   if (amongOthers === undefined)
     messages.delayed.start((clientId, packetId, at) => sessions.keepIncoming(clientId, packetId, at));
@@ -144,7 +144,7 @@ export async function createEngine(
 /** Among others: with the message shards that they have, too. Errors: StorageError, MetaError, INVALID_OPTION. */
 async function openShardsAndJoin(
   options: ResolvedEngineOptions,
-  deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'others' | 'clock'> & {
+  deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'others' | 'clock' | 'onProgress'> & {
     readonly logger: Logger;
     readonly storages: readonly string[];
   },
@@ -156,7 +156,7 @@ async function openShardsAndJoin(
   const layout = new ShardLayout(meta, options.tenant, {
     clock,
     logger,
-    beforeNewSlots: (shard) => forgetPlacesFrom(shard, kept),
+    beforeNewSlots: (shard) => forgetPlacesFrom(shard, kept, deps.onProgress),
     answers: (broker) => others.answers(broker),
   });
   for (;;) {

@@ -17,6 +17,8 @@ export interface SessionLogsDeps {
   readonly shards: OpenShards;
   readonly delayedShard: ShardId;
   readonly losses: LossReport;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 interface OpenedLog extends RecoveredLog {
@@ -101,8 +103,7 @@ export class SessionLogs {
   }
 
   #recover(id: ShardId, ends: readonly number[], bornOf: RecoveryDeps['bornOf']): Promise<RecoveredLog> {
-    const { storage, logger, shards, delayedShard, losses } = this.#deps;
-    return recoverSessionLog(id, { storage, logger, messageShards: shards.ids, ends, delayedShard, bornOf, losses });
+    return recoverSessionLog(id, { ...this.#deps, messageShards: this.#deps.shards.ids, ends, bornOf });
   }
 
   #nameOf(epoch: number): string {

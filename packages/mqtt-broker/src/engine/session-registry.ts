@@ -286,12 +286,14 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /** Sets the timers of all sessions at a start. Clients that were connected have lost their connection now. */
-  async startTimers(): Promise<void> {
+  async startTimers(onProgress?: (text: string) => void): Promise<void> {
     const nowMs = this.#deps.clock.wallTime();
     sayIfClockIsBehind(this.#sessions.values(), { nowMs, logger: this.#deps.logger });
     const others = setAbsent(this.#expiries, this.#sessions.values(), nowMs);
-    for (let i = 0; i < others.length; i += STARTED_TOGETHER)
+    for (let i = 0; i < others.length; i += STARTED_TOGETHER) {
+      onProgress?.(`scheduling wills and session expiry, ${i} of ${others.length} sessions so far`);
       await Promise.all(others.slice(i, i + STARTED_TOGETHER).map((session) => this.#startTimer(session)));
+    }
   }
 
   async #startTimer(session: Session): Promise<void> {

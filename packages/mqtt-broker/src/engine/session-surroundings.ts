@@ -41,6 +41,8 @@ import { UnreleasedPackets } from './unreleased-packets.js';
 import { WaitingSearch } from './waiting-search.js';
 
 export interface SessionSurroundingsDeps {
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
   readonly options: ResolvedEngineOptions;
   readonly store: SessionStore;
   readonly clock: Clock;

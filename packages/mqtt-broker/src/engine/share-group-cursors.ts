@@ -79,13 +79,14 @@ export class ShareGroupCursors implements ShareGroups {
   }
 
   /** Gives all groups their places when all sessions are back. Errors: StorageError, MetaError. */
-  async restore(): Promise<void> {
+  async restore(onProgress?: (text: string) => void): Promise<void> {
     const { index, shares, cursors, ahead, ends } = this.#deps;
     const names = this.#restoring;
     assert(names !== undefined, 'the groups of a start are restored once');
     this.#restoring = undefined;
     await ahead.take();
-    for (const name of names.values()) {
+    for (const [done, name] of [...names.values()].entries()) {
+      onProgress?.(`reading the cursors of share groups, ${done} of ${names.size} so far`);
       const group = index.groupOf(name);
       if (group === undefined || !isDurable(group)) continue;
       const backlog = shares.backlogOf(group);

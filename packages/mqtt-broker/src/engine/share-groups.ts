@@ -19,7 +19,7 @@ export interface ShareGroups {
   /** The index has the subscription no more. */
   left(name: GroupName, session: Session): void;
   /** Gives all groups their places when all sessions of this start are back. Errors: StorageError, MetaError. */
-  restore(): Promise<void>;
+  restore(onProgress?: (text: string) => void): Promise<void>;
   /** Groups that have a place in the log. */
   owners(): Iterable<ShareBacklog>;
   /** Deletes places that groups need no more. */

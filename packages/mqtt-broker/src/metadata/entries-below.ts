@@ -12,7 +12,10 @@ const PAGE = 1000;
 export async function entriesBelow(
   meta: MetaClient,
   prefix: string,
-  { signal }: { readonly signal?: AbortSignal } = {},
+  {
+    signal,
+    onProgress,
+  }: { readonly signal?: AbortSignal; readonly onProgress?: ((text: string) => void) | undefined } = {},
 ): Promise<{ readonly entries: ReadonlyMap<string, Buffer>; readonly revision: number }> {
   const entries = new Map<string, Buffer>();
   let revision: number | undefined;
@@ -30,5 +33,6 @@ export async function entriesBelow(
     for (const { key, value } of kvs) entries.set(key.slice(prefix.length), value);
     after = kvs.at(-1)?.key;
     if (after === undefined || kvs.length < PAGE) return { entries, revision };
+    onProgress?.(`reading ${prefix} from the metadata, ${entries.size} keys so far`);
   }
 }

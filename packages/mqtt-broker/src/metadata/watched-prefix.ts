@@ -18,6 +18,8 @@ export interface WatchedPrefixDeps {
   readonly logger: Logger;
   /** Called at first with all there is, and then with what has changed. */
   readonly onChange: (changes: Changes, from: ChangesFrom) => void;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 /** A read finds what may have been there for long; a watch tells what was just written. */
@@ -41,7 +43,7 @@ export class WatchedPrefix {
   /** Resolves when everything is read. Errors: MetaError. */
   static async open(prefix: string, deps: WatchedPrefixDeps): Promise<WatchedPrefix> {
     const watched = new WatchedPrefix(prefix, deps);
-    const revision = await watched.#read();
+    const revision = await watched.#read(deps.onProgress);
     void watched.#follow(revision + 1);
     return watched;
   }
@@ -52,8 +54,11 @@ export class WatchedPrefix {
   }
 
   /** Returns the revision that was read. */
-  async #read(): Promise<number> {
-    const { entries, revision } = await entriesBelow(this.#deps.meta, this.#prefix, { signal: this.#abort.signal });
+  async #read(onProgress?: WatchedPrefixDeps['onProgress']): Promise<number> {
+    const { entries, revision } = await entriesBelow(this.#deps.meta, this.#prefix, {
+      signal: this.#abort.signal,
+      onProgress,
+    });
     const changes = new Map<string, Buffer | undefined>(entries);
     const keys = new Set(entries.keys());
     for (const key of this.#keys) if (!keys.has(key)) changes.set(key, undefined);

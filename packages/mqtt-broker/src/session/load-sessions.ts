@@ -13,22 +13,32 @@ const SHARDS_MAX = 2048;
  * Loads all stored sessions, with no place beyond the end of its shard. `ends`: of the message shards. Errors:
  * MetaError.
  */
-export async function loadSessions(store: SessionStore, ends: readonly number[]): Promise<StoredSession[]> {
+export async function loadSessions(
+  store: SessionStore,
+  ends: readonly number[],
+  onProgress?: (text: string) => void,
+): Promise<StoredSession[]> {
   const loaded: StoredSession[] = [];
-  for await (const page of store.load()) for (const session of page) loaded.push(session);
+  for await (const page of store.load(onProgress)) for (const session of page) loaded.push(session);
   const lowering = loaded.flatMap((session, i) => (namesLost(session, ends) ? [{ session, i }] : []));
+  let lowered = 0;
   await Promise.all(
     lowering.map(async ({ session, i }) => {
       loaded[i] = await lower(store, { session, ends });
+      onProgress?.(`resetting cursors beyond the end of the log, ${++lowered} of ${lowering.length} sessions so far`);
     }),
   );
   return loaded;
 }
 
 /** Message shards from this number on are about to be others than before. Errors: MetaError. */
-export async function forgetPlacesFrom(shard: number, store: SessionStore): Promise<void> {
+export async function forgetPlacesFrom(
+  shard: number,
+  store: SessionStore,
+  onProgress?: (text: string) => void,
+): Promise<void> {
   const ends = Array.from({ length: SHARDS_MAX }, (_, n) => (n < shard ? Number.POSITIVE_INFINITY : 0));
-  await loadSessions(store, ends);
+  await loadSessions(store, ends, onProgress);
 }
 
 function namesLost({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {

@@ -44,6 +44,8 @@ export interface RecoveryDeps {
   /** The epoch the session of a client id began with; undefined when it has none. */
   readonly bornOf: (clientId: string) => number | undefined;
   readonly losses: Pick<LossReport, 'messagesLost'>;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 export interface RecoveredLog {
@@ -93,6 +95,7 @@ class Recovery {
         if (entry !== undefined) this.#apply(entry);
       }
       from = next;
+      this.#deps.onProgress?.(`reading the session log, ${from - logStart} of ${end - logStart} entries so far`);
     }
   }
 
@@ -105,6 +108,7 @@ class Recovery {
       const { records, next } = await readRecords(this.#deps, id, { from, ...PAGE });
       for (const { offset, payload } of records) this.#applyMessage({ shard, offset }, payload);
       from = next;
+      this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${from - start} of ${until - start} messages so far`);
       // Delayed messages that were published meanwhile have left their places, and their marks lie behind the first
       // end.
       if (shard === DELAYED_SHARD && from >= until) until = (await this.#deps.storage.describeShard(id)).end;

@@ -131,6 +131,15 @@ interface KeysBetween {
   readonly expected: number;
 }
 
+type OnProgress = ((text: string) => void) | undefined;
+
+interface Scan {
+  /** All keys that begin with these parts or lie between them, and some beside them. Default: all keys. */
+  readonly between?: KeysBetween | undefined;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: OnProgress;
+}
+
 /** The records of all sessions in the metadata. */
 export class SessionStore {
   readonly #meta: MetaClient;
@@ -160,14 +169,14 @@ export class SessionStore {
    * Yields all sessions, page by page. A session that cannot be read is set aside, and does not keep others from coming
    * back. Subscriptions that belong to no session are removed by the end.
    */
-  async *load(): AsyncGenerator<readonly StoredSession[]> {
-    const found = await this.#findSubscriptions();
+  async *load(onProgress?: OnProgress): AsyncGenerator<readonly StoredSession[]> {
+    const found = await this.#findSubscriptions({ onProgress });
     const left: string[] = [];
     const leave = (clientId: string, beside: readonly FoundSubscription[], kept: readonly number[] = []) => {
       for (const one of beside)
         if (!kept.includes(numberOf(one))) left.push(this.#subscriptionKey(clientId, numberOf(one)));
     };
-    for await (const kvs of this.#pagesBelow(this.#prefix)) {
+    for await (const kvs of this.#pagesBelow(this.#prefix, { onProgress })) {
       const page: StoredSession[] = [];
       for (const kv of kvs) {
         const clientId = kv.key.slice(this.#prefix.length);
@@ -187,11 +196,13 @@ export class SessionStore {
       yield page;
     }
     for (const [clientId, ofNobody] of found) leave(clientId, ofNobody);
-    for (let i = 0; i < left.length; i += OPERATIONS_MAX)
+    for (let i = 0; i < left.length; i += OPERATIONS_MAX) {
       await this.#meta.transact({
         when: [],
         then: left.slice(i, i + OPERATIONS_MAX).map((key) => ({ delete: { key } })),
       });
+      onProgress?.(`removing subscriptions without a session, ${i} of ${left.length} so far`);
+    }
   }
 
   /**
@@ -211,12 +222,12 @@ export class SessionStore {
    * Finds the subscriptions of all clients, or of `only` some, by client id. Each is decoded at once, so that no more
    * memory is taken for a whole fleet than needed.
    */
-  async #findSubscriptions(
-    only?: ReadonlySet<string>,
-    between?: KeysBetween,
-  ): Promise<Map<string, readonly FoundSubscription[]>> {
+  async #findSubscriptions({
+    only,
+    ...scan
+  }: Scan & { readonly only?: ReadonlySet<string> }): Promise<Map<string, readonly FoundSubscription[]>> {
     const found = new Map<string, FoundSubscription[]>();
-    for await (const kvs of this.#pagesBelow(this.#subscriptionsPrefix, between))
+    for await (const kvs of this.#pagesBelow(this.#subscriptionsPrefix, scan))
       for (const { key, value } of kvs) {
         const end = key.lastIndexOf('/');
         const number = numberIn(key.slice(end + 1));
@@ -231,13 +242,15 @@ export class SessionStore {
     return found;
   }
 
-  /** `between`: all keys that begin with these parts or lie between them, and some beside them. */
-  async *#pagesBelow(prefix: string, between?: KeysBetween): AsyncGenerator<readonly KeyValue[]> {
+  async *#pagesBelow(prefix: string, { between, onProgress }: Scan = {}): AsyncGenerator<readonly KeyValue[]> {
+    let read = 0;
     // without its last character a key lies before itself
     let after = between && prefix + Array.from(between.first).slice(0, -1).join('');
     // the one behind them tells that all are found
     for (let limit = Math.min((between?.expected ?? LOAD_PAGE) + 1, LOAD_PAGE); ; limit = LOAD_PAGE) {
       const { kvs } = await this.#meta.range({ prefix }, { limit, ...(after === undefined ? {} : { after }) });
+      read += kvs.length;
+      onProgress?.(`reading ${prefix} from the metadata, ${read} keys so far`);
       yield kvs;
       const last = kvs.at(-1);
       if (last === undefined || kvs.length < limit) return;
@@ -308,14 +321,17 @@ export class SessionStore {
     const wanted = new Set(clientIds);
     const records: KeyValue[] = [];
     let between = 0;
-    for await (const kvs of this.#pagesBelow(this.#prefix, rangeOf(clientIds))) {
+    for await (const kvs of this.#pagesBelow(this.#prefix, { between: rangeOf(clientIds) })) {
       between += kvs.length;
       if (between > LOAD_PAGE + OTHERS_BETWEEN_MAX * clientIds.length) return [];
       for (const kv of kvs) if (wanted.has(kv.key.slice(this.#prefix.length))) records.push(kv);
     }
     // Subscriptions are read after the records, because they may not be older. Their keys have another order, as the
     // slash comes behind some signs.
-    const found = await this.#findSubscriptions(wanted, rangeOf(clientIds.map((clientId) => `${clientId}/`)));
+    const found = await this.#findSubscriptions({
+      only: wanted,
+      between: rangeOf(clientIds.map((clientId) => `${clientId}/`)),
+    });
     return records.flatMap((kv) => {
       const clientId = kv.key.slice(this.#prefix.length);
       const beside = found.get(clientId) ?? NO_SUBSCRIPTIONS;
@@ -340,9 +356,12 @@ export class SessionStore {
   }
 
   /** The sessions that such a holder has, by client id. */
-  async heldBy(isMeant: (holder: SessionHolder | undefined) => boolean): Promise<Map<string, HeldSession>> {
+  async heldBy(
+    isMeant: (holder: SessionHolder | undefined) => boolean,
+    onProgress?: OnProgress,
+  ): Promise<Map<string, HeldSession>> {
     const held = new Map<string, HeldSession>();
-    for await (const kvs of this.#pagesBelow(this.#prefix))
+    for await (const kvs of this.#pagesBelow(this.#prefix, { onProgress }))
       for (const { key, value } of kvs) {
         const { holder, born, client } = holderIn(value);
         if (isMeant(holder)) held.set(key.slice(this.#prefix.length), { since: holder?.since ?? born, client });

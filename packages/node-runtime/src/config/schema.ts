@@ -162,7 +162,7 @@ const start = z
   .strictObject({
     deadline_ms: setting(
       z.int().min(1000).max(3_600_000).prefault(60_000),
-      'Milliseconds a single start step may take before the start is given up. One that reads or receives much data may take longer, as long as it comes further within that time. The recovery of sessions has 2 ms more for each of them.',
+      'Milliseconds a start step may go without progress before the start fails. Recovery that keeps reading or receiving data has no time limit.',
     ),
   })
   .prefault({});

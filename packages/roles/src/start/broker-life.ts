@@ -18,7 +18,6 @@ import { claimBroker, startBrokerRole } from './broker-role.js';
 import type { JournalRole } from './journal-role.js';
 import { reportServingAgain } from './listening.js';
 import type { MetaRole } from './meta-role.js';
-import { recoveryMsMax } from './recovery-time.js';
 import { startStorageRole } from './storage-role.js';
 
 /**
@@ -119,8 +118,7 @@ async function startLife(life: Node, deps: BrokerLifeDeps, onClaimed: () => void
     const storages = await steps.step(STEPS.storage, { signal: lost }, (signal) =>
       startStorageRole(life, { meta, journal: own, claim }, signal),
     );
-    const deadlineMs = await recoveryMsMax(meta.clientOf('mqtt'), life.config.start.deadline_ms);
-    await steps.step(STEPS.broker, { deadlineMs, signal: lost }, (signal) =>
+    await steps.step(STEPS.broker, { signal: lost }, (signal) =>
       startBrokerRole(life, { claim, meta, storages }, signal),
     );
     // Behind the broker, which answers nobody from then on, and would wait for appends to a journal out of reach.

@@ -1,0 +1,26 @@
+// A start is cut off only when it reports no progress for its deadline: so each page of stored data is reported.
+
+import { expect, it } from '@jest/globals';
+import { createEngine } from '../src/engine/engine.js';
+import { resolveEngineOptions } from '../src/engine/engine-options.js';
+import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
+
+const fixture = useEngine();
+
+it('after a kill, the sessions and each page of queued messages are reported', async () => {
+  const offline = await fixture.connect(durable('offline'));
+  offline.subscribe('t');
+  await settle();
+  await offline.disconnect();
+  for (let i = 0; i < 3; i++) await fixture.publish('x'.repeat(4_500_000));
+  fixture.storage.kill();
+  fixture.metaClient.kill();
+
+  const reports: string[] = [];
+  const { disk: storage, meta, clock } = fixture;
+  const onProgress = (text: string) => reports.push(text);
+  fixture.engine = await createEngine(resolveEngineOptions(ENGINE_OPTIONS), { storage, meta, clock, onProgress });
+  const scanned = reports.flatMap((text) => /^scanning .*, (\d of \d) messages/.exec(text)?.[1] ?? []);
+  expect(scanned).toEqual(['1 of 3', '2 of 3', '3 of 3']);
+  expect(reports).toContainEqual(expect.stringMatching(/^reading .*sessions.* from the metadata, 1 keys/));
+});
