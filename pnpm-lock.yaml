@@ -360,6 +360,9 @@ importers:
       '@types/ws':
         specifier: 'catalog:'
         version: 8.18.1
+      fast-check:
+        specifier: 'catalog:'
+        version: 4.10.2
       jest:
         specifier: 'catalog:'
         version: 30.5.2(@types/node@20.19.43)

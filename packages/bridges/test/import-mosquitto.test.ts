@@ -60,7 +60,7 @@ notify = true
     ['pattern in 1 "" R/', ['in = ["R/pattern -> pattern"]']],
     ['"" BOTH 1 local remote', ['out = ["local -> remote"]', 'in = ["remote -> local"]']],
     ['+/a/# out 1 "" R/ # why', [`out = ["+/a/# -> R/\${1}/a/\${2}"]`]],
-    ['"living room/#" out', ['out = ["living room/#"]']],
+    ['"living room/#" out', ['out = ["\\"living room/#\\""]']],
     ['"" out 1 local ""', ['# line 4, topic: is left out: an empty pattern needs a topic on both sides']],
     ['a sideways', ['# line 4, topic: is left out: sideways is not out, in or both']],
     ['-a out', [expect.stringContaining('a route cannot name a topic')]],

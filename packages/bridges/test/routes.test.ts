@@ -1,4 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
+import { parseTopicTemplate, quoteTopic } from '@robustmq/mqtt-broker/client';
+import fc from 'fast-check';
 import { Routes } from '../src/contract/routes.js';
 
 const topicOf = (lines: string[], topic: string) => Routes.of(lines).find(topic)?.topic;
@@ -29,6 +31,52 @@ describe('routes', () => {
 
   it('subscribe once to what several of them match', () => {
     expect(Routes.of(['-x/debug', 'x/a -> y', `x/# -> z/\${1}`, 'x/#', 'other/+']).filters).toEqual(['x/#', 'other/+']);
+  });
+
+  it.each([
+    [['\u2013sensors/debug/#'], /a typographic dash \(\u2013, U\+2013\) in place of -/],
+    [['!sensors/debug/#'], /only a route excludes topics, with one "-"/],
+    [[`sensors/+/temp->plant7/\${1}`], /with a space on each side/],
+    [['a \u2192 b'], /an arrow/],
+    [['a => b'], /an arrow/],
+    [['sensors/# -> plant7/$1'], /the first wildcard is \$\{1\}/],
+    [['a/b out 1'], /a space/],
+    [['sensors/#', '-sensors/debug/#'], /"-sensors\/debug\/#" never applies, because "sensors\/#"/],
+  ])('warn of %j', (lines, why) => {
+    const warnings: string[] = [];
+    Routes.of(lines, (warning) => warnings.push(warning));
+    expect(warnings).toEqual([expect.stringMatching(why)]);
+  });
+
+  const text = (...more: string[]) =>
+    fc
+      .array(fc.constantFrom('a', '/', ' ', '"', "'", '-', '\u2013', '\u00a0', ' -> ', '\\', ...more), { minLength: 1 })
+      .map((parts) => parts.join(''));
+
+  it('name any topic in quotes, without a warning', () => {
+    fc.assert(
+      fc.property(text(), text(), (from, to) => {
+        const warnings: string[] = [];
+        const routes = Routes.of([`${quoteTopic(from)} -> ${quoteTopic(to)}`], (warning) => warnings.push(warning));
+        expect([routes.find(from)?.topic, warnings]).toEqual([to, []]);
+        expect(topicOf([`-${quoteTopic(from)}`, '#'], from)).toBeUndefined();
+      }),
+      { seed: 1, numRuns: 500 },
+    );
+    expect(topicOf([`"living room/#" -> "my home/\${1}"`], 'living room/lamp')).toBe('my home/lamp');
+  });
+
+  it('keep the meaning that they have in versions without quoting', () => {
+    fc.assert(
+      fc.property(text('/+', '/#', '#"'), (line) => {
+        const [, minus, left = '', right] = /^(-\s*)?(.*?)(?: -> (.*))?$/.exec(line.trim()) ?? [];
+        const [filter, name] = [left.trimEnd(), right?.trimStart()];
+        if (typeof parseTopicTemplate(filter, name ?? 'x', []) === 'string' || (minus && name !== undefined)) return;
+        const topic = filter.replace(/[+#]/g, 'x');
+        expect(topicOf([line, '# -> other'], topic)).toBe(minus ? undefined : (name ?? topic));
+      }),
+      { seed: 1, numRuns: 2000 },
+    );
   });
 
   it.each([

@@ -38,7 +38,10 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   for (const rule of storageRules) await check(() => checkStorages({ storageRules: [rule] }, deps.storages));
   for (const stream of streams) await check(() => checkStorages({ streams: [stream] }, deps.storages));
   // Streams are checked together for their number, and for overlaps.
-  if (problems.length === 0) await check(() => resolveBrokerOptions(options));
+  if (problems.length === 0)
+    await check(() => {
+      for (const warning of resolveBrokerOptions(options).warnings) deps.logger.warn(warning);
+    });
   for (const listener of options.listeners ?? []) await check(() => checkListener(listener, deps));
   problems.push(...(await checkAuth(options.auth ?? {}, deps)));
   return problems;

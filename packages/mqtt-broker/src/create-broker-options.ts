@@ -14,6 +14,7 @@ export interface CreateBrokerOptions
         | 'clusterId'
         | 'onClosed'
         | 'onProgress'
+        | 'onWarnings'
         | 'openListener'
         | 'refusalsAt'
       >

@@ -58,6 +58,8 @@ export interface ResolvedBrokerOptions {
   readonly engine: ResolvedEngineOptions;
   readonly topics: ClientTopics;
   readonly sysIntervalMs: number;
+  /** A sentence for each stream, storage rule, rewrite and automatic subscription that is probably a mistake. */
+  readonly warnings: readonly string[];
 }
 
 type ResolvedLimits = Readonly<Required<LimitOptions>>;
@@ -76,7 +78,9 @@ export function resolveLimits(given: LimitOptions = {}): ResolvedLimits {
 
 /** Fills in the defaults and refuses what is out of range. Errors: INVALID_OPTION. */
 export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOptions {
-  const engine = resolveEngineOptions(given.engine ?? {});
+  const warnings: string[] = [];
+  const warn = (warning: string): void => void warnings.push(warning);
+  const engine = resolveEngineOptions(given.engine ?? {}, warn);
   const limits = resolveLimits(given.limits);
   const sysIntervalMs = given.sysIntervalMs ?? 10_000;
   if (typeof sysIntervalMs !== 'number' || !(sysIntervalMs >= 0))
@@ -95,11 +99,12 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
     permissionTimeoutMs: limits.permissionTimeoutMs,
     engine,
     topics: new ClientTopics({
-      rewrite: TopicRewrite.of(given.rewrite ?? []),
-      autoSubscribe: AutoSubscribe.of(given.autoSubscribe ?? []),
+      rewrite: TopicRewrite.of(given.rewrite ?? [], warn),
+      autoSubscribe: AutoSubscribe.of(given.autoSubscribe ?? [], warn),
       delayMaxSeconds: engine.delayMaxSeconds,
     }),
     sysIntervalMs,
+    warnings,
   };
 }
 

@@ -5,7 +5,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { parseAclRule, plainNamesOf } from './access/acl-rule.js';
+import { parseAclRule, parseConfiguredRule, plainNamesOf } from './access/acl-rule.js';
 import { decodeBan } from './access/ban.js';
 import { parsePasswordFile } from './access/password-file.js';
 import { saslPrep } from './access/sasl-prep.js';
@@ -113,7 +113,7 @@ describe('What is written', () => {
           retentionMs: 86_400_000,
         });
         expect(resolveStorageRules([`redis ${text}`])[0]?.topicFilter).toBe(text);
-        expect(parseAclRule(`allow all ${text}`).topicFilter).toBe(text);
+        expect(parseConfiguredRule(`allow all ${text}`).topicFilter).toBe(text);
       }),
       RUNS,
     );

@@ -55,6 +55,8 @@ export interface StartBrokerDeps extends BrokerDeps {
   readonly datedBy?: 'this machine' | 'several machines';
   /** Called with how far the start is, in words, whenever a page more of the stored data was read. */
   readonly onProgress?: ((text: string) => void) | undefined;
+  /** Called with all entries in force that are ambiguous or never apply: at the start, and when access rules change. */
+  readonly onWarnings?: (warnings: readonly string[]) => void;
   /** Chooses members of shared subscriptions. Default: the same choices in every process. */
   readonly prng?: Prng;
 }
@@ -74,6 +76,7 @@ const SOCKETS_BYTES_MIN = 16 * MiB;
  */
 export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {
   const resolved = resolveBrokerOptions(options);
+  for (const warning of resolved.warnings) deps.logger?.warn(warning);
   const { tenant } = resolved.engine;
   const held = holdStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant,
@@ -133,7 +136,10 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
       onProgress: deps.onProgress,
       ...(prng === undefined ? {} : { seed: String(prng.between(0, Number.MAX_SAFE_INTEGER)) }),
     });
+    const reportWarnings = () => deps.onWarnings?.([...options.warnings, ...access.warnings()]);
+    reportWarnings();
     access.onRules(() => {
+      reportWarnings();
       rights.changed();
       engine.recheckSubscriptions();
     });

@@ -3,10 +3,15 @@ export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 
 const UNITS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
+/** Returns the milliseconds of a text such as `90s` or `1.5h`; undefined for any other text. */
+export function parseDuration(text: string): number | undefined {
+  const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text) ?? [];
+  return unit === undefined ? undefined : Number(amount) * UNITS[unit as keyof typeof UNITS]; // as matched
+}
+
 /** Throws RangeError for a text that is no duration. */
 export function milliseconds(duration: Duration): number {
-  if (typeof duration === 'number') return duration;
-  const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(duration) ?? [];
-  if (unit === undefined) throw new RangeError(`"${duration}" is no duration; write 500ms, 90s, 10m, 1h or 7d`);
-  return Number(amount) * UNITS[unit as keyof typeof UNITS]; // the expression names no other
+  const ms = typeof duration === 'number' ? duration : parseDuration(duration);
+  if (ms === undefined) throw new RangeError(`"${duration}" is no duration; write 500ms, 90s, 10m, 1h or 7d`);
+  return ms;
 }

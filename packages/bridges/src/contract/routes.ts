@@ -3,15 +3,25 @@
 //   sensors/#                       as they are
 //   sensors/+/temp -> plant7/${1}   under another name; `${1}` is what the first wildcard stands for
 //   -sensors/debug/#                not these
+//   #"living room/temp"             a quoted topic, which may contain spaces and any sign
 //
 // The first line whose filter covers the topic decides. What no line covers stays.
 
-import { capturesOf, covers, fillTemplate, parseTopicTemplate, type TopicTemplate } from '@robustmq/mqtt-broker/client';
+import {
+  capturesOf,
+  covers,
+  type EntrySyntax,
+  fillTemplate,
+  parseTopicTemplate,
+  readEntry,
+  type TopicTemplate,
+  type Warn,
+  warnOfShadowed,
+} from '@robustmq/mqtt-broker/client';
 import { BridgeError } from '../errors.js';
 
 /** A line costs every message a look. */
 const ROUTES_MAX = 256;
-const ARROW = ' -> ';
 /** Topics whose routes are remembered: most messages belong to few topics. */
 const REMEMBERED_MAX = 1024;
 
@@ -38,11 +48,17 @@ export class Routes {
     this.#routes = routes;
   }
 
-  /** Errors: INVALID_ROUTE, with the line and what is wrong with it. */
-  static of(lines: readonly string[]): Routes {
+  /** `warn` receives routes that are ambiguous or never apply. Errors: INVALID_ROUTE, with the line and the cause. */
+  static of(lines: readonly string[], warn?: Warn): Routes {
     if (lines.length > ROUTES_MAX)
       throw new BridgeError('INVALID_ROUTE', `${lines.length} routes: a bridge has at most ${ROUTES_MAX}`);
-    return new Routes(lines.map(parseRoute));
+    const routes = lines.map((line) => {
+      const route = readEntry(line, ROUTE, warn);
+      if (typeof route === 'string') throw new BridgeError('INVALID_ROUTE', route);
+      return { ...route, line };
+    });
+    warnOfShadowed(ROUTE.name, routes, warn);
+    return new Routes(routes);
   }
 
   /** What to subscribe to. A filter that another one covers is left out: its messages would come twice. */
@@ -77,21 +93,18 @@ export class Routes {
   }
 }
 
-function parseRoute(line: string): Route {
-  const text = line.trim();
-  const isLeftOut = text.startsWith('-');
-  const rule = isLeftOut ? text.slice(1).trimStart() : text;
-  const arrow = rule.indexOf(ARROW);
-  if (isLeftOut && arrow >= 0) throw wrong(line, 'what is left out gets no other name: write "-" and a topic filter');
-  const filter = arrow < 0 ? rule : rule.slice(0, arrow).trimEnd();
-  // a filter alone is checked as well
-  const name = arrow < 0 ? filter : rule.slice(arrow + ARROW.length).trimStart();
-  const template = parseTopicTemplate(filter, arrow < 0 ? 'x' : name, []);
-  if (typeof template === 'string') throw wrong(line, template);
-  if (isLeftOut) return { filter, name, template: undefined };
-  return { filter, name, template: arrow < 0 ? 'as it is' : template };
-}
-
-function wrong(line: string, why: string): BridgeError {
-  return new BridgeError('INVALID_ROUTE', `the route ${JSON.stringify(line)} cannot be read: ${why}`);
-}
+const ROUTE: EntrySyntax<Route> = {
+  name: 'route',
+  parse(tokens) {
+    const isExcluded = tokens.sign('-');
+    const renamed = tokens.filterBeforeArrow();
+    if (isExcluded && renamed !== undefined) return 'what is left out gets no other name: write "-" and a topic filter';
+    const filter = renamed ?? tokens.filter();
+    const name = renamed === undefined ? filter : tokens.template();
+    // a filter alone is checked as well
+    const template = parseTopicTemplate(filter, renamed === undefined ? 'x' : name, []);
+    if (typeof template === 'string') return template;
+    if (isExcluded) return { filter, name, template: undefined };
+    return { filter, name, template: renamed === undefined ? 'as it is' : template };
+  },
+};

@@ -1,6 +1,8 @@
 // A `topic` line of mosquitto.conf as routes. Mosquitto puts a prefix before the pattern on either side; a route has
 // the whole filter here, and with `${1}` the whole topic there.
 
+import { quoteTopic } from '@robustmq/mqtt-broker/client';
+
 export interface TopicRoutes {
   readonly out: readonly string[];
   readonly in: readonly string[];
@@ -32,8 +34,8 @@ function wordsOf(line: string): string[] {
 }
 
 function routeFrom(filter: string, topic: string): string {
-  if (filter === topic) return filter;
+  if (filter === topic) return quoteTopic(filter);
   let wildcards = 0;
   const levels = topic.split('/').map((level) => (level === '+' || level === '#' ? `\${${++wildcards}}` : level));
-  return `${filter} -> ${levels.join('/')}`;
+  return `${quoteTopic(filter)} -> ${quoteTopic(levels.join('/'))}`;
 }

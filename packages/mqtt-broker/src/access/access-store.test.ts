@@ -46,21 +46,35 @@ it('Many new access rules are read in portions, and of a change only what is new
   expect(after.slice(1).every((rule, i) => rule === before[i])).toBe(true);
 });
 
-it('A rule that was accepted before and looks like a slip stays in force, and the log names it', async () => {
+it('An ambiguous rule that is already stored stays in force, and does not block changes to its set', async () => {
   const meta = createMemoryMeta();
   const rule = 'allow all user=ann living room/#';
   const store = new AccessStore(meta);
   await expect(store.setRules('10', [rule])).rejects.toThrow(/living room/);
   await meta.put('mqtt/default/acl/10', Buffer.from(JSON.stringify({ rules: [rule] })));
+  await store.setRules('10', [rule, 'deny all a']);
+  await expect(store.setRules('10', [rule, 'deny all a user=bob'])).rejects.toThrow(/"a user=bob" contains a space/);
   const told: string[] = [];
-  const said: object[] = [];
-  const logger = { ...nullLogger, warn: (fields: object | string) => void said.push(Object(fields)) };
-  const watched = await watchRules({ meta, tenant: 'default', clock: new ManualClock(), logger }, (rules) => {
+  const deps = { meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger };
+  const watched = await watchRules(deps, (rules) => {
     for (const { username, topicFilter } of rules) told.push(`${username}: ${topicFilter}`);
   });
   watched.close();
-  expect(told).toEqual(['ann: living room/#']);
-  expect(said).toEqual([expect.objectContaining({ name: '10', rule })]);
+  expect(told).toEqual(['ann: living room/#', 'undefined: a']);
+  expect(await store.ruleWarnings([])).toEqual([expect.stringContaining(`"${rule}" is ambiguous`)]);
+});
+
+it('A change of rules is warned of the rules that it shadows, and of those that shadow it', async () => {
+  const store = new AccessStore(createMemoryMeta());
+  await store.setRules('20', ['deny all door/#', 'allow all x', 'allow all x']);
+  const warnings = await store.ruleWarnings(['allow all a/#'], {
+    name: '10',
+    rules: ['deny all a/b', 'allow all door/#'],
+  });
+  expect(warnings).toEqual([
+    expect.stringContaining('"deny all a/b" never applies, because "allow all a/#"'),
+    expect.stringContaining('"deny all door/#" never applies, because "allow all door/#"'),
+  ]);
 });
 
 it('A user keeps the role when the password changes, until another role is given', async () => {

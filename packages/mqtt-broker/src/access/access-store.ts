@@ -12,10 +12,11 @@ import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { entriesBelow } from '../metadata/entries-below.js';
 import { type Changes, WatchedPrefix } from '../metadata/watched-prefix.js';
 import { MqttError } from '../protocol/errors.js';
-import { type AclRule, DENY_ALL, parseAclRule, parseKeptRule } from './acl-rule.js';
+import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';
 import { HashQueue } from './hash-queue.js';
 import { NOBODY, verifyPassword } from './password-hash.js';
 import { ProvenPasswords } from './proven-passwords.js';
+import { ruleWarnings } from './rule-warnings.js';
 import { decodeUser, encodeUser, KEEP_CONNECTIONS, type UserRecord, withRole } from './user-record.js';
 import type { UserRole } from './user-role.js';
 
@@ -123,10 +124,30 @@ export class AccessStore {
     });
   }
 
-  /** Errors: INVALID_OPTION, for a name that cannot be kept or a rule that cannot be read. */
+  /**
+   * An ambiguous rule is refused unless it is already stored, so that it does not block changes to the other rules of
+   * its set. Errors: INVALID_OPTION, for an invalid name or rule; MetaError.
+   */
   async checkRules(name: string, rules: readonly string[]): Promise<void> {
     checkName(name);
-    for (const rule of rules) parseAclRule(rule);
+    const ambiguous = rules.filter((rule) => parseStoredRule(rule).warning !== undefined);
+    if (ambiguous.length === 0) return;
+    const stored = new Set((await this.rules()).flatMap((set) => set.rules.map((rule) => rule.trim())));
+    for (const rule of ambiguous) if (!stored.has(rule.trim())) parseAclRule(rule);
+  }
+
+  /**
+   * Returns a sentence for each stored rule that is ambiguous or never applies. `configured` are the rules that come
+   * first. With `change`, only those that would involve its rules if they replaced the set of that name.
+   */
+  async ruleWarnings(
+    configured: readonly string[],
+    change?: { readonly name: string; readonly rules: readonly string[] },
+  ): Promise<readonly string[]> {
+    const sets = [...(await this.rules()), ...(change === undefined ? [] : [change])];
+    const byName = new Map(sets.map(({ name, rules }) => [name, rules.flatMap(readableRule)]));
+    const stored = inOrderOfNames(byName);
+    return ruleWarnings([...configured.flatMap(readableRule), ...stored], change ? byName.get(change.name) : stored);
   }
 
   /** Replaces the rules under a name. Errors: as checkRules(); MetaError. */
@@ -208,11 +229,7 @@ async function readRules(value: Buffer, { name, before, clock, logger }: ReadDep
   try {
     const lines = rulesIn(value);
     if (lines === undefined) throw new MqttError('INVALID_OPTION', 'the record is no list of rules');
-    const read = (line: string) =>
-      parseKeptRule(line, (why) =>
-        logger.warn({ name, rule: line, why }, 'an access rule may mean something else than it seems: write it anew'),
-      );
-    await inPortions(clock, lines, (line) => rules.push(known.get(line) ?? read(line)));
+    await inPortions(clock, lines, (line) => rules.push(known.get(line) ?? parseStoredRule(line)));
     return rules;
   } catch (error) {
     logger.error(
@@ -220,6 +237,15 @@ async function readRules(value: Buffer, { name, before, clock, logger }: ReadDep
       'access rules in the metadata cannot be read: they deny everything',
     );
     return [DENY_ALL]; // a slip of the pen opens nothing
+  }
+}
+
+/** A rule that cannot be read is reported by the broker that loads it. */
+function readableRule(line: string): readonly AclRule[] {
+  try {
+    return [parseStoredRule(line)];
+  } catch {
+    return [];
   }
 }
 

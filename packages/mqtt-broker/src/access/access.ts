@@ -8,7 +8,7 @@ import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { MqttError } from '../protocol/errors.js';
 import { inOrderOfNames, type RuleSets, watchRules } from './access-store.js';
 import { Acl } from './acl.js';
-import { type AclRule, parseAclRule } from './acl-rule.js';
+import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
 import { AUTH_METHODS, type AuthMethod, type AuthOptions } from './auth-options.js';
 import type { Authenticator } from './authenticator.js';
 import { type Authorizer, both } from './authorizer.js';
@@ -22,6 +22,7 @@ import { KeptUsers } from './kept-users.js';
 import { PasswordFile } from './password-file.js';
 import { configuredUsers, PasswordUsers, type UserSource } from './password-users.js';
 import { RemovedUsers } from './removed-users.js';
+import { ruleWarnings } from './rule-warnings.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
 
 export interface AccessDeps {
@@ -55,6 +56,8 @@ export interface Access {
    * `changed` are those that come or go. Errors: INVALID_OPTION.
    */
   rulesWith(name: string, rules: readonly string[]): { readonly acl: Acl; readonly changed: readonly AclRule[] };
+  /** A sentence for each rule in force that is ambiguous or never applies. */
+  warnings(): readonly string[];
   /** Calls back after every change of the rules. */
   onRules(listener: () => void): void;
   close(): void;
@@ -81,7 +84,7 @@ function withinTime<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
 export async function openAccess(options: AuthOptions, deps: AccessDeps): Promise<Access> {
   const { order, acl: aclOptions = {} } = options;
   const { rules = [], http } = aclOptions;
-  const acl = new Acl(rules.map(parseAclRule), aclOptions);
+  const acl = new Acl(rules.map(parseConfiguredRule), aclOptions);
   const refusals = new LimitedLog(deps.clock, deps.logger);
   warnOfUnaskedUsers(options, deps.logger);
   const inTime = { setting: 'acl.http', atMostMs: deps.permissionTimeoutMs, logger: deps.logger };
@@ -90,7 +93,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   let sets: RuleSets = new Map();
   const rulesWith: Access['rulesWith'] = (name, lines) => {
     const before = sets.get(name) ?? [];
-    const rules = lines.map(parseAclRule);
+    const rules = lines.map(parseStoredRule);
     const [old, given] = [before, rules].map((some) => new Set(some.map(({ line }) => line)));
     return {
       acl: acl.with(inOrderOfNames(new Map([...sets, [name, rules]]))),
@@ -98,12 +101,16 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     };
   };
   const listeners: (() => void)[] = [];
+  let warnings: readonly string[] = [];
   const rulesChanged = (): void => {
+    const logged = new Set(warnings);
+    warnings = ruleWarnings(acl.rules);
+    for (const warning of warnings) if (!logged.has(warning)) deps.logger.warn(warning);
     for (const listener of listeners) listener();
   };
   const files: PasswordFile[] = [];
   const reload = async (given: readonly string[]): Promise<void> => {
-    acl.setFirst(given.map(parseAclRule));
+    acl.setFirst(given.map(parseConfiguredRule));
     rulesChanged();
     for (const file of files) await file.reload();
   };
@@ -133,6 +140,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       close,
       reload,
       rulesWith,
+      warnings: () => warnings,
       onRules: (listener) => listeners.push(listener),
     };
   } catch (error) {

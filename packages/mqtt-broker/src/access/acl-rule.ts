@@ -7,13 +7,16 @@
 //
 //   deny  all user="living room" secret/#
 //
-// A name with a blank stands in quotes, double or single. The filter is the rest of the line, in quotes or not.
-// ${clientid} and ${username} stand for what the client is.
+// A name or a filter with a space is quoted, with double or single quotes. ${clientid} and ${username} stand for what
+// the client is.
 //
-// A rule that is written differently from what was meant would open or close something else, so text that looks like
-// such a slip is refused. In quotes it is taken as it stands.
+// A rule that is written differently from what was meant would open or close something else, so a new rule that looks
+// like a mistake is refused. One that is already configured or stored stays in force, with a warning. Every rule that
+// is accepted here means the same to earlier versions, which read the same metadata during a rolling upgrade.
 
 import { assert } from '@robustmq/stdx/assert';
+import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
+import { ambiguousEntry, type EntrySyntax, invalidEntry, parseEntry, quoteTopic } from '../protocol/entry.js';
 import { MqttError } from '../protocol/errors.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
 import { levelOf } from './client-placeholder.js';
@@ -29,6 +32,8 @@ export interface AclRule {
   readonly topicFilter: string;
   /** The filter for each client: a text where all clients have the same one. */
   readonly filter: string | OwnFilter;
+  /** Why the rule may not mean what its author intended, as a sentence. */
+  readonly warning: string | undefined;
 }
 
 interface OwnFilter {
@@ -41,27 +46,39 @@ interface OwnFilter {
   readonly widest: string;
 }
 
-const NAME = `"[^"]+"|'[^']+'|[^\\s"']\\S*`;
-const FORM = new RegExp(
-  '^(?<permission>allow|deny) +(?<action>publish|subscribe|all) +' +
-    `(?:user=(?<user>${NAME}) +)?(?:client=(?<client>${NAME}) +)?(?<filter>\\S.*)$`,
-);
 const TOPIC_LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
-/** Errors: INVALID_OPTION, with the line and what is wrong with it. */
+/** Parses a new rule, and refuses an ambiguous one. Errors: INVALID_OPTION, with the line and what is wrong with it. */
 export function parseAclRule(line: string): AclRule {
-  const written = writtenIn(line);
-  const slip = slipIn(written);
-  if (slip !== undefined) throw wrong(line, slip);
-  return ruleOf(line, written);
+  const { rule, ambiguity } = parse(line);
+  if (ambiguity !== undefined) throw wrong(line, ambiguity);
+  return rule;
 }
 
-/** Parses a rule that was accepted before: `onSlip` is told why it would be refused today. Errors: INVALID_OPTION. */
-export function parseKeptRule(line: string, onSlip: (why: string) => void): AclRule {
-  const written = writtenIn(line);
-  const slip = slipIn(written);
-  if (slip !== undefined) onSlip(slip);
-  return ruleOf(line, written);
+/** Parses a rule of the configuration. Refuses only what no release has started with. Errors: INVALID_OPTION. */
+export function parseConfiguredRule(line: string): AclRule {
+  const { rule, ambiguity, slip } = parse(line);
+  if (slip !== undefined) throw wrong(line, ambiguity ?? slip);
+  return rule;
+}
+
+/** Parses a rule of the metadata, however ambiguous it is. Errors: INVALID_OPTION. */
+export const parseStoredRule = (line: string): AclRule => parse(line).rule;
+
+/** Writes the rule that allows one client one topic. */
+export function allowRuleFor(clientId: string, action: AclRule['action'], topic: string): string {
+  const quote = clientId.includes('"') ? "'" : '"';
+  const client = /^[\w.:@/-]+$/.test(clientId) ? clientId : quote + clientId + quote;
+  return `allow ${action} client=${client} ${quoteTopic(topic, 'plain')}`;
+}
+
+function parse(line: string) {
+  const parsed = parseEntry(line, RULE);
+  if (parsed.kind === 'invalid') throw new MqttError('INVALID_OPTION', parsed.message);
+  const { ambiguity, value } = parsed;
+  const { slip, ...fields } = value;
+  const rule: AclRule = { line, ...fields, warning: ambiguity && ambiguousEntry(RULE.name, line, ambiguity) };
+  return { rule, ambiguity, slip };
 }
 
 /** The parts of a line, in their quotes. */
@@ -73,17 +90,26 @@ interface WrittenRule {
   readonly filter: string;
 }
 
-function writtenIn(line: string): WrittenRule {
-  const groups = FORM.exec(line.trim())?.groups;
-  const { permission = '', action = '', user, client, filter = '' } = groups ?? {};
-  if (groups === undefined || /^(user|client)=/.test(filter)) {
-    throw wrong(
-      line,
-      'a rule is "allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>", with names that have a blank in quotes',
-    );
-  }
-  return { permission, action, user, client, filter };
-}
+type RuleFields = Omit<AclRule, 'line' | 'warning'>;
+
+const RULE: EntrySyntax<RuleFields & { readonly slip: string | undefined }> = {
+  name: 'access rule',
+  quoting: 'plain',
+  parse(tokens) {
+    const [permission] = tokens.word(/^(allow|deny)/) ?? [];
+    const [action] = tokens.word(/^(publish|subscribe|all)/) ?? [];
+    const [user] = tokens.word(/^user=("[^"]+"|'[^']+'|[^\s"']\S*)/) ?? [];
+    const [client] = tokens.word(/^client=("[^"]+"|'[^']+'|[^\s"']\S*)/) ?? [];
+    if (permission === undefined || action === undefined || !/^(?!user=|client=)\S.*$/.test(tokens.rest))
+      return 'a rule is "allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>", with names that have a blank in quotes';
+    const written = { permission, action, user, client, filter: tokens.rest };
+    const slip = slipIn(written);
+    const ambiguity = signInName('user', user) ?? signInName('client', client) ?? slip;
+    if (ambiguity !== undefined) tokens.suspect(ambiguity);
+    const fields = fieldsOf(written, tokens.template());
+    return typeof fields === 'string' ? fields : { ...fields, slip };
+  },
+};
 
 const QUOTED = /^(?:"([^"]*)"|'([^']*)')$/;
 
@@ -99,15 +125,24 @@ const MORE_THAN_A_NAME: readonly (readonly [RegExp, string])[] = [
   [/\$\{|^%[cu]$/, 'placeholders stand in topics: leave the name out'],
 ];
 
-/** Why a line may mean something else than its author thinks; undefined where no slip is found. */
+/** Why an unquoted name may be a mistake. */
+function signInName(key: 'user' | 'client', name: string | undefined): string | undefined {
+  if (name === undefined || QUOTED.test(name)) return undefined;
+  const sign = oddCharacterIn(name) ?? (/["'`;]$|^[`=]/.test(name) ? 'a stray sign at its start or end' : undefined);
+  const exactly = `${key}="${name}" for exactly this name`;
+  if (sign !== undefined) return `the name ${name} contains ${sign}. Correct it, or write ${exactly}`;
+  const more = MORE_THAN_A_NAME.find(([pattern]) => pattern.test(name));
+  return more && `${more[1]}, or ${exactly}`;
+}
+
+/** Finds the mistakes that are refused in the configuration as well. */
 function slipIn({ permission, user, client, filter }: WrittenRule): string | undefined {
   const name = client ?? user;
   const key = client === undefined ? 'user' : 'client';
   const [first = ''] = filter.split('/', 1);
   if (name !== undefined && !QUOTED.test(name)) {
     if (/%20|\\$/.test(name)) return `a name with a blank stands in quotes, such as ${key}="living room"`;
-    const more = MORE_THAN_A_NAME.find(([pattern]) => pattern.test(name));
-    if (more !== undefined) return `${more[1]}, or ${key}="${name}" for exactly this name`;
+    if (MORE_THAN_A_NAME.some(([pattern]) => pattern.test(name))) return signInName(key, name);
     if (/\s/.test(first) && !QUOTED.test(filter)) {
       const [more = ''] = first.split(/\s/, 1);
       return (
@@ -129,19 +164,17 @@ function slipIn({ permission, user, client, filter }: WrittenRule): string | und
   return undefined;
 }
 
-function ruleOf(line: string, { permission, action, user, client, ...written }: WrittenRule): AclRule {
-  const filter = unquoted(written.filter);
+function fieldsOf({ permission, action, user, client }: WrittenRule, filter: string): RuleFields | string {
   const parts = partsOf(filter);
   for (const { placeholder } of parts) {
     if (placeholder !== undefined && placeholder !== 'clientid' && placeholder !== 'username')
-      throw wrong(line, `\${${placeholder}} is neither \${clientid} nor \${username}`);
+      return `\${${placeholder}} is neither \${clientid} nor \${username}`;
   }
   const plain = parseTopicFilter(parts.map(({ text }) => text ?? 'x').join(''), TOPIC_LIMITS);
-  if (plain.kind === 'invalid') throw wrong(line, plain.why);
-  if (plain.kind !== 'plain') throw wrong(line, 'rules are written without $share/ and $exclusive/');
+  if (plain.kind === 'invalid') return plain.why;
+  if (plain.kind !== 'plain') return 'rules are written without $share/ and $exclusive/';
   const verdict = permission === 'allow' ? 'allow' : 'deny';
   return {
-    line,
     permission: verdict,
     action: action === 'publish' || action === 'subscribe' ? action : 'all',
     username: user && unquoted(user),
@@ -152,7 +185,7 @@ function ruleOf(line: string, { permission, action, user, client, ...written }: 
 }
 
 function wrong(line: string, why: string): MqttError {
-  return new MqttError('INVALID_OPTION', `the access rule ${JSON.stringify(line)} cannot be read: ${why}`);
+  return new MqttError('INVALID_OPTION', invalidEntry(RULE.name, line, why));
 }
 
 type Part =

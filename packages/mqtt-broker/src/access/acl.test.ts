@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { covers, overlaps, topicMatches } from '../protocol/topic-filter.js';
 import { Acl } from './acl.js';
-import { parseAclRule } from './acl-rule.js';
+import { parseAclRule, parseConfiguredRule } from './acl-rule.js';
 import type { ClientIdentity } from './authorizer.js';
 import { DenialCause } from './denial-cause.js';
 
@@ -16,7 +16,7 @@ const client = (clientId: string, username?: string): ClientIdentity => ({
 });
 
 const acl = (rules: readonly string[], byDefault: 'allow' | 'deny' | 'deny-with-rules' = 'deny-with-rules') =>
-  new Acl(rules.map(parseAclRule), { default: byDefault });
+  new Acl(rules.map(parseConfiguredRule), { default: byDefault });
 
 describe('Acl', () => {
   it('lets the first rule decide that concerns a request', () => {
@@ -123,6 +123,16 @@ describe('Acl', () => {
     const token = ['eyJh', 'eyJz', 'c2ln'].join('.');
     const forToken = new DenialCause(acl([`allow all user=${token} #`]));
     expect(forToken.of({ ...client('a'), claimedName: token }, asked)).toMatch(/allows it to a token,/);
+  });
+
+  it('says that a slash in a name is why a rule with a placeholder does not apply', () => {
+    const rules = acl(['deny all inbox/${clientid}', 'allow all ${username}/#', 'allow all inbox/#']);
+    const device = client('a/b', 'plant/a59450');
+    expect(rules.whyDenied(device, 'subscribe', 'plant/a59450/#')).toMatch(
+      /^no access rule allows it: the user name contains a slash, so no allow rule with \$\{username\} applies/,
+    );
+    expect(rules.whyDenied(device, 'publish', 'inbox/c')).toMatch(/denies inbox\/\+: the client id contains a slash/);
+    expect(rules.whyDenied(device, 'publish', 'other/x')).toBe('no access rule allows it');
   });
 
   it.each([

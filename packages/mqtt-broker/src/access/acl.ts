@@ -17,6 +17,7 @@ import { covers, overlaps } from '../protocol/topic-filter.js';
 import { type AclRule, type PlainNames, plainNamesOf } from './acl-rule.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
+import { whyNoLevel } from './client-placeholder.js';
 import { OrderedRules } from './ordered-rules.js';
 import { isOwnState, isReserved } from './reserved-topics.js';
 
@@ -83,8 +84,13 @@ export class Acl implements Authorizer {
     this.#order();
   }
 
+  /** All rules, in their order. */
+  get rules(): readonly AclRule[] {
+    return [...this.#first, ...this.#others];
+  }
+
   #order(): void {
-    const rules = [...this.#first, ...this.#others];
+    const { rules } = this;
     this.#rules = byAction(rules);
     this.#count = rules.length;
     this.#generation++;
@@ -146,7 +152,32 @@ export class Acl implements Authorizer {
     if (verdict === 'allow') return undefined;
     const concerns = action === 'publish' ? concernsName : concernsFilter;
     const decided = this.#decidingRule(client, action, topic, concerns);
-    return decided === undefined ? 'no access rule allows it' : `an access rule denies ${decided[1]}`;
+    const cause = decided === undefined ? 'no access rule allows it' : `an access rule denies ${decided[1]}`;
+    const name = this.#unusableName(client, action, topic, decided);
+    return name === undefined ? cause : `${cause}: ${name}`;
+  }
+
+  /** Explains a denial that is due to a name of the client that a placeholder cannot stand for. */
+  #unusableName(client: ClientIdentity, action: Action, topic: string, decided?: ClientRule): string | undefined {
+    const { names } = this.#keptOf(client);
+    const literal = { clientid: client.clientId, username: client.username };
+    for (const placeholder of ['username', 'clientid'] as const) {
+      const name = literal[placeholder];
+      if (name === undefined || names[placeholder] !== undefined) continue;
+      // The rules are indexed by levels, and a name with a slash spans several.
+      const indexed = decided === undefined ? topic.replace(name, 'x') : topic;
+      const why = this.#rules[action].firstOf(indexed, client, ({ permission, username, topicFilter, filter }) => {
+        if (typeof filter === 'string' || !topicFilter.includes(`\${${placeholder}}`)) return undefined;
+        if (username !== undefined && username !== client.username) return undefined;
+        const isCause =
+          permission === 'allow'
+            ? decided === undefined && overlaps(filter.for(literal) ?? '', topic)
+            : decided?.[1] === filter.for(names);
+        return isCause ? whyNoLevel(placeholder, name, permission) : undefined;
+      });
+      if (why !== undefined) return why;
+    }
+    return undefined;
   }
 
   /** The first rule that concerns the request decides. */

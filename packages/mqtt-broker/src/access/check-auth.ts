@@ -4,13 +4,14 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
 import { orderOf, warnOfUnaskedUsers } from './access.js';
-import { parseAclRule } from './acl-rule.js';
+import { type AclRule, parseConfiguredRule } from './acl-rule.js';
 import type { AuthOptions } from './auth-options.js';
 import { HttpAuthenticator } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
 import { JwtAuthenticator } from './jwt-authenticator.js';
 import { readPasswordFile } from './password-file.js';
 import { configuredUsers } from './password-users.js';
+import { ruleWarnings } from './rule-warnings.js';
 
 /**
  * Returns a sentence for each mistake that openAccess() would refuse; the logger gets its warnings. Files are read, and
@@ -21,8 +22,9 @@ export async function checkAuth(
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<readonly string[]> {
   const { users = {}, passwordFile, jwt, http, acl } = options;
+  const rules: AclRule[] = [];
   const checks: (() => unknown)[] = [
-    ...(acl?.rules ?? []).map((rule) => () => parseAclRule(rule)),
+    ...(acl?.rules ?? []).map((rule) => () => rules.push(parseConfiguredRule(rule))),
     ...Object.entries(users).map(
       ([name, hash]) =>
         () =>
@@ -45,5 +47,6 @@ export async function checkAuth(
       problems.push(errorMessage(error));
     }
   }
+  for (const warning of ruleWarnings(rules)) logger.warn(warning);
   return problems;
 }

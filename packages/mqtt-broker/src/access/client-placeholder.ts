@@ -22,3 +22,15 @@ export function levelOf(placeholder: 'clientid' | 'username', names: ClientNames
 export function isPlainLevel(value: string): boolean {
   return /^[^$/+#][^/+#]*$/s.test(value);
 }
+
+/** Says why a name is no plain level, and what follows for an access rule with its placeholder. */
+export function whyNoLevel(placeholder: 'clientid' | 'username', name: string, permission: 'allow' | 'deny'): string {
+  const sign = /^\$|[/+#]/.exec(name)?.[0];
+  const cause = sign === undefined ? 'is empty' : `contains ${sign === '/' ? 'a slash' : sign}`;
+  const effect =
+    permission === 'allow'
+      ? `no allow rule with \${${placeholder}} applies to it`
+      : `\${${placeholder}} in a deny rule matches any level`;
+  const [what, key] = placeholder === 'username' ? ['user name', 'user'] : ['client id', 'client'];
+  return `the ${what} ${cause}, so ${effect}. Rename it, or add a rule with ${key}= for it`;
+}

@@ -4,6 +4,7 @@
 export type { Loss } from '../losses/loss.js';
 export { LossStore } from '../losses/loss-store.js';
 export { AccessStore, type User } from './access-store.js';
+export { allowRuleFor } from './acl-rule.js';
 export type { AclOptions } from './auth-options.js';
 export { BAN_KINDS, type Ban, type BanKind } from './ban.js';
 export { BanStore } from './ban-store.js';

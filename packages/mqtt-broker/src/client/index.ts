@@ -13,6 +13,7 @@ export {
   PLAIN_PROFILE,
   writeAck,
 } from '../protocol/encode.js';
+export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
 export { MqttError } from '../protocol/errors.js';
 export type { PacketReader } from '../protocol/packet-reader.js';
 export {

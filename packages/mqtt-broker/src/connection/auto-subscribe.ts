@@ -11,6 +11,7 @@
 //     name, a client id with `/`, `+` or `#`) is left out for it, and the log says so.
 
 import { type ClientNames, levelOf } from '../access/client-placeholder.js';
+import { type EntrySyntax, readEntry, type Warn } from '../protocol/entry.js';
 import { MqttError } from '../protocol/errors.js';
 import type { QoS, RetainHandling, SubscriptionRequest } from '../protocol/packets.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
@@ -41,9 +42,9 @@ export class AutoSubscribe {
   }
 
   /** Undefined without entries. Errors: INVALID_OPTION. */
-  static of(given: readonly (AutoSubscription | string)[]): AutoSubscribe | undefined {
+  static of(given: readonly (AutoSubscription | string)[], warn?: Warn): AutoSubscribe | undefined {
     if (given.length === 0) return undefined;
-    const entries = given.map((entry) => (typeof entry === 'string' ? parseAutoSubscription(entry) : entry));
+    const entries = given.map((entry) => (typeof entry === 'string' ? parseAutoSubscription(entry, warn) : entry));
     if (entries.length > ENTRIES_MAX)
       throw new MqttError(
         'INVALID_OPTION',
@@ -69,41 +70,47 @@ export class AutoSubscribe {
 }
 
 /** One line of the configuration. Errors: INVALID_OPTION. */
-export function parseAutoSubscription(line: string): AutoSubscription {
-  const words = line.trim().split(/ +/);
-  const options: { -readonly [Name in keyof AutoSubscription]?: AutoSubscription[Name] } = {};
-  for (let word = words[0]; words.length > 1 && word !== undefined; words.shift(), word = words[0]) {
-    const [, name, value] = /^(qos|rh)=([012])$/.exec(word) ?? [];
-    if (name === 'qos')
-      options.qos = Number(value) as QoS; // 0, 1 or 2
-    else if (name === 'rh')
-      options.retainHandling = Number(value) as RetainHandling; // 0, 1 or 2
-    else if (word === 'nl') options.noLocal = true;
-    else if (word === 'rap') options.retainAsPublished = true;
-    else break;
-  }
-  const topicFilter = words.join(' ');
-  if (topicFilter === '' || /^(qos|rh)=/.test(topicFilter))
-    throw new MqttError(
-      'INVALID_OPTION',
-      `the automatic subscription ${JSON.stringify(line)} cannot be read: it is "[qos=N] [nl] [rap] [rh=N] <topic filter>"`,
-    );
-  return { ...options, topicFilter };
+export function parseAutoSubscription(line: string, warn?: Warn): AutoSubscription {
+  const entry = readEntry(line, ENTRY, warn);
+  if (typeof entry === 'string') throw new MqttError('INVALID_OPTION', entry);
+  return entry;
 }
+
+const ENTRY: EntrySyntax<AutoSubscription> = {
+  name: 'automatic subscription',
+  parse(tokens) {
+    const options = tokens.options(/^(qos(?==)|rh(?==)|nl(?!=)|rap(?!=))(?:=([012]))?/);
+    const [qos, rh] = [options.get('qos'), options.get('rh')];
+    if (tokens.rest === '' || /^(qos|rh)=/.test(tokens.rest)) return 'it is "[qos=N] [nl] [rap] [rh=N] <topic filter>"';
+    const isQuoted = tokens.isQuoted;
+    const filter = tokens.template();
+    const entry: AutoSubscription = {
+      ...(qos !== undefined && { qos: Number(qos) as QoS }), // 0, 1 or 2
+      ...(rh !== undefined && { retainHandling: Number(rh) as RetainHandling }), // 0, 1 or 2
+      ...(options.has('nl') && { noLocal: true }),
+      ...(options.has('rap') && { retainAsPublished: true }),
+      topicFilter: isQuoted ? filter : filter.replace(/ +/g, ' '),
+    };
+    return whyInvalid(entry) ?? entry;
+  },
+};
 
 function resolveEntry(entry: AutoSubscription): SubscriptionRequest {
   const { topicFilter, qos = 0, noLocal = false, retainAsPublished = false, retainHandling = 0 } = entry;
-  const sample = topicFilter.split('/').map((level) => {
-    const name = PLACEHOLDER.exec(level)?.[1];
-    if (level.includes('${') && name !== 'clientid' && name !== 'username')
-      throw wrong(topicFilter, `a placeholder is \${clientid} or \${username}, and fills a level`);
-    return name === undefined ? level : 'x';
-  });
-  const target = parseTopicFilter(sample.join('/'), LIMITS);
-  if (target.kind === 'invalid') throw wrong(topicFilter, target.why);
-  // [MQTT-3.8.3-4]
-  if (target.kind === 'shared' && noLocal) throw wrong(topicFilter, 'no local is not legal for a shared subscription');
+  const why = whyInvalid(entry);
+  if (why !== undefined)
+    throw new MqttError('INVALID_OPTION', `the automatic subscription ${JSON.stringify(topicFilter)}: ${why}`);
   return { topicFilter, qos, noLocal, retainAsPublished, retainHandling };
+}
+
+function whyInvalid({ topicFilter, noLocal }: AutoSubscription): string | undefined {
+  const sample = topicFilter.split('/').map((level) => (/^\$\{(clientid|username)\}$/.test(level) ? 'x' : level));
+  if (sample.some((level) => level.includes('${')))
+    return `a placeholder is \${clientid} or \${username}, and fills a level`;
+  const target = parseTopicFilter(sample.join('/'), LIMITS);
+  if (target.kind === 'invalid') return target.why;
+  // [MQTT-3.8.3-4]
+  return target.kind === 'shared' && noLocal ? 'no local is not legal for a shared subscription' : undefined;
 }
 
 function fill(topicFilter: string, client: ClientNames): string | undefined {
@@ -115,8 +122,4 @@ function fill(topicFilter: string, client: ClientNames): string | undefined {
     levels.push(value);
   }
   return levels.join('/');
-}
-
-function wrong(topicFilter: string, why: string): MqttError {
-  return new MqttError('INVALID_OPTION', `the automatic subscription ${JSON.stringify(topicFilter)}: ${why}`);
 }

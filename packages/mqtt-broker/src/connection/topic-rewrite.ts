@@ -18,6 +18,7 @@
 //     request is refused: to leave the topic as it was would let a client choose whether a rule concerns it.
 
 import { type ClientNames, levelOf } from '../access/client-placeholder.js';
+import { type EntrySyntax, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
 import { MqttError } from '../protocol/errors.js';
 import { covers, parseTopicFilter } from '../protocol/topic-filter.js';
 import { capturesOf, fillTemplate, parseTopicTemplate, type TopicTemplate } from '../protocol/topic-template.js';
@@ -25,13 +26,12 @@ import { capturesOf, fillTemplate, parseTopicTemplate, type TopicTemplate } from
 /** A rule costs every message a look: a table of hundreds belongs into the devices. */
 const RULES_MAX = 256;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
-const FORM = /^(publish|subscribe|both) +(\S.*)$/;
-const ARROW = ' -> ';
 
+const ACTIONS = ['publish', 'subscribe', 'both'] as const;
 const CLIENT_NAMES = ['clientid', 'username'] as const;
 
 interface Rule {
-  readonly on: 'publish' | 'subscribe' | 'both';
+  readonly on: (typeof ACTIONS)[number];
   readonly template: TopicTemplate;
 }
 
@@ -45,11 +45,18 @@ export class TopicRewrite {
   }
 
   /** Undefined without rules. Errors: INVALID_OPTION, with the line and what is wrong with it. */
-  static of(lines: readonly string[]): TopicRewrite | undefined {
+  static of(lines: readonly string[], warn?: Warn): TopicRewrite | undefined {
     if (lines.length === 0) return undefined;
     if (lines.length > RULES_MAX)
       throw new MqttError('INVALID_OPTION', `${lines.length} rewrite rules: at most ${RULES_MAX} are legal`);
-    return new TopicRewrite(lines.map(parseRule));
+    const rules = lines.map((line) => {
+      const rule = readEntry(line, RULE, warn);
+      if (typeof rule === 'string') throw new MqttError('INVALID_OPTION', rule);
+      return { ...rule, line, filter: rule.template.from };
+    });
+    const competes = (earlier: Rule, { on }: Rule): boolean => earlier.on === 'both' || earlier.on === on;
+    warnOfShadowed(RULE.name, rules, warn, competes);
+    return new TopicRewrite(rules);
   }
 
   /** The topic name in force; undefined when it is refused. */
@@ -69,21 +76,19 @@ export class TopicRewrite {
 function rewrite(rules: readonly Rule[], topic: string, client: ClientNames): string | undefined {
   const rule = rules.find(({ template }) => covers(template.from, topic));
   if (rule === undefined) return topic;
-  const valueNamed = (name: string) => levelOf(name as (typeof CLIENT_NAMES)[number], client); // parseRule() knows no others
+  const valueNamed = (name: string) => levelOf(name as (typeof CLIENT_NAMES)[number], client); // RULE knows no others
   return fillTemplate(rule.template, capturesOf(rule.template.from, topic), valueNamed);
 }
 
-function parseRule(line: string): Rule {
-  const [, on, rest = ''] = FORM.exec(line.trim()) ?? [];
-  const arrow = rest.indexOf(ARROW);
-  const [from, to] = [rest.slice(0, Math.max(arrow, 0)).trimEnd(), rest.slice(arrow + ARROW.length).trimStart()];
-  if ((on !== 'publish' && on !== 'subscribe' && on !== 'both') || arrow < 0)
-    throw wrong(line, 'a rule is "publish|subscribe|both <topic filter> -> <template>"');
-  const template = parseTopicTemplate(from, to, CLIENT_NAMES);
-  if (typeof template === 'string') throw wrong(line, template);
-  return { on, template };
-}
-
-function wrong(line: string, why: string): MqttError {
-  return new MqttError('INVALID_OPTION', `the rewrite rule ${JSON.stringify(line)} cannot be read: ${why}`);
-}
+const RULE: EntrySyntax<Rule> = {
+  name: 'rewrite rule',
+  parse(tokens) {
+    const [word] = tokens.word(/^(\w+)/) ?? [];
+    const on = ACTIONS.find((action) => action === word);
+    const from = tokens.filterBeforeArrow();
+    if (on === undefined || from === undefined)
+      return 'a rule is "publish|subscribe|both <topic filter> -> <template>"';
+    const template = parseTopicTemplate(from, tokens.template(), CLIENT_NAMES);
+    return typeof template === 'string' ? template : { on, template };
+  },
+};

@@ -3,6 +3,7 @@
 import { type OptionsOf, resolveOptions, SESSION_OPTIONS } from '../limits/option-tables.js';
 import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-policy.js';
+import type { Warn } from '../protocol/entry.js';
 import { MqttError } from '../protocol/errors.js';
 
 export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
@@ -39,13 +40,13 @@ export const ENGINE_OPTIONS: readonly string[] = [...Object.keys(SESSION_OPTIONS
 const refuse = (problem: string): MqttError => new MqttError('INVALID_OPTION', problem);
 
 /** Fills in the defaults and refuses what is out of range. Errors: INVALID_OPTION. */
-export function resolveEngineOptions(given: EngineOptions): ResolvedEngineOptions {
+export function resolveEngineOptions(given: EngineOptions, warn?: Warn): ResolvedEngineOptions {
   const { tenant = DEFAULTS.tenant, streams = DEFAULTS.streams, storageRules = DEFAULTS.storageRules } = given;
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(tenant)) throw refuse(`tenant "${tenant}": 1 to 64 of A-Z a-z 0-9 _ - are allowed`);
   return {
     ...resolveOptions(SESSION_OPTIONS, given, ''),
     tenant,
-    streams: resolveStreamPolicies(streams),
-    storageRules: resolveStorageRules(storageRules),
+    streams: resolveStreamPolicies(streams, warn),
+    storageRules: resolveStorageRules(storageRules, warn),
   };
 }

@@ -6,6 +6,7 @@
 //   - Topics of a stream lie where the stream says (store=).
 //   - Messages of one storage share a message shard there, so rules may change: what waits is found where it is.
 
+import { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
 import { MqttError } from '../protocol/errors.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 
@@ -23,30 +24,40 @@ const RULES_MAX = 256;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
 /** Errors: INVALID_OPTION. */
-export function resolveStorageRules(given: readonly (StorageRule | string)[]): readonly StorageRule[] {
+export function resolveStorageRules(given: readonly (StorageRule | string)[], warn?: Warn): readonly StorageRule[] {
   if (given.length > RULES_MAX)
     throw new MqttError('INVALID_OPTION', `${given.length} storage rules: at most ${RULES_MAX} are legal`);
-  return given.map((rule) => checked(typeof rule === 'string' ? parseRule(rule) : rule));
+  const entries = given.map((one) => {
+    const line = typeof one === 'string' ? one : `${one.storage} ${quoteTopic(one.topicFilter)}`;
+    const rule = typeof one === 'string' ? readEntry(one, RULE, warn) : checked(one, line);
+    if (typeof rule === 'string') throw new MqttError('INVALID_OPTION', rule);
+    return { rule, line, filter: rule.topicFilter };
+  });
+  warnOfShadowed(RULE.name, entries, warn);
+  return entries.map(({ rule }) => rule);
 }
 
-function parseRule(line: string): StorageRule {
-  const [, storage, topicFilter] = /^(\S+) +(.+)$/.exec(line.trim()) ?? [];
-  if (storage !== undefined && topicFilter !== undefined) return { storage, topicFilter };
-  throw wrong(line, 'it is "<storage> <topic filter>", such as "redis telemetry/#"');
+const RULE: EntrySyntax<StorageRule> = {
+  name: 'storage rule',
+  parse(tokens) {
+    const [storage] = tokens.word(/^(\S+)/) ?? [];
+    if (storage === undefined) return 'it is "<storage> <topic filter>", such as "redis telemetry/#"';
+    const rule = { storage, topicFilter: tokens.filter() };
+    return whyInvalid(rule) ?? rule;
+  },
+};
+
+function checked(rule: StorageRule, line: string): StorageRule | string {
+  const why = whyInvalid(rule);
+  return why === undefined ? rule : `the storage rule ${JSON.stringify(line)}: ${why}`;
 }
 
-function checked(rule: StorageRule): StorageRule {
-  const { storage, topicFilter } = rule;
-  const line = `${storage} ${topicFilter}`;
-  if (!STORAGE_NAME.test(storage)) throw wrong(line, 'the name of a storage is 1 to 32 of A-Z a-z 0-9 _ -');
+function whyInvalid({ storage, topicFilter }: StorageRule): string | undefined {
+  if (!STORAGE_NAME.test(storage)) return 'the name of a storage is 1 to 32 of A-Z a-z 0-9 _ -';
   const target = parseTopicFilter(topicFilter, LIMITS);
-  if (target.kind === 'invalid') throw wrong(line, target.why);
-  if (target.kind !== 'plain') throw wrong(line, 'its filter is written without $share/ and other prefixes');
-  return rule;
+  if (target.kind === 'invalid') return target.why;
+  return target.kind === 'plain' ? undefined : 'its filter is written without $share/ and other prefixes';
 }
-
-const wrong = (line: string, why: string) =>
-  new MqttError('INVALID_OPTION', `the storage rule ${JSON.stringify(line)}: ${why}`);
 
 /** The rules, with the message shard that each of their storages has for them. */
 export class StorageRules {

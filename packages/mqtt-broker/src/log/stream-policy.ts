@@ -7,7 +7,9 @@
 //   - A topic belongs to one stream: filters of two policies may not overlap.
 //   - A stream keeps its name for ever: its messages lie under it, and what sessions remember of it.
 
-import { GiB, KiB, MiB } from '@robustmq/stdx/byte-size';
+import { parseByteSize } from '@robustmq/stdx/byte-size';
+import { milliseconds, parseDuration } from '@robustmq/stdx/duration';
+import { type EntrySyntax, readEntry, type Warn } from '../protocol/entry.js';
 import { MqttError } from '../protocol/errors.js';
 import { overlaps, parseTopicFilter } from '../protocol/topic-filter.js';
 
@@ -37,18 +39,21 @@ export type ResolvedStreamPolicy = Required<StreamPolicy>;
 const STREAMS_MAX = 64;
 const STORES: readonly string[] = ['strict', 'relaxed', 'memory'];
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
-const DAY_MS = 86_400_000;
-const TIME_UNITS = { s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS } as const;
-const BYTE_UNITS = { '': 1, KiB, MiB, GiB, TiB: 1024 * GiB } as const;
+const DEFAULT_RETENTION = '7d';
 
 /** Whether `store` says how safe a message is in the default storage; it is the name of another one otherwise. */
 export const isKindOfStore = (store: string): boolean => STORES.includes(store);
 
 /** Fills in the defaults. Errors: INVALID_OPTION. */
-export function resolveStreamPolicies(given: readonly (StreamPolicy | string)[]): readonly ResolvedStreamPolicy[] {
+export function resolveStreamPolicies(
+  given: readonly (StreamPolicy | string)[],
+  warn?: Warn,
+): readonly ResolvedStreamPolicy[] {
   if (given.length > STREAMS_MAX)
     throw new MqttError('INVALID_OPTION', `${given.length} streams: at most ${STREAMS_MAX} are legal`);
-  const policies = given.map((policy) => resolvePolicy(typeof policy === 'string' ? parsePolicy(policy) : policy));
+  const policies = given.map((policy) =>
+    resolvePolicy(typeof policy === 'string' ? parsePolicy(policy, warn) : policy),
+  );
   for (const [i, one] of policies.entries())
     for (const other of policies.slice(i + 1)) {
       if (one.name === other.name) throw new MqttError('INVALID_OPTION', `two streams are named ${one.name}`);
@@ -64,15 +69,14 @@ export function resolveStreamPolicies(given: readonly (StreamPolicy | string)[])
 function resolvePolicy({
   name,
   topicFilter,
-  retentionMs = 7 * DAY_MS,
+  retentionMs = milliseconds(DEFAULT_RETENTION),
   retentionBytes = 0,
   store = 'strict',
 }: StreamPolicy): ResolvedStreamPolicy {
   const wrong = (why: string) => new MqttError('INVALID_OPTION', `the stream ${JSON.stringify(name)}: ${why}`);
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) throw wrong('a name is 1 to 64 of A-Z a-z 0-9 _ -');
-  const target = parseTopicFilter(topicFilter, LIMITS);
-  if (target.kind === 'invalid') throw wrong(target.why);
-  if (target.kind !== 'plain') throw wrong('its filter is written without $share/ and other prefixes');
+  const why = whyInvalid(topicFilter);
+  if (why !== undefined) throw wrong(why);
   for (const [option, value] of Object.entries({ retentionMs, retentionBytes }))
     if (!Number.isSafeInteger(value) || value < 0)
       throw wrong(`${option} is ${value}: a whole number from 0 up is legal`);
@@ -81,33 +85,33 @@ function resolvePolicy({
   return { name, topicFilter, retentionMs, retentionBytes, store };
 }
 
-function parsePolicy(line: string): StreamPolicy {
-  const [name, behindName] = firstWord(line.trim());
-  let rest = behindName;
-  const retention: { retentionMs?: number; retentionBytes?: number; store?: string } = {};
-  for (let [word, behind] = firstWord(rest); behind !== ''; [word, behind] = firstWord(rest)) {
-    const [, time, timeUnit] = /^keep=(\d+)([smhd])$/.exec(word) ?? [];
-    const [, bytes, byteUnit = ''] = /^bytes=(\d+)(|KiB|MiB|GiB|TiB)$/.exec(word) ?? [];
-    const [, store] = /^store=(\S+)$/.exec(word) ?? [];
-    if (store !== undefined) retention.store = store;
-    else if (timeUnit !== undefined)
-      retention.retentionMs = Number(time) * TIME_UNITS[timeUnit as keyof typeof TIME_UNITS]; // as matched
-    else if (bytes !== undefined)
-      retention.retentionBytes = Number(bytes) * BYTE_UNITS[byteUnit as keyof typeof BYTE_UNITS]; // as matched
-    else break;
-    rest = behind;
-  }
-  const topicFilter = rest;
-  if (topicFilter === '' || /^(keep|bytes|store)=/.test(topicFilter))
-    throw new MqttError(
-      'INVALID_OPTION',
-      `the stream ${JSON.stringify(line)} cannot be read: it is "<name> [keep=N(s|m|h|d)] [bytes=N[KiB|MiB|GiB|TiB]] [store=strict|relaxed|memory|<storage>] <topic filter>"`,
-    );
-  return { name, topicFilter, ...retention };
+function whyInvalid(topicFilter: string): string | undefined {
+  const target = parseTopicFilter(topicFilter, LIMITS);
+  if (target.kind === 'invalid') return target.why;
+  return target.kind === 'plain' ? undefined : 'its filter is written without $share/ and other prefixes';
 }
 
-/** The word at the start, and what stands behind the blanks after it, as it is written. */
-function firstWord(text: string): [word: string, behind: string] {
-  const end = text.indexOf(' ');
-  return end < 0 ? [text, ''] : [text.slice(0, end), text.slice(end).trimStart()];
+function parsePolicy(line: string, warn: Warn | undefined): StreamPolicy {
+  const policy = readEntry(line, STREAM, warn);
+  if (typeof policy === 'string') throw new MqttError('INVALID_OPTION', policy);
+  return policy;
 }
+
+const FORM =
+  'it is "<name> [keep=N(s|m|h|d)] [bytes=N[KiB|MiB|GiB|TiB]] [store=strict|relaxed|memory|<storage>] <topic filter>"';
+
+const STREAM: EntrySyntax<StreamPolicy> = {
+  name: 'stream',
+  separator: / \s*/y,
+  parse(tokens) {
+    const [name] = tokens.word(/^([^ ]+)/) ?? [];
+    const options = tokens.options(/^(keep|bytes|store)=(\S+)/);
+    if (name === undefined || /^(keep|bytes|store)=/.test(tokens.rest)) return FORM;
+    const [keep, bytes, store] = [options.get('keep'), options.get('bytes'), options.get('store')];
+    const [retentionMs, retentionBytes] = [parseDuration(keep ?? DEFAULT_RETENTION), parseByteSize(bytes ?? '0')];
+    if (retentionMs === undefined || retentionBytes === undefined) return FORM;
+    const topicFilter = tokens.filter();
+    const policy = { name, topicFilter, retentionMs: Math.ceil(retentionMs), retentionBytes, ...(store && { store }) };
+    return whyInvalid(topicFilter) ?? policy;
+  },
+};

@@ -39,6 +39,13 @@ export const RuleSet = z.object({
 });
 export type RuleSet = z.infer<typeof RuleSet>;
 
+const warnings = z
+  .array(z.string())
+  .optional()
+  .describe(
+    'After a change of access rules: a sentence for each rule that is ambiguous or never applies. `say` ends with the first.',
+  );
+
 export const Rules = z.object({
   configured: z.array(z.string()).describe('The rules of the configuration, which come before all others.'),
   items: z.array(RuleSet),
@@ -69,6 +76,7 @@ export const TriedRules = z.object({
       'Of clients that are connected or have a session, and of what was refused in the last hour. Losses come first, 100 at most, then as many gains.',
     ),
   more: z.number().describe('Changes beyond those.'),
+  warnings,
   missing,
 });
 export type TriedRules = z.infer<typeof TriedRules>;
@@ -118,5 +126,5 @@ export const Changes = z.object({ items: z.array(Change).describe('The newest fi
 export type Changes = z.infer<typeof Changes>;
 
 /** The answer of each route that changes something. */
-export const Done = z.object({ say: z.string().describe('What was done, in a sentence.') });
+export const Done = z.object({ say: z.string().describe('What was done, in a sentence.'), warnings });
 export type Done = z.infer<typeof Done>;

@@ -94,14 +94,18 @@ const SCRAM_NOTES: Readonly<Record<User['scram'], string>> = {
 export async function setRules(
   config: Config,
   { name = '', rules = [] }: AccessFlags,
-  { print }: AccessTerminal,
+  { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
-  await changeAccess(
+  const warnings = await changeAccess(
     config,
     () => rulesSet(name, rules),
-    (store) => store.setRules(name, rules),
+    async (store) => {
+      await store.setRules(name, rules);
+      return await store.ruleWarnings(config.mqtt.acl.rules, { name, rules });
+    },
   );
   print(`${name}: ${rules.length} ${rules.length === 1 ? 'rule is' : 'rules are'} in force, on every node`);
+  for (const warning of warnings) remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
 }
 

@@ -1,8 +1,9 @@
 // `config check`: finds everything in a configuration that a start would refuse, without starting. Files are read, none
-// is written, and no service is asked over the network. A server that runs on the same configuration is left alone, and
-// its ports are no fault.
+// is written, and only a server that runs on the same data directory is asked, for its stored access rules. Its ports
+// are no fault.
 
 import { checkBroker } from '@robustmq/mqtt-broker';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
 import {
   checkDataDirectory,
   collidingListeners,
@@ -17,12 +18,16 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { checkServerUrl } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
+import { asRunning } from '../node/control.js';
 import { metaClientFor } from '../node/meta-client.js';
 import type { AppIdentity } from '../node/node.js';
+import { serverOn } from '../node/running-server.js';
 import { checkBridges } from '../start/bridge-role.js';
 import { brokerOptions } from '../start/broker-role.js';
+import { bridgeWarnings } from '../start/configuration-warnings.js';
 import { whyUnreached } from '../start/meta-role.js';
 import { withSetting } from '../start/storage-role.js';
+import { askMetadata } from './ask-metadata.js';
 
 /** Prints warnings. Rejects with CONFIG_INVALID, and all that is wrong. */
 export async function checkConfig(
@@ -66,11 +71,24 @@ export async function checkConfig(
     const deps = { clock: systemClock, logger: warningsTo(print), storages: [...otherStorages(config)] };
     problems.push(...(await checkBroker(options, deps)));
     await check(() => checkBridges(config));
+    for (const warning of [...(await bridgeWarnings(config)), ...(await storedRuleWarnings(loaded))])
+      print(`warning: ${warning}`);
   }
   const [only] = problems;
   if (only === undefined) return;
   const all = `${problems.length} things are wrong:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;
   throw new RuntimeError('CONFIG_INVALID', problems.length === 1 ? only : all);
+}
+
+/** Access rules in the metadata can only be read through a server that is running. */
+async function storedRuleWarnings(loaded: LoadedConfig): Promise<readonly string[]> {
+  const { data_path: dataPath, mqtt } = loaded.config;
+  if ((await serverOn(dataPath).catch(() => undefined)) === undefined) return [];
+  try {
+    return await askMetadata(await asRunning(loaded), (meta) => new AccessStore(meta).ruleWarnings(mqtt.acl.rules));
+  } catch (error) {
+    return [`the access rules in the metadata were not checked: ${errorMessage(error)}`];
+  }
 }
 
 /** Prints the warnings of a start as lines for people. */

@@ -37,6 +37,7 @@ export async function tryRules(
   else {
     print(answer.say);
     for (const { change, say } of answer.items) print(`  ${change === 'lost' ? '-' : '+'} ${say}`);
+    for (const warning of answer.warnings?.slice(1) ?? []) remark(`warning: ${warning}`);
     if (answer.more > 0) remark(`and ${answer.more} more`);
   }
   sayMissing(answer.missing, remark);

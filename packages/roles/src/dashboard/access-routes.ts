@@ -106,6 +106,10 @@ const noUser = (name: string): ApiFailure =>
 
 function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
   const store = (): AccessStore => new AccessStore(meta());
+  const withWarnings = async <Answer extends Done>(change: SetRules, answer: Answer) => {
+    const warnings = [...(await store().ruleWarnings(config().mqtt.acl.rules, change))];
+    return warnings.length === 0 ? answer : { ...answer, say: `${answer.say} Warning: ${warnings[0]}.`, warnings };
+  };
   return [
     route({
       ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in their order' },
@@ -124,7 +128,10 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       changes: ({ name, rules }) => rulesSet(name, rules),
       answer: async ({ name, rules }) => {
         await asInput('rules', store().setRules(name, rules));
-        return { say: `${name}: ${plural(rules.length, 'rule')} in force, on every node.` };
+        return await withWarnings(
+          { name, rules },
+          { say: `${name}: ${plural(rules.length, 'rule')} in force, on every node.` },
+        );
       },
     }),
     route({
@@ -132,7 +139,7 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       ...{ input: SetRules, output: TriedRules },
       answer: async ({ name, rules }) => {
         await asInput('rules', store().checkRules(name, rules));
-        return await tryRules(cluster, { name, rules });
+        return await withWarnings({ name, rules }, await tryRules(cluster, { name, rules }));
       },
     }),
     route({

@@ -1,6 +1,7 @@
 // Why a client does not get a message, may not publish or subscribe, or cannot connect: what happened in the last hour,
 // what would happen now, and what to do. The command and the page show the same sentences.
 
+import { allowRuleFor } from '@robustmq/mqtt-broker/access';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Events, type ToDo, Why, WhyRequest, type WhyStep } from '../api/index.js';
@@ -168,14 +169,18 @@ function rightSteps(judged: Answer<'judge'>, { topic }: Asked, action: string): 
 /** The text as it is typed in a shell. */
 const quoted = (text: string): string => (/^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
-function rightToDo({ ban, decision }: Answer<'judge'>, { client, topic }: Asked, action: string): ToDo[] {
+function rightToDo(
+  { ban, decision }: Answer<'judge'>,
+  { client = '', topic }: Asked,
+  action: 'publish' | 'subscribe',
+): ToDo[] {
   if (ban !== undefined) return [{ say: 'Lift the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }];
   if (decision === 'invalid') return [{ say: 'Use a topic that MQTT and the rewrite rules know.' }];
   return [
     { say: 'See which rules there are; the first that fits decides.', command: 'robust-server acl list' },
     {
       say: 'Allow it, before the rule that denies it.',
-      command: `robust-server acl set ${quoted(`00-${client}`)} ${quoted(`allow ${action} client=${client} ${topic}`)}`,
+      command: `robust-server acl set ${quoted(`00-${client}`)} ${quoted(allowRuleFor(client, action, topic))}`,
     },
   ];
 }

@@ -35,6 +35,7 @@ import { typedCommand } from '../node/typed-command.js';
 import { whenThere } from '../node/when-there.js';
 import { startBridgeRole, streamsOfBridges } from './bridge-role.js';
 import { type ClaimedBrokerDeps, claimMessages, startBesideOthers, startClaimedBroker } from './claimed-broker.js';
+import { reportWarnings } from './configuration-warnings.js';
 import { connectedClients } from './connected-clients.js';
 import { firstSteps } from './first-steps.js';
 import { IMPAIRING_CHECKS, impairmentOf } from './impairment.js';
@@ -119,6 +120,7 @@ export async function startBrokerRole(
   const isOneOfSeveral = claim.serves === 'beside others' || (await hasOthers(config, meta.client).catch(() => true));
   const deps = {
     ...{ steps: node.steps, onProgress: node.steps.progress },
+    onWarnings: await reportWarnings(node),
     datedBy: isOneOfSeveral ? 'several machines' : 'this machine',
     storage: storages.storage,
     storages: storages.others,

@@ -1,0 +1,227 @@
+// The tokenizer of one-line entries: access rules, streams, storage rules, rewrites, automatic subscriptions and the
+// routes of bridges. An entry is some words, separated by spaces, and then a topic or two.
+//
+//   - Nearly any text is a valid topic, so a misplaced word or a typographic sign would silently become part of it. An
+//     unquoted topic that looks like such a mistake is taken literally, and the entry gets a warning.
+//   - A quoted topic is taken as it is. Access rules use "…" or '…'.
+//   - In the other entries quotes can be part of a topic: `"a b"` is a topic of five characters, and configurations
+//     must keep their meaning. So quotes delimit a topic only in a line that is invalid otherwise, such as `"a b/#"`.
+//     `#"a b"`, with the escapes of JSON, always is: a version without quoting refuses it rather than misreading it.
+
+import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
+import { covers } from './topic-filter.js';
+
+/** Receives a sentence about an entry that is in force, and may not mean what its author intended. */
+export type Warn = (warning: string) => void;
+
+/** `plain`: "…" and '…'. `marked`: #"…" as well. */
+type Quoting = 'none' | 'plain' | 'marked';
+
+export interface EntrySyntax<Value extends object> {
+  /** What messages call the entry: `access rule`. */
+  readonly name: string;
+  /** Default: quotes delimit a topic where the line is invalid otherwise. */
+  readonly quoting?: 'plain';
+  /** What separates words, as a sticky expression. Default: spaces. */
+  readonly separator?: RegExp;
+  /** Returns the value, or why the line is invalid. */
+  readonly parse: (tokens: EntryTokens) => Value | string;
+}
+
+export type ParsedEntry<Value> =
+  | { readonly kind: 'valid'; readonly value: Value; readonly ambiguity: string | undefined }
+  | { readonly kind: 'invalid'; readonly message: string };
+
+export function parseEntry<Value extends object>(line: string, syntax: EntrySyntax<Value>): ParsedEntry<Value> {
+  let why = '';
+  for (const quoting of syntax.quoting === 'plain' ? (['plain'] as const) : (['none', 'marked'] as const)) {
+    const tokens = new EntryTokens(line, quoting, syntax);
+    const value = syntax.parse(tokens);
+    if (typeof value !== 'string') return { kind: 'valid', value, ambiguity: tokens.ambiguity };
+    why = value;
+  }
+  const odd = oddCharacterIn(line.trim());
+  return { kind: 'invalid', message: invalidEntry(syntax.name, line, odd ? `${why}. The line contains ${odd}` : why) };
+}
+
+/** Parses an entry of the configuration. Returns the message of the error for an invalid one. */
+export function readEntry<Value extends object>(line: string, syntax: EntrySyntax<Value>, warn?: Warn): Value | string {
+  const parsed = parseEntry(line, syntax);
+  if (parsed.kind === 'invalid') return parsed.message;
+  if (parsed.ambiguity !== undefined) warn?.(ambiguousEntry(syntax.name, line, parsed.ambiguity));
+  return parsed.value;
+}
+
+export const invalidEntry = (name: string, line: string, why: string): string =>
+  `the ${name} ${JSON.stringify(line)} cannot be read: ${why}`;
+
+export const ambiguousEntry = (name: string, line: string, why: string): string =>
+  `the ${name} ${JSON.stringify(line)} is ambiguous, and is taken literally: ${why}`;
+
+export const shadowedEntry = (name: string, line: string, earlier: string): string =>
+  `the ${name} ${JSON.stringify(line)} never applies, because ${JSON.stringify(earlier)} comes before it and covers ` +
+  'all of its topics. The first match decides: move it up, or remove it';
+
+/**
+ * Warns of entries that never apply in a list where the first matching filter decides. `competes` says whether an
+ * earlier entry is consulted wherever a later one is. Quadratic: for short lists.
+ */
+export function warnOfShadowed<Entry extends { readonly line: string; readonly filter: string }>(
+  name: string,
+  entries: readonly Entry[],
+  warn: Warn | undefined,
+  competes: (earlier: Entry, later: Entry) => boolean = () => true,
+): void {
+  if (warn === undefined) return;
+  for (const [index, later] of entries.entries()) {
+    const earlier = entries.slice(0, index).find((one) => covers(one.filter, later.filter) && competes(one, later));
+    if (earlier !== undefined) warn(shadowedEntry(name, later.line, earlier.line));
+  }
+}
+
+const SPACES = / +/y;
+const ARROW = ' -> ';
+const PLAIN_QUOTED = /^(?:"[^"]*"|'[^']*')/;
+const MARKED_QUOTED = /^#"(?:[^"\\]|\\.)*"/;
+
+export class EntryTokens {
+  /** The text that has not been consumed yet. */
+  rest: string;
+  /** The first reason why the entry may be a mistake. */
+  ambiguity: string | undefined;
+  readonly #quoting: Quoting;
+  readonly #advised: 'plain' | 'marked';
+  readonly #separator: RegExp;
+
+  constructor(line: string, quoting: Quoting, syntax: Pick<EntrySyntax<object>, 'quoting' | 'separator'>) {
+    this.rest = line.trim();
+    this.#quoting = quoting;
+    this.#advised = syntax.quoting ?? 'marked';
+    this.#separator = syntax.separator ?? SPACES;
+  }
+
+  /**
+   * Consumes the next word if `pattern`, which begins with `^`, matches it and it is not the last one. Returns the
+   * groups of the match.
+   */
+  word(pattern: RegExp): readonly (string | undefined)[] | undefined {
+    const match = pattern.exec(this.rest);
+    if (match === null) return undefined;
+    this.#separator.lastIndex = match[0].length;
+    if (!this.#separator.test(this.rest)) return undefined;
+    this.rest = this.rest.slice(this.#separator.lastIndex);
+    return match.slice(1);
+  }
+
+  /** Consumes options in any order. The groups of `pattern` are the name of an option and its value. */
+  options(pattern: RegExp): ReadonlyMap<string, string> {
+    const options = new Map<string, string>();
+    for (let option = this.word(pattern); option !== undefined; option = this.word(pattern)) {
+      const [name = '', value = ''] = option;
+      if (options.has(name)) this.suspect(`${name} is given twice, and the last one counts`);
+      options.set(name, value);
+    }
+    return options;
+  }
+
+  /** Consumes a sign that needs no space after it. */
+  sign(sign: string): boolean {
+    if (!this.rest.startsWith(sign)) return false;
+    this.rest = this.rest.slice(sign.length).trimStart();
+    return true;
+  }
+
+  /** Consumes the rest of the line as a topic filter. */
+  filter(): string {
+    return this.#topic(this.rest, FILTER_MISTAKES);
+  }
+
+  /** Consumes the rest of the line as a topic or a filter with placeholders. */
+  template(): string {
+    return this.#topic(this.rest, MISTAKES);
+  }
+
+  /** Consumes a topic filter and the arrow after it. Undefined if there is no arrow. */
+  filterBeforeArrow(): string | undefined {
+    const { rest } = this;
+    const arrow = rest.indexOf(ARROW, this.#quotedAtStart(rest)?.length);
+    if (arrow < 0) return undefined;
+    const filter = this.#topic(rest.slice(0, arrow).trimEnd(), FILTER_MISTAKES);
+    this.rest = rest.slice(arrow + ARROW.length).trimStart();
+    return filter;
+  }
+
+  /** Whether the rest of the line is one quoted topic. */
+  get isQuoted(): boolean {
+    return this.#quotedAtStart(this.rest) === this.rest;
+  }
+
+  suspect(why: string): void {
+    this.ambiguity ??= why;
+  }
+
+  #quotedAtStart(text: string): string | undefined {
+    if (this.#quoting === 'none') return undefined;
+    return (PLAIN_QUOTED.exec(text) ?? (this.#quoting === 'marked' ? MARKED_QUOTED.exec(text) : null))?.[0];
+  }
+
+  #topic(text: string, mistakes: Mistakes): string {
+    this.rest = '';
+    if (this.#quotedAtStart(text) === text) return unquote(text);
+    const mistake = mistakeIn(text, mistakes);
+    if (mistake === undefined) return text;
+    const literally = `If exactly this topic is meant, write ${inQuotes(text, this.#advised)}`;
+    if (PLAIN_QUOTED.exec(text)?.[0] === text)
+      this.suspect(`the quotes are part of the topic. Write ${quoteTopic(unquote(text))} for the topic without them`);
+    else this.suspect(`the topic ${JSON.stringify(text)} contains ${mistake}. ${literally}`);
+    return text;
+  }
+}
+
+function unquote(text: string): string {
+  if (!text.startsWith('#')) return text.slice(1, -1);
+  try {
+    return JSON.parse(text.slice(1));
+  } catch {
+    return text; // an invalid escape; with its # the text is refused as a topic
+  }
+}
+
+type Mistakes = readonly (readonly [pattern: RegExp, what: string])[];
+
+const MISTAKES: Mistakes = [
+  [/[-=]>|<-/, 'an arrow; a new name follows " -> ", with a space on each side'],
+  [/[,;]/, 'a comma or semicolon; an entry has one topic'],
+  [/ /, 'a space; options come before the topic, in lower case and without spaces, and an entry has one topic'],
+  [/^["'`]|["'`]$/, 'a quote at its start or end'],
+  [/^\w+=[^/]*$/, 'what looks like an option; the topic comes last'],
+  [/^(?:!|-)/, 'a sign at its start; only a route excludes topics, with one "-"'],
+  [/\*/, '*, which is no wildcard; + matches one level, and # all levels below'],
+  [/[$\\]\d|\$\(\d+\)|(?<!\$)\{\d+\}/, `a placeholder in another syntax; the first wildcard is \${1}`],
+  [
+    /(?:^|\/)%[cu](?:\/|$)|(?:\$\(?|(?<!\$)[{<])(?:client_?id|user(?:name)?)\b/i,
+    `a placeholder in another syntax; the names of a client are \${clientid} and \${username}`,
+  ],
+  [/\$\{[^$}]*$/, 'a placeholder that is not closed'],
+];
+const FILTER_MISTAKES: Mistakes = [...MISTAKES, [/\$\{/, 'a placeholder, which is plain text in this filter']];
+
+function mistakeIn(topic: string, mistakes: Mistakes): string | undefined {
+  const text = topic.replace(/^(\$replay\/[^/,]*),acknowledged\//, '$1/');
+  return oddCharacterIn(text) ?? mistakes.find(([pattern]) => pattern.test(text))?.[1];
+}
+
+function inQuotes(text: string, quoting: 'plain' | 'marked'): string {
+  const endsWithWildcard = /^[^"]*[+#]$/.test(text); // in quotes it is invalid as a literal topic
+  if (quoting === 'marked' && !endsWithWildcard) return `#${JSON.stringify(text)}`;
+  return text.includes('"') ? `'${text}'` : `"${text}"`;
+}
+
+/**
+ * Writes a topic, a filter or a template so that an entry reads it back unchanged and without a warning. `plain` is for
+ * access rules, which cannot quote a text that contains both kinds of quotes.
+ */
+export function quoteTopic(topic: string, quoting: 'plain' | 'marked' = 'marked'): string {
+  const needsQuotes = /^(?:\w+[=:]|\$(?:delayed|queue)\/)/.test(topic) || mistakeIn(topic, MISTAKES) !== undefined;
+  return needsQuotes ? inQuotes(topic, quoting) : topic;
+}

@@ -1,0 +1,49 @@
+// Settings that are in force, and probably do not do what their author intended. A start and `config check` report the
+// same ones.
+
+import type { CheckResult, Config } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { readTlsFiles } from '@robustmq/stdx/tls-files';
+import type { Node } from '../node/node.js';
+
+/**
+ * Returns a sentence for each route that is ambiguous or never applies, and for TLS files that cannot be used: those
+ * are read at each connection, so they do not stop a start. Invalid routes are left to checkBridges().
+ */
+export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  for (const [name, settings] of Object.entries(bridges)) {
+    const { Routes } = await import('@robustmq/bridges');
+    for (const direction of ['out', 'in'] as const) {
+      try {
+        Routes.of(settings[direction], (warning) => warnings.push(`bridges.${name}.${direction}: ${warning}`));
+      } catch {}
+    }
+    await readTlsFiles(settings, `bridges.${name}`).catch((error: unknown) => warnings.push(errorMessage(error)));
+  }
+  return warnings;
+}
+
+/** Logs the warnings of bridges, and reports them in `status`. Returns the receiver for those of the broker. */
+export async function reportWarnings({
+  app,
+  config,
+  log,
+  health,
+}: Pick<Node, 'app' | 'config' | 'log' | 'health'>): Promise<(ofBroker: readonly string[]) => void> {
+  const ofBridges = await bridgeWarnings(config);
+  for (const warning of ofBridges) log.warn(warning);
+  let count = ofBridges.length;
+  health.bind('configuration', () => warningsCheck(count, app.name));
+  return (ofBroker) => {
+    count = ofBridges.length + ofBroker.length;
+  };
+}
+
+/** Only counts the warnings: health needs no login, and they quote access rules. */
+function warningsCheck(count: number, program: string): CheckResult {
+  if (count === 0) return { ok: true };
+  const [warnings, them] = count === 1 ? ['1 warning', 'it'] : [`${count} warnings`, 'them'];
+  const detail = `${warnings} about settings or access rules that may not work as intended: the log and \`${program} config check\` name ${them}`;
+  return { ok: true, detail };
+}

@@ -1,0 +1,25 @@
+// Characters that word processors, chats and web pages put in place of ASCII, and that are hard to tell from it.
+
+const KINDS: readonly (readonly [pattern: RegExp, name: string, ascii?: string])[] = [
+  [/[\u2018-\u201f\u00ab\u00bb\u2039\u203a\u2033\u00b4]/, 'a typographic quote', '"'],
+  [/[\u2010-\u2015\u2212]/, 'a typographic dash', '-'],
+  [/[\u2192\u21d2\u2794\u279c\u27f6]/, 'an arrow', '->'],
+  [/[\uff01-\uff0f\uff1a-\uff20]/, 'a full-width sign'],
+  [/\t/, 'a tab'],
+  [/[\r\n]/, 'a line break'],
+  [/[\u00a0\u2007\u202f]/, 'a no-break space'],
+  [/[^\S ]|[\p{Cc}\p{Cf}]/u, 'an invisible character'],
+];
+
+/** Describes one such character in `text`, such as `a no-break space (U+00A0)`; undefined if there is none. */
+export function oddCharacterIn(text: string): string | undefined {
+  for (const [pattern, name, ascii] of KINDS) {
+    const code = pattern.exec(text)?.[0].codePointAt(0);
+    if (code === undefined) continue;
+    const number = `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
+    return ascii === undefined
+      ? `${name} (${number})`
+      : `${name} (${String.fromCodePoint(code)}, ${number}) in place of ${ascii}`;
+  }
+  return undefined;
+}
