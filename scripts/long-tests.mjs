@@ -35,7 +35,7 @@ const LONG_TESTS = {
     'test/bit-flips',
     'test/given-up-nodes',
   ],
-  'packages/bridges': ['test/model', 'test/postgres-sink', 'test/kafka-sink'],
+  'packages/bridges': ['test/model', 'test/changes', 'test/postgres-sink', 'test/kafka-sink'],
   'packages/meta-raft': [
     'test/bootstrap',
     'test/etcd',

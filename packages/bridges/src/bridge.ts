@@ -24,6 +24,8 @@ export interface BridgeDeps {
   /** Whether this node is the one that has the bridge now. */
   readonly isOwner: () => boolean;
   readonly open: (bridge: Bridge, signal: AbortSignal) => Promise<OpenSession>;
+  /** Whether the session that was opened last is to be replaced: it has sent a backlog, or another one is due. */
+  readonly isOutdated: () => Promise<boolean>;
 }
 
 export type BridgeState =
@@ -32,6 +34,8 @@ export type BridgeState =
   | { readonly kind: 'waiting' | 'held'; readonly untilMs: number; readonly why: string };
 
 const LOOK_MS = 1000;
+/** An outdated session ends when nothing is in flight, which would be sent again, or after so many looks. */
+const BUSY_LOOKS_MAX = 10;
 const WAIT_MS = { first: 1000, longest: 60_000 } as const;
 /** A connection that has lasted so long was a good one: the next wait is short. */
 const GOOD_MS = 30_000;
@@ -98,22 +102,38 @@ export class Bridge {
     } catch (error) {
       end = error;
     }
-    if (!signal.aborted && this.#deps.isOwner()) await this.#wait(end, signal);
+    if (end !== 'outdated' && !signal.aborted && this.#deps.isOwner()) await this.#wait(end, signal);
   }
 
-  async #untilEnd(session: OpenSession, sinceMs: number, signal: AbortSignal): Promise<BridgeError> {
+  async #untilEnd(session: OpenSession, sinceMs: number, signal: AbortSignal): Promise<BridgeError | 'outdated'> {
     const isOver = new AbortController();
     const ended = session.ended.finally(() => isOver.abort());
     const { clock, isOwner } = this.#deps;
-    const either = AbortSignal.any([signal, isOver.signal]);
+    const outdated = new AbortController();
+    const either = AbortSignal.any([signal, isOver.signal, outdated.signal]);
+    void this.#untilOutdated(session, outdated, either);
     while (!either.aborted && isOwner()) {
       await pause(clock, LOOK_MS, either);
       const { acknowledgedAtMs = Number.NEGATIVE_INFINITY } = this.numbers;
       const isQuiet = clock.now() - sinceMs >= GOOD_MS && !session.isWaiting;
       if (acknowledgedAtMs >= sinceMs || isQuiet) this.#onGood(sinceMs);
     }
-    if (!isOver.signal.aborted) session.close(signal.aborted ? 'the bridge ends' : 'another node has the bridge now');
-    return ended;
+    if (isOver.signal.aborted) return ended;
+    const isOutdated = outdated.signal.aborted;
+    session.close(signal.aborted || isOutdated ? 'the bridge ends' : 'another node has the bridge now');
+    const why = await ended;
+    return isOutdated ? 'outdated' : why;
+  }
+
+  /** Beside #untilEnd(), which must not wait for the metadata. */
+  async #untilOutdated(session: OpenSession, outdated: AbortController, signal: AbortSignal): Promise<void> {
+    const { clock, isOutdated } = this.#deps;
+    for (let looks = 0; ; ) {
+      await pause(clock, LOOK_MS, signal);
+      if (signal.aborted) return;
+      if (!(await isOutdated().catch(() => false))) continue;
+      if (!session.isWaiting || ++looks === BUSY_LOOKS_MAX) outdated.abort();
+    }
   }
 
   async #wait(end: unknown, signal: AbortSignal): Promise<void> {

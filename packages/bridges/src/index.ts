@@ -1,5 +1,6 @@
 export { Bridge, type BridgeState } from './bridge.js';
 export type { BridgeNumbers } from './contract/bridge-numbers.js';
+export type { QueueRecord, QueueRecords } from './contract/queue-records.js';
 export { type Routed, Routes } from './contract/routes.js';
 export type { Sink, SinkMessage, SinkWork } from './contract/sink.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
@@ -10,7 +11,7 @@ export {
   type BridgeSettings,
   checkBridge,
   connectOnce,
-  keepMessages,
+  prepareQueues,
   type StartBridgesDeps,
   startBridges,
 } from './start-bridges.js';

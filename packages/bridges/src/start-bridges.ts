@@ -1,16 +1,27 @@
 // The bridges of a node, from their settings.
 
-import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Duration, milliseconds } from '@robustmq/stdx/duration';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { Bridge } from './bridge.js';
 import { PRESETS, whyNever } from './contract/presets.js';
 import { Routes } from './contract/routes.js';
 import type { Sink } from './contract/sink.js';
 import { BridgeError } from './errors.js';
-import { beginOwnSession, type OwnBroker } from './link/own-session.js';
+import {
+  closeQueue,
+  isOutdated,
+  isPrepared,
+  nextQueue,
+  prepareQueue,
+  type Queue,
+  type QueueDeps,
+  type QueueOptions,
+  routesOf,
+} from './link/bridge-queue.js';
 import { checkLine } from './mqtt/check-line.js';
 import { ClosingMessages } from './mqtt/closing-messages.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial.js';
@@ -31,11 +42,9 @@ export interface BridgeSettings extends SinkSettings {
   readonly published_at: boolean;
 }
 
-export interface StartBridgesDeps {
-  readonly clock: Clock;
+export interface StartBridgesDeps extends QueueDeps {
   readonly prng: Prng;
   readonly logger: Logger;
-  readonly broker: OwnBroker;
   /** What the other side tells bridges of different clusters apart by. */
   readonly clusterId: string;
   /** Whether this node is the one that has the bridge now. */
@@ -57,19 +66,55 @@ export function checkBridge(settings: BridgeSettings): void {
   checkSink(settings);
 }
 
+/** Nodes that start together take the session from each other. */
+const PREPARE = { attempts: 5, pauseMs: 200 } as const;
+
 /**
- * Has this broker keep messages from now on for the bridges of this node, also for those that were never connected.
- * What fails is tried again when the bridge connects.
+ * Has this cluster queue messages from now on for all configured bridges, whichever node runs them, and for none of
+ * those that are `removed`. What fails is logged; a bridge tries again when it connects.
  */
-export async function keepMessages(
-  all: Readonly<Record<string, Pick<BridgeSettings, 'out' | 'in'>>>,
-  { broker, clock, isOwner }: Pick<StartBridgesDeps, 'broker' | 'clock' | 'isOwner'>,
+export async function prepareQueues(
+  {
+    configured,
+    removed,
+  }: {
+    readonly configured: Readonly<Record<string, Pick<BridgeSettings, 'url' | 'out'>>>;
+    readonly removed: readonly string[];
+  },
+  deps: QueueDeps & Pick<StartBridgesDeps, 'logger' | 'prng'>,
 ): Promise<void> {
-  const own = Object.entries(all).filter(([name]) => isOwner(name));
-  const begun = own.map(([name, { out, in: wanted }]) =>
-    beginOwnSession({ name, out: Routes.of(out).filters, in: Routes.of(wanted).filters }, { broker, clock }),
-  );
-  await Promise.allSettled(begun);
+  const { clock, logger, prng } = deps;
+  const attempt = async (bridge: string, work: () => Promise<unknown>) => {
+    for (let left = PREPARE.attempts; ; left--) {
+      try {
+        return void (await work());
+      } catch (error) {
+        const isContested = error instanceof BridgeError && error.code === 'TAKEN_OVER';
+        if (isContested && left > 1) await pause(clock, PREPARE.pauseMs * (1 + prng.next()));
+        else
+          return logger.warn(
+            { bridge },
+            `a bridge does not queue what its configuration says yet: ${errorMessage(error)}`,
+          );
+      }
+    }
+  };
+  const prepare = async (options: QueueOptions) => {
+    if (await isPrepared(options, deps)) return; // its owner is left alone
+    const { retired } = await prepareQueue(options, deps);
+    const filters = retired.map(({ filter }) => filter).join(', ');
+    if (filters !== '') logger.info({ bridge: options.name }, `a bridge first sends what was queued for ${filters}`);
+  };
+  await Promise.all([
+    ...Object.entries(configured).map(([name, settings]) =>
+      attempt(name, () => prepare(queueOptionsOf(name, settings))),
+    ),
+    ...removed.map((name) => attempt(name, () => closeQueue(name, deps))),
+  ]);
+}
+
+function queueOptionsOf(name: string, { url, out }: Pick<BridgeSettings, 'url' | 'out'>): QueueOptions {
+  return { name, out, isIdentified: !url.every(isBrokerUrl) };
 }
 
 /** The bridges connect by themselves. Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
@@ -122,19 +167,28 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const { clock, prng, logger, broker, clusterId, isOwner } = deps;
   const { url: urls } = settings;
   const options = optionsOf(name, settings, clusterId);
-  const history = { errors: new Map<number, number>(), closing: new ClosingMessages(), refusedInARow: 0 };
+  let history = newHistory();
   const refused = new LimitedLog(clock, logger, { level: 'warn' });
   const onRefused = (topic: string, why: string) =>
     refused.say({ bridge: name, topic }, `a message is refused: ${why}`);
   const session = { clock, onRefused, broker };
   const makeSink = deps.sinkOf ?? sinkOf;
+  let current: Queue | undefined;
   return new Bridge(name, {
     ...{ clock, logger, prng: prng.fork(name), isOwner: () => isOwner(name) },
-    open: ({ numbers }, signal) => {
+    isOutdated: async () => current !== undefined && (await isOutdated(name, current, deps)),
+    open: async ({ numbers }, signal) => {
+      const queue = await nextQueue(queueOptionsOf(name, settings), deps);
+      // it is kept by packet id, and those of another session are others
+      if (queue.name !== current?.name) history = newHistory();
+      current = queue;
+      const reading = { ...options, queue, out: routesOf(options.out, queue) };
       if (urls.every(isBrokerUrl))
-        return MqttSession.open(options, { ...session, numbers, history, dial: deps.dial ?? dial }, signal);
-      const sink = makeSink(settings, { reader: `${clusterId}-${name}`, clock });
-      return SinkSession.open(options, { ...session, numbers, sink }, signal);
+        return await MqttSession.open(reading, { ...session, numbers, history, dial: deps.dial ?? dial }, signal);
+      const sink = makeSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
+      return await SinkSession.open(reading, { ...session, numbers, sink }, signal);
     },
   });
 }
+
+const newHistory = () => ({ errors: new Map<number, number>(), closing: new ClosingMessages(), refusedInARow: 0 });

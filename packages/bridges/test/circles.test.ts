@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { startBridges } from '../src/index.js';
-import { taken } from './two-brokers.js';
+import { MemoryRecords, taken } from './two-brokers.js';
 
 it.each([
   ['send', { out: ['ring/#'], in: [] }],
@@ -39,11 +39,7 @@ it.each([
         },
         {
           ...{ clock, prng: createPrng(n), logger: nullLogger, clusterId: ids[n] ?? '', isOwner: () => true },
-          broker: {
-            openLink: (options) => here.broker.openLink(options),
-            subscriptionsOf: async (clientId) =>
-              (await here.broker.insight.client(clientId))?.subscriptions.map(({ filter }) => filter) ?? [],
-          },
+          ...{ broker: here.broker, records: new MemoryRecords() },
           dial: async () => (ring[(n + 1) % 3] as TestBroker).openStream(),
         },
       ),

@@ -1,10 +1,19 @@
 import { expect, it } from '@jest/globals';
+import { runChangeHistory } from './change-history.js';
 import { runHistory } from './history.js';
 
 it.each(Array.from({ length: 8 }, (_, n) => n + 1))(
   'history %i loses nothing and keeps its order',
   async (seed) => {
     expect(await runHistory(seed)).toBe(undefined);
+  },
+  60_000,
+);
+
+it.each(Array.from({ length: 16 }, (_, n) => n + 1))(
+  'history %i of changed filters, streams and names loses nothing',
+  async (seed) => {
+    expect(await runChangeHistory(seed)).toBe(undefined);
   },
   60_000,
 );

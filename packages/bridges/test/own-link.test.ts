@@ -1,5 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { keepMessages } from '../src/index.js';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { prepareQueues } from '../src/index.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
 it('rules for clients do not hold for a bridge, and no client takes its place', async () => {
@@ -26,8 +28,11 @@ it('rules for clients do not hold for a bridge, and no client takes its place', 
 
 it('messages are kept from the start of the server on, before a bridge has connected', async () => {
   await using two = await TwoBrokers.start();
-  const broker = { openLink: () => two.edge.broker.openLink(), subscriptionsOf: async () => [] };
-  const begun = keepMessages({ cloud: { out: ['x'], in: [] } }, { broker, clock: two.clock, isOwner: () => true });
+  const configured = { cloud: { url: ['mqtt://cloud'], out: ['x'] } };
+  const begun = prepareQueues(
+    { configured, removed: [] },
+    { ...two.queueDeps, logger: nullLogger, prng: createPrng(1) },
+  );
   await two.idle();
   await begun;
   await two.edge.broker.publish({ topicName: 'x', payload: 'early', qos: 1 });

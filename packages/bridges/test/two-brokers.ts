@@ -5,7 +5,14 @@ import { TestBroker, type TestBrokerOptions, type TestClient } from '@robustmq/m
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { type Bridge, type BridgeSettings, type StartBridgesDeps, startBridges } from '../src/index.js';
+import {
+  type Bridge,
+  type BridgeSettings,
+  type QueueRecord,
+  type QueueRecords,
+  type StartBridgesDeps,
+  startBridges,
+} from '../src/index.js';
 
 /** Takes what has come, and acknowledges it. */
 export function taken(client: TestClient) {
@@ -18,12 +25,37 @@ export function taken(client: TestClient) {
 
 export const texts = (client: TestClient) => taken(client).map(({ payload }) => String(payload));
 
+export class MemoryRecords implements QueueRecords {
+  readonly #records = new Map<string, string>();
+  /** By the name of a removed bridge, the one that delivers its queue. */
+  readonly assigned = new Map<string, string>();
+
+  async get(name: string): Promise<QueueRecord | undefined> {
+    const text = this.#records.get(name);
+    return text && JSON.parse(text);
+  }
+
+  async put(name: string, record: QueueRecord): Promise<void> {
+    this.#records.set(name, JSON.stringify(record));
+  }
+
+  async delete(name: string): Promise<void> {
+    this.#records.delete(name);
+    this.assigned.delete(name);
+  }
+
+  async assignedTo(name: string): Promise<string[]> {
+    return [...this.assigned].flatMap(([removed, to]) => (to === name ? removed : []));
+  }
+}
+
 export class TwoBrokers implements AsyncDisposable {
   readonly clock: ManualClock;
   readonly edge: TestBroker;
   readonly cloud: TestBroker;
   readonly #lines = new Set<Duplex>();
   #bridges: Bridge[] = [];
+  readonly records = new MemoryRecords();
   isLineUp = true;
   logged: string[] = [];
 
@@ -48,11 +80,26 @@ export class TwoBrokers implements AsyncDisposable {
     return bridge;
   }
 
-  async startBridge(settings: Partial<BridgeSettings>, deps: Partial<StartBridgesDeps> = {}): Promise<Bridge> {
+  /** Of the edge broker that runs at the time of each call. */
+  get queueDeps(): Pick<StartBridgesDeps, 'broker' | 'clock' | 'records'> {
+    const { edge, clock, records } = this;
+    const broker: StartBridgesDeps['broker'] = {
+      openLink: (options) => edge.broker.openLink(options),
+      get insight() {
+        return edge.broker.insight;
+      },
+    };
+    return { broker, clock, records };
+  }
+
+  async startBridge(
+    { name = 'cloud', ...settings }: Partial<BridgeSettings> & { readonly name?: string },
+    deps: Partial<StartBridgesDeps> = {},
+  ): Promise<Bridge> {
     const say = (fields: object | string, message?: string) => void this.logged.push(message ?? String(fields));
     this.#bridges = startBridges(
       {
-        cloud: {
+        [name]: {
           url: ['mqtt://cloud'],
           out: [],
           in: [],
@@ -65,16 +112,11 @@ export class TwoBrokers implements AsyncDisposable {
         },
       },
       {
-        clock: this.clock,
         prng: createPrng('bridges'),
         logger: { ...nullLogger, info: say, warn: say },
         clusterId: 'edge',
         isOwner: () => true,
-        broker: {
-          openLink: (options) => this.edge.broker.openLink(options),
-          subscriptionsOf: async (clientId) =>
-            (await this.edge.broker.insight.client(clientId))?.subscriptions.map(({ filter }) => filter) ?? [],
-        },
+        ...this.queueDeps,
         dial: async () => this.#dial(),
         ...deps,
       },

@@ -27,7 +27,7 @@ import type { ResolvedBrokerOptions } from './options.js';
 import type { ProgramMessages } from './program-messages.js';
 import type { OpenListener } from './transport/listener.js';
 
-export interface BrokerDeps {
+export interface BrokerDeps<Opened = never> {
   readonly clock: Clock;
   readonly logger?: Logger;
   readonly metrics?: MetricsRegistry;
@@ -58,6 +58,8 @@ export interface BrokerDeps {
   readonly control?: ((registry: ControlPlane) => ControlPlane) | undefined;
   /** Opens the listeners of the options. Default: in this process. */
   readonly openListener?: OpenListener | undefined;
+  /** Awaited before the listeners open, so that bridges subscribe before a client can publish. */
+  readonly beforeListening?: ((broker: Opened) => Promise<void>) | undefined;
   /** Called when the broker has closed, which waits for it: for what was opened for it alone. */
   readonly onClosed?: () => Promise<void>;
 }

@@ -134,7 +134,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Opens the broker over an engine that is open, and is its from now on. Listeners are open when it resolves. */
-  static async open(engine: ObservedEngine, options: ResolvedBrokerOptions, deps: BrokerDeps): Promise<Broker> {
+  static async open(engine: ObservedEngine, options: ResolvedBrokerOptions, deps: BrokerDeps<Broker>): Promise<Broker> {
     const { clock, logger = nullLogger, hooks } = deps;
     registerClusterMetrics(deps.metrics ?? nullMetrics, () => engine.clusterNumbers);
     const nextTurn = () => new Promise<void>((resolve) => clock.setImmediate(resolve));
@@ -155,6 +155,7 @@ export class Broker implements AsyncDisposable {
     });
     const broker = new Broker({ engine, options, deps, plane, messages });
     try {
+      await deps.beforeListening?.(broker);
       for (const listener of options.listeners) broker.#listeners.push(await broker.#listen(listener));
     } catch (error) {
       await broker.#closeAcceptors();

@@ -13,6 +13,7 @@ export interface CreateBrokerOptions
         | 'meta'
         | 'clusterId'
         | 'onClosed'
+        | 'beforeListening'
         | 'onProgress'
         | 'onWarnings'
         | 'openListener'

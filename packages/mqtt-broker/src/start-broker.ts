@@ -20,7 +20,7 @@ import { clusterIdIn } from './metadata/cluster-id.js';
 import { OwnershipCheck } from './metadata/ownership-check.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from './options.js';
 
-export interface StartBrokerDeps extends BrokerDeps {
+export interface StartBrokerDeps extends BrokerDeps<Broker> {
   /** The storage of messages. Its durability is what a QoS 1 or 2 acknowledgement is worth. */
   readonly storage: ShardStorage;
   /**
@@ -169,7 +169,7 @@ async function bothOpen<A extends Closable, B extends Closable>(a: Promise<A>, b
 async function openBroker(
   engine: ObservedEngine,
   options: ResolvedBrokerOptions,
-  deps: BrokerDeps & { readonly access: Access },
+  deps: BrokerDeps<Broker> & { readonly access: Access },
 ): Promise<Broker> {
   try {
     return await Broker.open(engine, options, deps);

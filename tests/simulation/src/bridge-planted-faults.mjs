@@ -49,6 +49,17 @@ export const BRIDGE_PLANTED_FAULTS = [
     ],
   },
   {
+    name: 'backlog-unsubscribed',
+    what: 'a filter that leaves the configuration is unsubscribed, with what is queued for it',
+    file: 'packages/bridges/src/link/queue-changes.ts',
+    changes: [
+      [
+        'await subscribeHere(link, { topicFilter, qos: 0, isIdentified: true })',
+        'await link.unsubscribe([topicFilter])',
+      ],
+    ],
+  },
+  {
     name: 'retained-deletion-left-out',
     what: 'the deletion of a retained message is not passed on',
     file: RELAY,

@@ -1,10 +1,12 @@
 // Runs random histories of two brokers with a bridge between them, one line of JSON for each. Bundled by simulate.mjs,
 // with or without a planted fault.
 
+import { runChangeHistory } from '../../../packages/bridges/test/change-history.js';
 import { runHistory } from '../../../packages/bridges/test/history.js';
 import { runSeeds } from './run-row.js';
 
 await runSeeds(async ({ seed }) => {
-  const violation = await runHistory(seed).catch((error: unknown) => String(error));
+  const both = async () => (await runHistory(seed)) ?? (await runChangeHistory(seed));
+  const violation = await both().catch((error: unknown) => String(error));
   return { seed, trace: 0, simulatedMs: 0, faults: {}, violation };
 });

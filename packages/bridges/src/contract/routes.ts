@@ -21,7 +21,7 @@ import {
 import { BridgeError } from '../errors.js';
 
 /** A line costs every message a look. */
-const ROUTES_MAX = 256;
+export const ROUTES_MAX = 256;
 /** Topics whose routes are remembered: most messages belong to few topics. */
 const REMEMBERED_MAX = 1024;
 
@@ -66,6 +66,12 @@ export class Routes {
     const filters = this.#routes.flatMap(({ filter, template }) => (template === undefined ? [] : [filter]));
     const different = [...new Set(filters)];
     return different.filter((one) => !different.some((other) => other !== one && covers(other, one)));
+  }
+
+  /** These routes, then `others`, then the topics of `filters` under their own names. */
+  followedBy(others: Routes, filters: readonly string[]): Routes {
+    const unchanged = filters.map((filter) => ({ filter, name: filter, template: 'as it is' }) as const);
+    return new Routes([...this.#routes, ...others.#routes, ...unchanged]);
   }
 
   /** What topics are called at the other side, as the lines say it: with placeholders, or as a filter. */

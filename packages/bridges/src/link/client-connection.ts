@@ -81,6 +81,11 @@ export class ClientConnection implements ClientPacketHandler {
     return this.#closedBecause === undefined;
   }
 
+  /** Errors: why the connection has ended. */
+  assertOpen(): void {
+    if (this.#closedBecause !== undefined) throw this.#closedBecause;
+  }
+
   /** Whether more is written than the stream has taken. */
   get isFull(): boolean {
     return this.#stream.writableNeedDrain;

@@ -1,16 +1,15 @@
-// The session of a bridge at its own broker: what waits for the other side waits there.
+// The session of a bridge at its own broker, which is its queue. Its subscriptions:
 //
-// The subscriptions of this session are the only thing that a bridge keeps:
-//
-//   $replay/latest,acknowledged/<filter>   a topic filter of `out`, where a stream keeps all of it: QoS 0 waits as well
-//   <filter>                               any other
-//   $bridge/in/<filter>                    was asked for at the other side: matches nothing here
-//
-// A filter keeps its kind until it leaves the configuration: to change it would lose what waits.
+//   $replay/latest,acknowledged/<filter>    a filter of `out` whose topics are all in one stream: QoS 0 is queued too
+//   <filter>                                any other filter of `out`
+//   $replay/range-…,acknowledged/<filter>   the backlog of a replay that has left the configuration
+//   <filter> at QoS 0                       the backlog of any other filter that has left it [MQTT-3.8.4-4]
+//   $bridge/in/<filter>                     was subscribed to at the other side: matches nothing here
 
 import type { Duplex } from 'node:stream';
-import { ReasonCode } from '@robustmq/mqtt-broker/client';
+import { type BridgeSessions, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
+import { hash32 } from '@robustmq/stdx/hash32';
 import { BridgeError } from '../errors.js';
 import { ClientConnection, type ConnectionEvents } from './client-connection.js';
 
@@ -21,35 +20,19 @@ export interface OwnBroker {
    * published.
    */
   openLink(options: { readonly publishedAt: boolean }): Duplex | undefined;
-  /** The topic filters of the session that this client has here. */
-  subscriptionsOf(clientId: string): Promise<readonly string[]>;
+  readonly insight: {
+    readonly bridges: BridgeSessions;
+    endClient(clientId: string, what: 'session'): Promise<unknown>;
+  };
 }
 
 export interface OwnSessionOptions {
   readonly name: string;
-  /** Topic filters of messages for the other side. */
-  readonly out: readonly string[];
-  /** Topic filters that the other side is asked for. */
-  readonly in: readonly string[];
   /** Messages under way at one time. */
   readonly window: number;
   /** Whether messages are to say when they were published. */
   readonly publishedAt: boolean;
 }
-
-export interface OwnSession {
-  readonly connection: ClientConnection;
-  /** Topic filters that the other side was asked for, and that are not in the configuration any more. */
-  readonly leftThere: readonly string[];
-  /** To be called when the other side has forgotten them. */
-  forget(): Promise<void>;
-}
-
-const REPLAYED = '$replay/latest,acknowledged/';
-const ASKED_FOR = '$bridge/in/';
-const NEVER_EXPIRES = 0xffff_ffff;
-
-export const clientIdOf = (name: string): string => `$bridge/${name}`;
 
 export interface OwnSessionDeps {
   readonly broker: OwnBroker;
@@ -57,9 +40,27 @@ export interface OwnSessionDeps {
   readonly events: ConnectionEvents;
 }
 
+export interface OwnSubscription {
+  readonly topicFilter: string;
+  readonly qos?: 0 | 1;
+  /** Whether its messages carry identifierOf() the topic filter. */
+  readonly isIdentified?: boolean;
+}
+
+export const ASKED_FOR = '$bridge/in/';
+export const IGNORED: ConnectionEvents = { onPublish: () => {}, onPuback: () => {}, onClosed: () => {} };
+const NEVER_EXPIRES = 0xffff_ffff;
+const IDENTIFIER_MAX = 0x0fff_ffff;
+
+export const clientIdOf = (name: string): string => `$bridge/${name}`;
+
+export const identifierOf = (topicFilter: string): number => (hash32(topicFilter) % IDENTIFIER_MAX) + 1;
+
+export const replayFrom = (start: string, filter: string): string => `$replay/${start},acknowledged/${filter}`;
+
 /** Connects to the session, whose messages come from then on. Errors: UNREACHED. */
 export async function connectToOwnSession(
-  { name, window, publishedAt }: Pick<OwnSessionOptions, 'name' | 'window' | 'publishedAt'>,
+  { name, window, publishedAt }: OwnSessionOptions,
   deps: OwnSessionDeps,
 ): Promise<ClientConnection> {
   const stream = deps.broker.openLink({ publishedAt });
@@ -81,49 +82,15 @@ export async function connectToOwnSession(
   return connection;
 }
 
-/** Errors: UNREACHED. */
-export async function openOwnSession(options: OwnSessionOptions, deps: OwnSessionDeps): Promise<OwnSession> {
-  const connection = await connectToOwnSession(options, deps);
-  const known = new Set(await deps.broker.subscriptionsOf(clientIdOf(options.name)));
-  for (const filter of options.out) {
-    if (known.delete(filter) || known.delete(`${REPLAYED}${filter}`)) continue;
-    const isKept = await subscribe(connection, `${REPLAYED}${filter}`);
-    if (!isKept && !(await subscribe(connection, filter)))
-      throw new BridgeError('UNREACHED', `this broker refuses the subscription to ${filter}`);
-  }
-  for (const filter of options.in)
-    if (!known.delete(`${ASKED_FOR}${filter}`)) await subscribe(connection, `${ASKED_FOR}${filter}`);
-  const left = [...known];
-  const asked = left.filter((one) => one.startsWith(ASKED_FOR));
-  const ended = left.filter((one) => !one.startsWith(ASKED_FOR));
-  if (ended.length > 0) await connection.unsubscribe(ended);
-  return {
-    connection,
-    leftThere: asked.map((one) => one.slice(ASKED_FOR.length)),
-    forget: async () => {
-      if (asked.length > 0) await connection.unsubscribe(asked);
-    },
-  };
-}
-
-/**
- * Has this broker keep messages for the other side before that was ever reached. Does nothing where the session has all
- * its subscriptions. Errors: UNREACHED.
- */
-export async function beginOwnSession(
-  options: Omit<OwnSessionOptions, 'window' | 'publishedAt'>,
-  { broker, clock }: Omit<OwnSessionDeps, 'events'>,
+/** A subscription that exists goes on where it is. Errors: UNREACHED. */
+export async function subscribeHere(
+  link: ClientConnection,
+  { topicFilter, qos = 1, isIdentified = false }: OwnSubscription,
 ): Promise<void> {
-  const known = new Set(await broker.subscriptionsOf(clientIdOf(options.name)));
-  if (options.out.every((filter) => known.has(filter) || known.has(`${REPLAYED}${filter}`))) return;
-  const events = { onPublish: () => {}, onPuback: () => {}, onClosed: () => {} };
-  const { connection } = await openOwnSession({ ...options, window: 1, publishedAt: false }, { broker, clock, events });
-  connection.close('messages are kept from now on');
-}
-
-async function subscribe(connection: ClientConnection, topicFilter: string): Promise<boolean> {
-  const [code = ReasonCode.unspecifiedError] = await connection.subscribe([
-    { topicFilter, qos: 1, noLocal: true, retainAsPublished: true, retainHandling: 1 },
-  ]);
-  return code < ReasonCode.unspecifiedError;
+  const [code = ReasonCode.unspecifiedError] = await link.subscribe(
+    [{ topicFilter, qos, noLocal: true, retainAsPublished: true, retainHandling: 1 }],
+    isIdentified ? { subscriptionIdentifiers: [identifierOf(topicFilter)] } : undefined,
+  );
+  if (code >= ReasonCode.unspecifiedError)
+    throw new BridgeError('UNREACHED', `this broker refuses the subscription to ${topicFilter}`);
 }

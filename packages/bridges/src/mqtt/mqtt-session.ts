@@ -4,14 +4,15 @@
 import { clusterNamedIn, ReasonCode } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { BridgeError } from '../errors.js';
+import { isStray, type Queue } from '../link/bridge-queue.js';
 import type { ClientConnection } from '../link/client-connection.js';
-import { beginOwnSession, type OwnBroker, openOwnSession } from '../link/own-session.js';
+import { ASKED_FOR, clientIdOf, connectToOwnSession, type OwnBroker, subscribeHere } from '../link/own-session.js';
 import type { Dial } from './dial.js';
 import { type Line, type LineOptions, openLine } from './open-line.js';
 import { needsPublishedAt, Relay, type RelayDeps, type RelayOptions } from './relay.js';
 import { sayConnected, sayLeaving } from './state-topic.js';
 
-export type MqttSessionOptions = LineOptions & RelayOptions;
+export type MqttSessionOptions = LineOptions & RelayOptions & { readonly queue: Queue };
 
 export interface MqttSessionDeps extends Omit<RelayDeps, 'onHeld'> {
   readonly broker: OwnBroker;
@@ -71,29 +72,39 @@ export class MqttSession {
   }
 
   async #open(): Promise<void> {
-    const { out, in: wanted, name, preset } = this.#options;
-    await beginOwnSession({ name, out: out.filters, in: wanted.filters }, this.#deps);
+    const { queue, preset } = this.#options;
     const line = await this.#openLine();
     const { properties: { receiveMaximum = preset.window } = {} } = line.connack;
-    const own = await openOwnSession(
-      {
-        ...{ name, out: out.filters, in: wanted.filters, window: Math.min(receiveMaximum, preset.window) },
-        publishedAt: needsPublishedAt(this.#options),
-      },
+    const window = Math.min(receiveMaximum, preset.window);
+    const link = await connectToOwnSession(
+      { name: queue.name, window, publishedAt: needsPublishedAt(this.#options) },
       {
         ...this.#deps,
         events: {
-          onPublish: (packet) => this.#pass((relay) => relay.send(packet)),
+          onPublish: (packet) => {
+            if (!isStray(queue, packet)) this.#pass((relay) => relay.send(packet));
+          },
           onPuback: (packetId, reasonCode) => this.#pass((relay) => relay.onKept(packetId, reasonCode)),
           onClosed: (why) => this.#end(why),
         },
       },
     );
-    this.#add(own.connection);
-    await subscribe(line.connection, wanted.filters);
-    if (own.leftThere.length > 0) await line.connection.unsubscribe(own.leftThere);
-    await own.forget();
-    this.#begin(own.connection, line);
+    this.#add(link);
+    await this.#subscribeThere(link, line.connection);
+    this.#begin(link, line);
+  }
+
+  async #subscribeThere(link: ClientConnection, line: ClientConnection): Promise<void> {
+    const { queue, in: wanted } = this.#options;
+    const all = (await this.#deps.broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
+    const asked = all.flatMap(({ filter }) => (filter.startsWith(ASKED_FOR) ? filter.slice(ASKED_FOR.length) : []));
+    for (const filter of wanted.filters)
+      if (!asked.includes(filter)) await subscribeHere(link, { topicFilter: `${ASKED_FOR}${filter}` });
+    await subscribe(line, wanted.filters);
+    const left = asked.filter((filter) => !wanted.filters.includes(filter));
+    if (left.length === 0) return;
+    await line.unsubscribe(left);
+    await link.unsubscribe(left.map((filter) => `${ASKED_FOR}${filter}`));
   }
 
   async #openLine(): Promise<Line> {

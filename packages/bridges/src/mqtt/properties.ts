@@ -38,6 +38,13 @@ export function withPublishedAt(packet: PublishPacket, publishedAtMs: number): P
   return isSaid ? packet : withProperty(packet, PUBLISHED_AT, String(publishedAtMs));
 }
 
+/** Only a server may send subscription identifiers. [MQTT-3.3.4-6] */
+export function withoutIdentifiers(packet: PublishPacket): PublishPacket {
+  if (packet.properties?.subscriptionIdentifiers === undefined) return packet;
+  const { subscriptionIdentifiers: _, ...properties } = packet.properties;
+  return { ...packet, properties };
+}
+
 export function withProperty(packet: PublishPacket, name: string, value: string): PublishPacket {
   const { properties } = packet;
   const userProperties = [...(properties?.userProperties ?? []), [name, value] as const];

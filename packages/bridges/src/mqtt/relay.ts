@@ -17,7 +17,14 @@ import type { Routes } from '../contract/routes.js';
 import type { ClientConnection } from '../link/client-connection.js';
 import { PacedAcks } from '../link/paced-acks.js';
 import type { ClosingMessages } from './closing-messages.js';
-import { hasPassed, type TakenMessage, takePublishedAt, withProperty, withPublishedAt } from './properties.js';
+import {
+  hasPassed,
+  type TakenMessage,
+  takePublishedAt,
+  withoutIdentifiers,
+  withProperty,
+  withPublishedAt,
+} from './properties.js';
 
 export interface RelayOptions {
   readonly name: string;
@@ -146,6 +153,8 @@ export class Relay {
     const { pathId } = this.#options;
     const { clusterId } = this.#terms;
     if (pathId === undefined || packet.properties === undefined) return false;
+    // what came in while the bridge read the queue of a removed one was published under that one's client id
+    if (hasPassed(packet, `${pathId}-${this.#options.name}`)) return true;
     return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
   }
 
@@ -210,7 +219,8 @@ export class Relay {
     const { pathId, tellsPublishedAt } = this.#options;
     if (packet.properties === undefined) return this.#pathAlone;
     const { message, publishedAtMs } = this.#withoutTime(packet);
-    const dated = tellsPublishedAt ? withPublishedAt(message, publishedAtMs) : message;
+    const plain = withoutIdentifiers(message);
+    const dated = tellsPublishedAt ? withPublishedAt(plain, publishedAtMs) : plain;
     return (pathId === undefined ? dated : withProperty(dated, BRIDGE_PATH, pathId)).properties;
   }
 
@@ -324,8 +334,7 @@ export class Relay {
 
   /** Publishes here; `then` hears why the message was refused, or undefined. */
   #keep(packet: PublishPacket, then: (refusal: string | undefined) => void): void {
-    const { subscriptionIdentifiers: _, ...properties } = packet.properties ?? {};
-    const message = { ...packet, dup: false, properties };
+    const message = { ...withoutIdentifiers(packet), dup: false };
     if (packet.qos === 0) {
       this.#link.publish(message);
       then(undefined);

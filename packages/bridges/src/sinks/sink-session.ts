@@ -13,12 +13,14 @@ import type { BridgeNumbers } from '../contract/bridge-numbers.js';
 import type { Routed, Routes } from '../contract/routes.js';
 import type { Sink, SinkMessage } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
+import type { Queue } from '../link/bridge-queue.js';
 import type { OwnBroker } from '../link/own-session.js';
 import { type DeadLetter, DeadLetters } from './dead-letters.js';
 import { type SourceMessage, StreamSource } from './stream-source.js';
 
 export interface SinkSessionOptions {
   readonly name: string;
+  readonly queue: Queue;
   readonly out: Routes;
   readonly clusterId: string;
   readonly maxAgeMs: number | undefined;
@@ -101,11 +103,11 @@ export class SinkSession {
   }
 
   async #open(): Promise<void> {
-    const { name, out } = this.#options;
+    const { name, queue } = this.#options;
     const { sink } = this.#deps;
     const window = Math.max(2 * sink.batchMax, WINDOW_MIN);
     const source = await StreamSource.open(
-      { name, filters: out.filters, window },
+      { queue, window },
       {
         ...this.#deps,
         events: {

@@ -4,19 +4,23 @@
 // place in a stream gets the stream from there on, whatever the session has had. And each subscription has an
 // identifier, by which the broker says what has brought a message: a user property alone could be of the publisher.
 
-import { covers, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
+import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { hash32 } from '@robustmq/stdx/hash32';
+import type { QueuedFilter } from '../contract/queue-records.js';
 import type { Sink } from '../contract/sink.js';
-import { BridgeError } from '../errors.js';
+import type { Queue } from '../link/bridge-queue.js';
 import type { ClientConnection } from '../link/client-connection.js';
-import { clientIdOf, connectToOwnSession, type OwnSessionDeps } from '../link/own-session.js';
+import {
+  connectToOwnSession,
+  identifierOf,
+  type OwnSessionDeps,
+  replayFrom,
+  subscribeHere,
+} from '../link/own-session.js';
 import { takePublishedAt } from '../mqtt/properties.js';
 
 export interface SourceOptions {
-  readonly name: string;
-  /** Topic filters of messages for the target. */
-  readonly filters: readonly string[];
+  readonly queue: Queue;
   /** Messages under way at one time. */
   readonly window: number;
 }
@@ -33,115 +37,76 @@ export interface SourceMessage {
 }
 
 interface Subscription {
+  readonly topicFilter: string;
   readonly filter: string;
-  readonly isNumbered: boolean;
+  /** Of its stream; undefined for a plain subscription. */
+  readonly shard: number | undefined;
+  readonly isRetired: boolean;
 }
-
-const REPLAY = /^\$replay\/[^/]*,acknowledged\//;
-const IDENTIFIER_MAX = 0x0fff_ffff;
 
 export class StreamSource {
   readonly connection: ClientConnection;
-  readonly #filters: readonly string[];
+  readonly #active: Queue['active'];
   readonly #subscriptions: ReadonlyMap<number, Subscription>;
 
-  private constructor(
-    connection: ClientConnection,
-    filters: readonly string[],
-    subscriptions: ReadonlyMap<number, Subscription>,
-  ) {
+  private constructor(connection: ClientConnection, { active }: Queue, subscriptions: readonly Subscription[]) {
     this.connection = connection;
-    this.#filters = filters;
-    this.#subscriptions = subscriptions;
+    this.#active = active;
+    this.#subscriptions = new Map(subscriptions.map((one) => [identifierOf(one.topicFilter), one]));
   }
 
-  /** Messages are kept for the target before it was ever reached. Errors: UNREACHED. */
+  /** Errors: UNREACHED. */
   static async open(
-    { name, filters, window }: SourceOptions,
+    { queue, window }: SourceOptions,
     { sink, ...deps }: OwnSessionDeps & { readonly sink: Sink },
   ): Promise<StreamSource> {
-    const asked = async (): Promise<Set<string>> => new Set(await deps.broker.subscriptionsOf(clientIdOf(name)));
-    const places = new Map<string, number | undefined>();
-    const known = await asked();
-    if (filters.some((filter) => !known.has(filter) && replayOf(filter, known) === undefined)) {
-      const events = { onPublish: () => {}, onPuback: () => {}, onClosed: () => {} };
-      const first = await connectToOwnSession({ name, window: 1, publishedAt: false }, { ...deps, events });
-      await subscribeToAll(first, { filters, known, places });
-      first.close('messages are kept from now on');
-    }
     await sink.check?.();
-    for (const filter of filters) places.set(filter, await sink.place?.(filter));
-    const connection = await connectToOwnSession({ name, window, publishedAt: true }, deps);
+    const active: Subscription[] = [];
+    for (const { filter, shard, since = 0, topicFilter: asBefore } of queue.active) {
+      const place = shard === undefined ? undefined : await sink.place?.(filter);
+      const topicFilter = place === undefined ? asBefore : replayFrom(`offset-${Math.max(place, since)}`, filter);
+      active.push({ topicFilter, filter, shard, isRetired: false });
+    }
+    const connection = await connectToOwnSession({ name: queue.name, window, publishedAt: true }, deps);
     try {
-      const subscriptions = await subscribeToAll(connection, { filters, known: await asked(), places });
-      return new StreamSource(connection, filters, subscriptions);
+      for (const { topicFilter } of active) await subscribeHere(connection, { topicFilter, isIdentified: true });
+      const replaced = queue.active.filter((one) => active.every(({ topicFilter }) => topicFilter !== one.topicFilter));
+      if (replaced.length > 0) await connection.unsubscribe(replaced.map(({ topicFilter }) => topicFilter));
     } catch (error) {
       connection.close(errorMessage(error));
       throw error;
     }
+    const retired = queue.retired.map(({ replay, ...one }) => ({ ...one, shard: replay?.shard, isRetired: true }));
+    return new StreamSource(connection, queue, [...active, ...retired]);
   }
 
   /** Undefined for another copy of a message: of a former subscription, or of one that has a part of the topics. */
   read(packet: PublishPacket): SourceMessage | undefined {
     const { message, publishedAtMs, place } = takePublishedAt(packet);
     const { subscriptionIdentifiers, ...properties } = message.properties ?? {};
-    const filter = this.#filters.find((one) => covers(one, packet.topicName)) ?? packet.topicName;
+    // the oldest filter has all that a newer one has
+    const oldest = this.#active.find(({ filter }) => covers(filter, packet.topicName));
+    const filter = oldest?.filter ?? packet.topicName;
     const plain = { message: { ...message, properties }, publishedAtMs, place, filter, offset: undefined };
     if (subscriptionIdentifiers === undefined) return plain; // it was under way before the filter had an identifier
     const source = subscriptionIdentifiers
       .map((identifier) => this.#subscriptions.get(identifier))
-      .find((one) => one?.filter === filter);
+      .find((one) => one !== undefined && counts(one, oldest, packet));
     if (source === undefined) return undefined;
-    if (!source.isNumbered) return plain;
+    if (source.shard === undefined) return plain;
     const { userProperties = [] } = properties;
     const offset = Number(userProperties.at(-1)?.[1]); // `stream-offset`, which a replay adds to each message
     return {
       ...plain,
       message: { ...message, properties: { ...properties, userProperties: userProperties.slice(0, -1) } },
+      filter: source.filter,
       offset,
     };
   }
 }
 
-const replayOf = (filter: string, known: Iterable<string>): string | undefined =>
-  [...known].find((one) => REPLAY.test(one) && one.replace(REPLAY, '') === filter);
-
-/** Subscribes to the filters, and ends all other subscriptions. Returns them by identifier. */
-async function subscribeToAll(
-  connection: ClientConnection,
-  wanted: {
-    readonly filters: readonly string[];
-    /** The subscriptions that the session has. */
-    readonly known: ReadonlySet<string>;
-    /** Where the target is in each stream. */
-    readonly places: ReadonlyMap<string, number | undefined>;
-  },
-): Promise<ReadonlyMap<number, Subscription>> {
-  const { filters, known, places } = wanted;
-  const ended = new Set(known);
-  const subscriptions = new Map<number, Subscription>();
-  for (const filter of filters) {
-    const place = places.get(filter);
-    const goesOn = place === undefined ? replayOf(filter, known) : `$replay/offset-${place},acknowledged/${filter}`;
-    const replay = goesOn ?? `$replay/latest,acknowledged/${filter}`;
-    const granted = await subscribe(connection, known.has(filter) ? [filter] : [replay, filter]);
-    ended.delete(granted);
-    subscriptions.set(identifierOf(granted), { filter, isNumbered: granted !== filter });
-  }
-  if (ended.size > 0) await connection.unsubscribe([...ended]);
-  return subscriptions;
+/** Whether the copy that a subscription brings is the one to pass on. All plain subscriptions bring one together. */
+function counts({ filter, shard, isRetired }: Subscription, oldest: QueuedFilter | undefined, { qos }: PublishPacket) {
+  if (isRetired) return qos > 0;
+  return filter === oldest?.filter || (shard === undefined && oldest?.shard === undefined);
 }
-
-/** Subscribes to the first of the filters that the broker grants, and returns it. */
-async function subscribe(connection: ClientConnection, wanted: readonly string[]): Promise<string> {
-  for (const topicFilter of wanted) {
-    const [code = ReasonCode.unspecifiedError] = await connection.subscribe(
-      [{ topicFilter, qos: 1, noLocal: true, retainAsPublished: true, retainHandling: 1 }],
-      { subscriptionIdentifiers: [identifierOf(topicFilter)] },
-    );
-    if (code < ReasonCode.unspecifiedError) return topicFilter;
-  }
-  throw new BridgeError('UNREACHED', `this broker refuses the subscription to ${wanted.at(-1)}`);
-}
-
-const identifierOf = (topicFilter: string): number => (hash32(topicFilter) % IDENTIFIER_MAX) + 1;

@@ -1,5 +1,6 @@
 // Parts for programs that speak MQTT as clients: the load generator, bridges, tests. Bytes only, no socket.
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-path.js';
+export type { BridgeSessions, BridgeSubscription } from '../protocol/bridge-sessions.js';
 export { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
 export {
   ACK_BYTES,

@@ -108,6 +108,8 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
   /** Made at the first read. */
   #reader: ShardReader | undefined;
   #start: 'none' | 'scheduled' = 'none';
+  /** While set, messages of plain subscriptions stay in the log: a bridge gets an older backlog first. */
+  isDeferred = false;
 
   constructor(deps: DurableDeliveryDeps, from: DeliveryOrigin) {
     this.#deps = deps;
@@ -328,7 +330,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
       // For clients that are away the place of the message is noted by filter (away-places.ts). This client may have
       // gone while the message was handed out: then its session notes the place.
       if (at.offset < (this.awaySince(at.shard) ?? 0)) this.#positions.putOff(at);
-    } else if (this.room === 0 || !this.#positions.isLive(at.shard)) this.#positions.putOff(at);
+    } else if (this.room === 0 || this.isDeferred || !this.#positions.isLive(at.shard)) this.#positions.putOff(at);
     else this.#send(link, { message, terms, at, assignment: undefined });
   }
 
@@ -472,7 +474,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     if (this.#link === undefined || this.#window.quota === 0 || this.#link.port.congested) return false;
     const [first] = this.#resend;
     // one that is unsent waits for the session log
-    return first === undefined ? this.#positions.isBehind : first.stage !== 'unsent';
+    return first === undefined ? this.#positions.isBehind && !this.isDeferred : first.stage !== 'unsent';
   }
 
   beforeReading(): Promise<void> | undefined {

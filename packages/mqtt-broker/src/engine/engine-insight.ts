@@ -26,20 +26,17 @@ import type { QoS } from '../protocol/packets.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import { type AskedMessage, type Fate, type ReceiversReport, reportReceivers } from '../publish/receivers.js';
 import type { RetainedStore } from '../publish/retained-store.js';
-import type { Session } from '../session/session.js';
-import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { BridgeInsight, type BridgeInsightDeps } from './bridge-insight.js';
 import { type ClientDetails, ClientReports, type ClientsQuery } from './client-reports.js';
 import { RetainedReports } from './retained-reports.js';
 import { type ComparedRights, compareRights, type RightChanges } from './rights-compared.js';
 
-export interface EngineInsightDeps {
+export interface EngineInsightDeps extends BridgeInsightDeps {
   readonly clock: Clock;
   readonly live: LiveTopics;
   readonly retained: RetainedStore;
   readonly dispatcher: Dispatcher;
   readonly reached: LimitReport;
-  readonly replays: ReplaySubscriptions;
-  readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
   readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
 }
 
@@ -117,12 +114,14 @@ export class EngineInsight {
   /** Time for questions, so that clients do not wait for them. */
   readonly portions: SharedPortions;
   readonly retained: RetainedReports;
+  readonly bridges: BridgeInsight;
 
   constructor(deps: EngineInsightDeps) {
     const { clock, reached, replays, retained, sessions } = deps;
     this.#deps = deps;
     this.portions = new SharedPortions(clock);
     this.retained = new RetainedReports({ clock, retained, portions: this.portions });
+    this.bridges = new BridgeInsight(deps, this.portions);
     const { events } = reached;
     this.#clients = new ClientReports({ clock, events, replays, sessions: () => sessions.values() });
   }

@@ -129,6 +129,7 @@ export async function createEngine(
   const insight = new EngineInsight({
     ...{ clock, reached, sessions: registry, endClient: (clientId, what) => endClient(registry, clientId, what) },
     ...messages,
+    streams: shards.streams,
   });
   const engine = new Engine({ messages, sessions, losses, amongOthers, insight }, options);
   if (cluster === undefined) return engine;

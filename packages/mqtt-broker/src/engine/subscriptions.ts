@@ -10,6 +10,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { shortText } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { isBridge } from '../access/bridge-names.js';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveFilters } from '../cluster/exclusive-filters.js';
 import type { FilterKind } from '../cluster/filter-table.js';
@@ -214,7 +215,7 @@ export class Subscriptions {
         dropped.push(subscription.number);
         continue;
       }
-      if (target.kind === 'replay' && !this.#deps.replays.isKept(target.filter)) {
+      if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target, subscription) === undefined) {
         this.#deps.logger.warn(
           { clientId: session.clientId, topicFilter: subscription.topicFilter },
           'a replay reads what no stream keeps now; dropped',
@@ -371,7 +372,7 @@ export class Subscriptions {
   }
 
   #refusalOf(session: Session, target: SubscriptionTarget, before: HeldSubscription | undefined): Refused | undefined {
-    if (target.kind === 'replay' && !this.#deps.replays.isKept(target.filter))
+    if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no stream keeps all of it' };
     if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
     if (target.kind === 'exclusive' && this.#isAnothers(target.filter, session))
@@ -394,7 +395,8 @@ export class Subscriptions {
     { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, qos: asked }: IdentifiedRequest,
     { target, known, ends, hasRetained }: Asked,
   ): SubscriptionRecord {
-    const { options, retained: store } = this.#deps;
+    const { options, retained: store, replays } = this.#deps;
+    const isPinned = target.kind === 'replay' && isBridge(session.clientId);
     const qos = lowerQoS(asked, options.maximumQoS);
     // or what it got until now lies before its place
     const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
@@ -411,6 +413,7 @@ export class Subscriptions {
       since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
       earlier: target.kind === 'shared' || target.kind === 'replay' ? undefined : earlierOf(session, known, qos, ends),
       retained: isOwed ? 'owed' : known?.retained,
+      shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
     };
   }
 

@@ -5,6 +5,7 @@
 //   2026-11-24T18:00:00Z         the same for people
 //   offset-4711                  the message of that number, as a replay names it
 //   latest                       what is published from now on
+//   range-1-4711-5000            offsets 4711 to 4999 of message shard 1, and no more: only for the bridges of this broker
 //
 // `,acknowledged` behind it, as in `latest,acknowledged`: messages of QoS 0 come at QoS 1, where the subscription has
 // at least that, so that a client that ends before it has used a message gets the message again.
@@ -19,7 +20,16 @@ type ReplayPlace =
   /** Messages that are published from now on. */
   | { readonly kind: 'latest' }
   | { readonly kind: 'time'; readonly timestampMs: number }
-  | { readonly kind: 'offset'; readonly offset: number };
+  | { readonly kind: 'offset'; readonly offset: number; readonly range?: ReplayRange };
+
+/** `until` is the first offset that is not read. */
+interface ReplayRange {
+  readonly shard: number;
+  readonly until: number;
+}
+
+export const rangeOf = (start: ReplayStart): ReplayRange | undefined =>
+  start.kind === 'offset' ? start.range : undefined;
 
 /** Undefined when the text names no start. */
 export function parseReplayStart(text: string): ReplayStart | undefined {
@@ -34,6 +44,9 @@ function parsePlace(text: string): ReplayPlace | undefined {
   if (text === 'earliest' || text === 'latest') return { kind: text };
   const [, offset] = /^offset-(\d{1,15})$/.exec(text) ?? [];
   if (offset !== undefined) return { kind: 'offset', offset: Number(offset) };
+  const [, shard, from, until] = /^range-(\d{1,5})-(\d{1,15})-(\d{1,15})$/.exec(text) ?? [];
+  if (shard !== undefined)
+    return { kind: 'offset', offset: Number(from), range: { shard: Number(shard), until: Number(until) } };
   if (/^\d{1,15}$/.test(text)) return { kind: 'time', timestampMs: Number(text) };
   if (!/^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,3})?)?Z$/.test(text)) return undefined;
   const timestampMs = Date.parse(text);

@@ -224,6 +224,16 @@ export class Session implements GroupMember {
     }
   }
 
+  /** Whether a subscription that was lowered to QoS 0 has messages of before that are not acknowledged. */
+  get hasEarlierBacklog(): boolean {
+    if (this.subscriptionsAtQoS0 === 0) return false;
+    return [...this.subscriptions.values()].some(({ record }) => this.isEarlierQueued(record));
+  }
+
+  isEarlierQueued({ earlier = [] }: SubscriptionRecord): boolean {
+    return earlier.some(({ until }) => (this.durable?.waitingBelow(until).size ?? 0) > 0);
+  }
+
   #noteChange(places: ReadonlyMap<number, number>): void {
     for (const [shard, offset] of places) {
       this.#lastSince ??= new Map();

@@ -33,6 +33,8 @@ export interface SubscriptionRecord {
    * `owed`: the client has not acknowledged all retained messages that this subscription brought (owed-retained.ts).
    */
   readonly retained: 'owed' | undefined;
+  /** The message shard of a bridge's replay, which stays there when its stream is renamed or removed. */
+  readonly shard?: number | undefined;
 }
 
 /** Whether both are written alike. */
@@ -67,6 +69,7 @@ export function encodeSubscription(born: number, subscription: SubscriptionRecor
         until: Object.fromEntries(until),
       })),
       owed: subscription.retained === 'owed' ? 1 : undefined,
+      shard: subscription.shard,
     }),
   );
 }
@@ -97,6 +100,7 @@ export function decodeSubscriptionFields(written: unknown, number: number): Subs
     since: fields['since'] === undefined ? FROM_NOW_ON : decodeSince(object(fields['since'], 'since')),
     earlier: fields['earlier'] === undefined ? undefined : list(fields['earlier'], 'earlier').map(decodeEarlier),
     retained: fields['owed'] === 1 ? 'owed' : undefined,
+    shard: fields['shard'] === undefined ? undefined : wholeNumber(fields['shard'], 'shard'),
   };
 }
 

@@ -8,6 +8,8 @@
 //   - A client is sent as much as its Receive Maximum and its socket take: QoS 0 as well waits in the log instead of
 //     being dropped.
 //   - The places of durable sessions are kept like those of share groups: from before SUBACK on.
+//   - After a change of its configuration a bridge gets its backlog first: ranges, the oldest first, then what its plain
+//     subscriptions have queued, then its other replays.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -15,6 +17,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import { isBridge } from '../access/bridge-names.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isInTime } from '../delivery/is-in-time.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
@@ -28,7 +31,7 @@ import { ShardReader } from '../log/shard-reader.js';
 import type { StoredAt } from '../log/stored-at.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
-import type { ReplayStart } from '../protocol/replay-start.js';
+import { type ReplayStart, rangeOf } from '../protocol/replay-start.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
@@ -75,9 +78,19 @@ export class ReplaySubscriptions {
     return this.#size;
   }
 
-  /** Whether some stream keeps all that the filter can match. */
-  isKept(filter: string): boolean {
-    return this.#deps.streams.covering(filter) !== undefined;
+  /** The shard that a replay reads, or has read under `record`; undefined where no stream has all of its filter. */
+  shardOf(
+    { clientId }: Session,
+    { filter, start }: Pick<ReplayRequest, 'filter' | 'start'>,
+    record?: SubscriptionRecord,
+  ): number | undefined {
+    const shard = rangeOf(start)?.shard ?? record?.shard;
+    if (shard === undefined) return this.#deps.streams.covering(filter)?.shard;
+    return isBridge(clientId) && shard < this.#deps.ids.length ? shard : undefined;
+  }
+
+  of(session: Session, topicFilter: string): Replay | undefined {
+    return this.#bySession.get(session)?.get(topicFilter);
   }
 
   /**
@@ -92,16 +105,18 @@ export class ReplaySubscriptions {
       await this.#goOn(known, record);
       return;
     }
-    const { shard } = this.#deps.streams.coveringOrThrow(filter);
+    const shard = this.shardOf(session, request, record) ?? this.#deps.streams.coveringOrThrow(filter).shard;
     if (known !== undefined) this.#drop(known);
     const sentAgain = how === 'resume' ? (session.durable?.sentAgain(shard) ?? NONE) : NONE;
     const replay = this.#add(session, {
       ...{ record, filter, shard, sentAgain },
       isAcknowledged: start.isAcknowledged === true,
+      until: rangeOf(start)?.until,
     });
     replay.before = known;
     try {
-      await this.#findPosition(replay, start, how);
+      replay.positioned = this.#findPosition(replay, start, how);
+      await replay.positioned;
     } catch (error) {
       replay.findPosition = () => this.#findPosition(replay, start, how);
       throw error;
@@ -205,7 +220,11 @@ export class ReplaySubscriptions {
     const isOver = message.expiresAtMs !== undefined && message.isExpiredAt(this.#deps.clock.wallTime());
     for (const replay of replays) {
       const { position, reader } = replay;
-      if (position !== offset || reader?.isReading || replay.before !== undefined) {
+      if (replay.until !== undefined) {
+        this.#pump(replay);
+        continue;
+      }
+      if (position !== offset || reader?.isReading || replay.before !== undefined || this.#isDeferred(replay)) {
         // The replay is behind, and will read the message. It does not know of new messages if only records without
         // receivers lie in between.
         if (position !== undefined && position < offset && !reader?.isUnderWay) this.#pump(replay);
@@ -222,7 +241,7 @@ export class ReplaySubscriptions {
 
   #add(
     session: Session,
-    asked: Pick<ReplayFields, 'record' | 'filter' | 'shard' | 'sentAgain' | 'isAcknowledged'>,
+    asked: Pick<ReplayFields, 'record' | 'filter' | 'shard' | 'sentAgain' | 'isAcknowledged' | 'until'>,
   ): Replay {
     const { record, shard } = asked;
     const replay = new Replay({
@@ -232,6 +251,7 @@ export class ReplaySubscriptions {
       consumer: `mqtt/${this.#deps.tenant}/replays/${session.clientId}/${record.topicFilter}`,
       onProgress: (replay) => {
         if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, shard);
+        if (replay.until !== undefined && !replay.isUnreadRange) this.#onRangesChanged(session);
       },
     });
     this.#enter(replay);
@@ -248,6 +268,7 @@ export class ReplaySubscriptions {
     this.#bySession.set(session, ofSession.set(record.topicFilter, replay));
     this.#byShard.set(shard, (this.#byShard.get(shard) ?? new Set()).add(replay));
     this.#size++;
+    if (replay.until !== undefined && session.durable !== undefined) session.durable.isDeferred = true;
   }
 
   #drop(replay: Replay): void {
@@ -262,6 +283,28 @@ export class ReplaySubscriptions {
     if (ofShard?.delete(replay) && ofShard.size === 0) this.#byShard.delete(shard);
     this.#size--;
     assert(this.#size >= 0, 'each replay is counted');
+    if (replay.until !== undefined) this.#onRangesChanged(session);
+  }
+
+  /** Resumes what was deferred for a range. Not in this turn: the range may be in the middle of a page. */
+  #onRangesChanged(session: Session): void {
+    this.#deps.clock.setImmediate(() => {
+      if (session.durable !== undefined) session.durable.isDeferred = this.#unreadRanges(session).length > 0;
+      session.delivery.onWritable();
+      this.resume(session);
+    });
+  }
+
+  #unreadRanges(session: Session): Replay[] {
+    return [...(this.#bySession.get(session)?.values() ?? [])].filter(({ isUnreadRange }) => isUnreadRange);
+  }
+
+  /** Whether a bridge has older messages to get than those of this replay. */
+  #isDeferred({ session, record, shard, until }: Replay): boolean {
+    if (record.shard === undefined) return false;
+    if (until === undefined) return session.durable?.isDeferred === true || session.hasEarlierBacklog;
+    // a newer stream has a higher shard
+    return this.#unreadRanges(session).some((other) => (other.shard - shard || (other.until ?? 0) - until) < 0);
   }
 
   async #findPosition(replay: Replay, start: ReplayStart, how: 'anew' | 'resume'): Promise<void> {
@@ -270,6 +313,9 @@ export class ReplaySubscriptions {
     assert(Number.isSafeInteger(position) && position >= 0, 'a place is an offset', position);
     replay.position = position;
     replay.findPosition = undefined;
+    if (replay.until === undefined) return;
+    replay.until = Math.min(replay.until, this.#deps.knownEndOf(replay.shard)); // the shard may have lost its end
+    this.#onRangesChanged(replay.session);
   }
 
   async #startOf(replay: Replay, start: ReplayStart, how: 'anew' | 'resume'): Promise<number> {
@@ -316,8 +362,8 @@ export class ReplaySubscriptions {
   #next(replay: Replay): UnreadRange | undefined {
     const { position, shard, state } = replay;
     if (state === 'ended' || position === undefined || !canTake(replay)) return undefined;
-    const to = this.#deps.endOf(shard);
-    return position < to ? { shard, offset: position, to } : undefined;
+    const to = Math.min(this.#deps.endOf(shard), replay.until ?? Number.POSITIVE_INFINITY);
+    return position < to && !this.#isDeferred(replay) ? { shard, offset: position, to } : undefined;
   }
 
   #offer(replay: Replay, plain: OutgoingMessage, offset: number): 'taken' | 'refused' {

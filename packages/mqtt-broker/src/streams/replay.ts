@@ -31,6 +31,8 @@ export interface ReplayFields {
   readonly sentAgain: ReadonlySet<number>;
   /** Whether messages of QoS 0 are acknowledged as well. */
   readonly isAcknowledged: boolean;
+  /** The first offset that a range does not read; undefined for a replay without an end. */
+  readonly until: number | undefined;
 }
 
 export class Replay implements AssignmentOwner, CursorOwner {
@@ -44,6 +46,9 @@ export class Replay implements AssignmentOwner, CursorOwner {
   record: SubscriptionRecord;
   /** The next offset to deliver; undefined until it is known where the replay begins. */
   position: number | undefined;
+  until: number | undefined;
+  /** Settles when the first search for the position has ended. */
+  positioned: Promise<void> | undefined;
   /** Finds that where storage did not answer before. Errors: StorageError. */
   findPosition: (() => Promise<void>) | undefined;
   state: 'open' | 'ended' = 'open';
@@ -61,6 +66,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
 
   constructor({ session, record, filter, shard, shards, consumer, onProgress, sentAgain, ...more }: ReplayFields) {
     this.isAcknowledged = more.isAcknowledged;
+    this.until = more.until;
     this.session = session;
     this.record = record;
     this.filter = filter;
@@ -71,7 +77,13 @@ export class Replay implements AssignmentOwner, CursorOwner {
     this.#sentAgain = sentAgain;
   }
 
+  /** Whether this is a range with messages that it has not sent. */
+  get isUnreadRange(): boolean {
+    return this.until !== undefined && (this.position ?? -1) < this.until;
+  }
+
   wants(message: OutgoingMessage, offset: number): boolean {
+    if (this.until !== undefined && offset >= this.until) return false;
     if (this.#sentAgain.has(offset) && this.#isTheOnlyOne(message)) return false;
     if (this.record.noLocal && message.publisherId === this.session.clientId) return false; // [MQTT-3.8.3-3]
     return topicMatches(this.filter, message.topicName);

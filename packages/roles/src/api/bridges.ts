@@ -16,6 +16,25 @@ export const BridgeRow = z.object({
 });
 export type BridgeRow = z.infer<typeof BridgeRow>;
 
+export const OrphanedQueue = z.object({
+  name: z.string().describe('The name that the bridge had.'),
+  node: z.number().describe('The node that has the queue now.'),
+  filters: z.array(z.string()).describe('The topic filters that its messages were queued for.'),
+  queued: z.number().describe('An upper bound of the number of its messages.'),
+  behindMs: z.number().describe('The age of the oldest one, in milliseconds.'),
+  isGrowing: z.boolean().describe('Whether new messages are still added.'),
+  deliveredBy: z.string().optional().describe('The bridge that `bridges deliver` has assigned it to.'),
+  say: z.string().describe('All of that in words, with the commands that deliver or discard it.'),
+});
+export type OrphanedQueue = z.infer<typeof OrphanedQueue>;
+
 /** By name. */
-export const Bridges = z.object({ items: z.array(BridgeRow), missing });
+export const Bridges = z.object({
+  items: z.array(BridgeRow),
+  orphaned: z
+    .array(OrphanedQueue)
+    .optional()
+    .describe('Queues of bridges that were renamed or removed, if there are any.'),
+  missing,
+});
 export type Bridges = z.infer<typeof Bridges>;

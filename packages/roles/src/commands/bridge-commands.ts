@@ -6,9 +6,13 @@ import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 export const BRIDGE_GROUP = { bridges: 'connections that pass messages on to other systems' };
 
+const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the name that the bridge had' } as const;
+
 export function bridgeCommands(run: {
   readonly list: (flags: ConfigFlags & { readonly json?: boolean | undefined }) => Promise<ExitCode>;
   readonly check: (name: string, flags: ConfigFlags) => Promise<ExitCode>;
+  readonly deliver: (queue: { readonly name: string; readonly to: string }, flags: ConfigFlags) => Promise<ExitCode>;
+  readonly discard: (name: string, flags: ConfigFlags) => Promise<ExitCode>;
   readonly import: (file: string) => Promise<ExitCode>;
 }): Command<Promise<ExitCode>>[] {
   return [
@@ -27,6 +31,22 @@ export function bridgeCommands(run: {
       flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges check cloud --config robust-server.toml', does: 'before you start the server' }],
       run: ({ name, ...flags }) => run.check(name, flags),
+    }),
+    command({
+      typed: 'bridges deliver <name>',
+      about: 'have a bridge send the queue of one that was renamed or removed',
+      args: { name: FORMER_NAME },
+      flags: { ...CONFIG_FLAGS, to: { type: 'string', demandOption: true, describe: 'the bridge that sends it' } },
+      examples: [{ typed: 'bridges deliver cloud --to head_office', does: 'after cloud was renamed to head_office' }],
+      run: ({ name, to, ...flags }) => run.deliver({ name, to }, flags),
+    }),
+    command({
+      typed: 'bridges discard <name>',
+      about: 'delete the queue of a bridge that was renamed or removed',
+      args: { name: FORMER_NAME },
+      flags: CONFIG_FLAGS,
+      examples: [{ typed: 'bridges discard cloud', does: 'its messages are not sent' }],
+      run: ({ name, ...flags }) => run.discard(name, flags),
     }),
     command({
       typed: 'bridges import <file>',

@@ -13,10 +13,10 @@ import type { BrokerOrder, BrokerSummary } from '@robustmq/node-runtime/rpc-node
 import { systemClock } from '@robustmq/stdx/clock';
 import { forgetNode, type SilentNode } from '../claim/silent-nodes.js';
 import type { OfAllNodes } from '../node/all-nodes.js';
-import type { BridgeReport } from '../node/bridge-report.js';
 import { nodeOrdered } from '../node/change-words.js';
 import { ANSWER_OF_ALL_MS_MAX, askStatus, asRunning, fetchJson, httpAddress } from '../node/control.js';
 import { silentInWords } from '../node/in-words.js';
+import type { BridgesOfNode } from '../node/orphaned-queues.js';
 import { type Command, command } from '../program/program.js';
 import type { AccessTerminal } from './access-commands.js';
 import { askMetadata, changeMetadata } from './ask-metadata.js';
@@ -157,8 +157,8 @@ const counted = (count: number, what: string): string => `${count} ${what}${coun
 export interface AllBrokers extends OfAllNodes<BrokerSummary> {
   /** Earlier versions do not know of them. */
   readonly silentNodes?: readonly SilentNode[];
-  /** By node; missing where no bridge is configured. */
-  readonly bridges?: readonly { readonly node: number; readonly bridges: readonly BridgeReport[] }[];
+  /** By node; missing where the node that was asked is no broker. */
+  readonly bridges?: readonly BridgesOfNode[];
 }
 
 export async function askAll(loaded: LoadedConfig): Promise<AllBrokers> {

@@ -4,6 +4,7 @@ import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { bridgeInWords } from '../node/bridge-report.js';
+import { orphansOfAll } from '../node/orphaned-queues.js';
 import type { AccessTerminal } from './access-commands.js';
 import { type AllBrokers, askAll } from './broker-commands.js';
 import { printList } from './print-list.js';
@@ -24,7 +25,7 @@ interface ToldBridge {
   readonly say: string;
 }
 
-/** Each bridge that a node has, and each that is `configured`, by name. */
+/** Each bridge that a node has, each that is `configured`, and each queue without a bridge, by name. */
 export function allBridges(
   { answers, bridges = [] }: Pick<AllBrokers, 'answers' | 'bridges'>,
   configured: readonly string[],
@@ -35,6 +36,10 @@ export function allBridges(
     ...all.map(({ node, bridge }) => ({
       ...{ ...bridge, node },
       say: bridgeInWords(bridge, answers.length > 1 ? node : undefined),
+    })),
+    ...orphansOfAll(bridges).map((queue) => ({
+      ...{ ...queue, state: 'orphaned' },
+      say: `${queue.name}  not configured  ${queue.say}`,
     })),
     ...idle.map((name) => ({
       name,

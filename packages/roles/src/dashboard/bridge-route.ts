@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { Bridges } from '../api/index.js';
+import { orphansOfAll } from '../node/orphaned-queues.js';
 import { type ApiRoute, route } from './api-server.js';
 import type { Cluster } from './cluster.js';
 
@@ -12,7 +13,9 @@ export function bridgeRoute(cluster: Cluster): ApiRoute {
       const items = answers.flatMap(({ node, bridges }) =>
         bridges.map(({ acknowledgedMs: _, ...bridge }) => ({ ...bridge, node })),
       );
-      return { items: items.sort((a, b) => (a.name < b.name ? -1 : 1)), missing: [...missing] };
+      items.sort((a, b) => (a.name < b.name ? -1 : 1));
+      const orphaned = orphansOfAll(answers);
+      return { items, ...(orphaned.length > 0 && { orphaned }), missing: [...missing] };
     },
   });
 }

@@ -25,7 +25,10 @@ type Answerers = { readonly [Name in QuestionName]: (input: Input<Name>) => Answ
 export function ownNode(node: NodeWithHistory): (question: string, input: unknown) => Promise<object> {
   const answerers: Answerers = {
     node: () => nodeNow(node),
-    bridges: async () => ({ bridges: [...((await node.facts.bridges?.()) ?? [])] }),
+    bridges: async () => ({
+      bridges: [...((await node.facts.bridges?.()) ?? [])],
+      orphaned: await node.facts.orphanedQueues?.(),
+    }),
     history: ({ span }) => node.history.of(span),
     numbers: (input) => {
       const { sinceMs, nowMs, steps } = node.history.topics.of(brokerOf(node), input);

@@ -3,7 +3,7 @@
 // node may run the version before or after this one.
 
 import * as z from 'zod';
-import { Payload, qos, TopicMessage, Trace, TraceEntry, TraceOf } from '../api/index.js';
+import { OrphanedQueue, Payload, qos, TopicMessage, Trace, TraceEntry, TraceOf } from '../api/index.js';
 
 const topicRow = z.object({
   path: z.string(),
@@ -140,6 +140,7 @@ export const QUESTIONS = {
           refused: z.number(),
         }),
       ),
+      orphaned: z.array(OrphanedQueue.omit({ node: true, say: true })).optional(),
     }),
   },
   /** Rows of the tree of topics. */

@@ -66,7 +66,7 @@ export function bridgeInWords(
   ].join('  ');
 }
 
-function durationInWords(ms: number): string {
+export function durationInWords(ms: number): string {
   if (ms > 0 && ms < 1000) return `${Math.round(ms)} ms`;
   const seconds = Math.round(ms / 1000);
   if (seconds < 120) return `${seconds} s`;

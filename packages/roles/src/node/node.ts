@@ -33,6 +33,7 @@ import { carryOutRecovery } from './carry-out-recovery.js';
 import { mendWithoutLoss } from './mend-without-loss.js';
 import type { MessageCopies } from './message-copies.js';
 import { registerHealthMetric } from './metrics.js';
+import type { OrphanReport } from './orphaned-queues.js';
 import { randomSeed } from './random-seed.js';
 import { OrderWatch } from './recovery-order.js';
 import { type Reload, type Reloadable, reloadOnHangUp } from './reload.js';
@@ -103,6 +104,8 @@ export interface NodeFacts {
   ask?: (question: string, input: unknown) => Promise<object>;
   /** How the bridges are that this node has now; undefined where none is configured. */
   bridges?: () => Promise<readonly BridgeReport[]>;
+  /** The queues on this node that no bridge reads. */
+  orphanedQueues?: () => Promise<OrphanReport[]>;
   /** The node for which this one stands by, and where clients connect there. */
   activeBroker?: { readonly node: number; readonly mqtt?: string | undefined } | undefined;
   /** Clients that are connected. */

@@ -5,8 +5,10 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { chosenFor } from '@robustmq/stdx/chosen-for';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { BridgeRecords } from '../node/bridge-records.js';
 import { behindMsOf, bridgeReports } from '../node/bridge-report.js';
 import type { Node } from '../node/node.js';
+import { orphanInWords, orphansAmong, sessionNamesAt } from '../node/orphaned-queues.js';
 
 const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
@@ -27,32 +29,68 @@ export async function checkBridges(config: Config): Promise<void> {
   }
 }
 
-/** Starts the bridges of this node; undefined where none is configured. Errors: CONFIG_INVALID, MetaError. */
+type BridgeNode = Pick<Node, 'config' | 'clock' | 'prng' | 'log' | 'metrics' | 'facts'>;
+
+/** A search for the sessions of bridges visits all sessions, and a dashboard asks every two seconds. */
+const SEARCH_AGAIN_MS = 10_000;
+
+/**
+ * Brings the queues in line with the configuration. To be awaited before the listeners open: a message that is
+ * acknowledged earlier would miss a new bridge. Errors: CONFIG_INVALID, MetaError.
+ */
+export async function prepareBridges(node: BridgeNode, broker: RunningBroker, records: BridgeRecords): Promise<void> {
+  const { config, clock, prng, log } = node;
+  await checkBridges(config);
+  const names = Object.keys(config.bridges);
+  // a node with a full disk starts for reading
+  await records
+    .configure(config.node_id, names)
+    .catch((error: unknown) => log.warn(`the names of the bridges could not be stored: ${errorMessage(error)}`));
+  // In a cluster a queue is closed only where it is certain that no node has its bridge, serving or not.
+  const [known, used] =
+    broker.cluster === undefined
+      ? [await sessionNamesAt(broker), names]
+      : [await records.names(), [...names, ...(await records.configured()).values()].flat()];
+  const removed = known.filter((name) => !used.includes(name));
+  if (names.length + removed.length === 0) return;
+  const { prepareQueues } = await import('@robustmq/bridges');
+  const deps = { clock, prng: prng.fork('queues'), logger: log.child({ part: 'bridge' }), broker, records };
+  await prepareQueues({ configured: config.bridges, removed }, deps);
+}
+
+/** Names the queues that no bridge reads in the log, and from now on for `bridges list`. */
+async function reportOrphans(node: BridgeNode, broker: RunningBroker, records: BridgeRecords): Promise<void> {
+  const { config, clock, log, facts } = node;
+  let search = { atMs: clock.now(), names: sessionNamesAt(broker) };
+  facts.orphanedQueues = async () => {
+    if (clock.now() - search.atMs > SEARCH_AGAIN_MS) search = { atMs: clock.now(), names: sessionNamesAt(broker) };
+    const others = (await search.names).filter((name) => !Object.hasOwn(config.bridges, name));
+    return await orphansAmong(others, { broker, records, clock }).catch(() => []); // other answers do not depend on it
+  };
+  for (const queue of await facts.orphanedQueues())
+    log.warn({ bridge: queue.name }, `the bridge ${queue.name} is not configured, and ${orphanInWords(queue)}`);
+}
+
+/** Starts the bridges of this node; undefined where none is configured. Errors: MetaError. */
 export async function startBridgeRole(
-  node: Pick<Node, 'config' | 'clock' | 'prng' | 'log' | 'metrics' | 'facts'>,
+  node: BridgeNode,
   broker: RunningBroker,
+  records: BridgeRecords,
 ): Promise<AsyncDisposable | undefined> {
   const { config, clock, prng, log, metrics, facts } = node;
+  await reportOrphans(node, broker, records);
   if (!hasBridges(config)) return undefined;
-  await checkBridges(config);
   if (config.journal.retention_bytes === 0 && config.journal.retention_total_bytes === 0)
     log.warn(
       'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_bytes below the size of the disk',
     );
-  const { keepMessages, registerBridgeMetrics, startBridges } = await import('@robustmq/bridges');
+  const { registerBridgeMetrics, startBridges } = await import('@robustmq/bridges');
   const deps: StartBridgesDeps = {
     ...{ clock, prng: prng.fork('bridges'), logger: log.child({ part: 'bridge' }) },
     clusterId: await broker.clusterId(),
     isOwner: (name) => ownerOf(name, broker, config) === config.node_id,
-    broker: {
-      openLink: (options) => broker.openLink(options),
-      subscriptionsOf: async (clientId) => {
-        const client = await broker.insight.client(clientId);
-        return client?.subscriptions.map(({ filter }) => filter) ?? [];
-      },
-    },
+    ...{ broker, records },
   };
-  await keepMessages(config.bridges, deps); // before the server says that it is ready
   const bridges = startBridges(config.bridges, deps);
   facts.bridges = () => bridgeReports(bridges, { broker, clock });
   const behindMs = new Map<string, number>();

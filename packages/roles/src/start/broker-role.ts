@@ -29,11 +29,12 @@ import { BrokerClaim, type StandByReason } from '../claim/broker-claim.js';
 import type { HolderAddress } from '../claim/holder-watch.js';
 import { type BrokerPlace, SharedPlace } from '../claim/shared-place.js';
 import { hasOthers, servesBesideOthers } from '../claim/who-serves.js';
+import { BridgeRecords } from '../node/bridge-records.js';
 import { copiesNow } from '../node/message-copies.js';
 import type { Node } from '../node/node.js';
 import { typedCommand } from '../node/typed-command.js';
 import { whenThere } from '../node/when-there.js';
-import { startBridgeRole, streamsOfBridges } from './bridge-role.js';
+import { prepareBridges, startBridgeRole, streamsOfBridges } from './bridge-role.js';
 import { type ClaimedBrokerDeps, claimMessages, startBesideOthers, startClaimedBroker } from './claimed-broker.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { connectedClients } from './connected-clients.js';
@@ -118,6 +119,7 @@ export async function startBrokerRole(
   const logger = log.child({ part: 'broker' });
   const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
   const isOneOfSeveral = claim.serves === 'beside others' || (await hasOthers(config, meta.client).catch(() => true));
+  const records = new BridgeRecords(meta.client);
   const deps = {
     ...{ steps: node.steps, onProgress: node.steps.progress },
     onWarnings: await reportWarnings(node),
@@ -130,6 +132,7 @@ export async function startBrokerRole(
     prng: prng.fork('broker'),
     logger,
     metrics,
+    beforeListening: (opened: RunningBroker) => prepareBridges(node, opened, records),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const begunWith = node.reread.config ?? config;
@@ -164,7 +167,7 @@ export async function startBrokerRole(
       if (node.reread.config === last) node.reread.config = begunWith; // else the next broker of this node cannot begin
       logger.error(`settings that were read again while the broker began are not in force: ${errorMessage(error)}`);
     });
-  const bridges = await startBridgeRole(node, broker);
+  const bridges = await startBridgeRole(node, broker, records);
   if (claim.serves === 'alone') return endingFirst(bridges, broker);
   const shared = new SharedBroker(node, broker);
   // Others that are heard go without the metadata as well. One that is cut off alone is taken off the list, and then

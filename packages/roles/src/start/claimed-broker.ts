@@ -11,7 +11,16 @@ import { type WaitingNode, whenThere } from '../node/when-there.js';
 export interface ClaimedBrokerDeps
   extends Pick<
     StartBrokerDeps,
-    'clock' | 'datedBy' | 'prng' | 'metrics' | 'storage' | 'storages' | 'onProgress' | 'openListener' | 'onClosed'
+    | 'clock'
+    | 'datedBy'
+    | 'prng'
+    | 'metrics'
+    | 'storage'
+    | 'storages'
+    | 'onProgress'
+    | 'openListener'
+    | 'onClosed'
+    | 'beforeListening'
   > {
   readonly claim: BrokerClaim;
   readonly steps: WaitingNode['steps'];

@@ -102,7 +102,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     brokers: async () => {
       const [all, silent] = await Promise.all([allNodes().brokers(), node.facts.silentNodes?.list() ?? []]);
       const hasAnswered = new Set(all.answers.map((answer) => answer.node)); // it is cut off from the metadata only
-      const isBridging = node.facts.bridges !== undefined;
+      const isBridging = node.facts.orphanedQueues !== undefined;
       const asked = isBridging && (await allNodes().ask('bridges', () => ({}), { whom: 'brokers', without: [] }));
       const silentNodes = silent.filter((one) => !hasAnswered.has(one.node));
       return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };

@@ -1,0 +1,28 @@
+// What the nodes of a cluster store about the queues of bridges, beside their sessions.
+
+export interface QueueRecord {
+  /** The routes of `out` that the session was last subscribed for. */
+  readonly out: readonly string[];
+  /** Routes of earlier configurations, the newest first, while messages are queued for them. */
+  readonly previous: readonly string[];
+  /** The oldest first. */
+  readonly filters: readonly QueuedFilter[];
+}
+
+export interface QueuedFilter {
+  readonly filter: string;
+  /** The message shard of its stream; undefined where no stream has all of its topics. */
+  readonly shard?: number | undefined;
+  /** The offset at which it was added to an existing bridge: earlier messages belong to earlier filters. */
+  readonly since?: number | undefined;
+}
+
+/** Errors of all calls: MetaError. */
+export interface QueueRecords {
+  get(name: string): Promise<QueueRecord | undefined>;
+  put(name: string, record: QueueRecord): Promise<void>;
+  /** Also removes its assignment to another bridge. */
+  delete(name: string): Promise<void>;
+  /** The removed bridges whose queues an operator has assigned to this one. */
+  assignedTo(name: string): Promise<readonly string[]>;
+}

@@ -1,0 +1,58 @@
+import { describe, expect, it } from '@jest/globals';
+import { ChangingEdge, type EdgeConfig } from './changing-edge.js';
+
+const STREAM = ['one s/#'];
+const numbered = (topic: string, from: number, count: number) =>
+  Array.from({ length: count }, (_, n) => `${topic} ${from + n}`);
+const unique = (all: readonly string[]) => [...new Set(all)];
+
+describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
+  it.each<[string, EdgeConfig, EdgeConfig]>([
+    ['a wider filter', { out: ['s/a/#'] }, { out: ['s/#'] }],
+    ['a narrower filter', { out: ['s/#'] }, { out: ['s/a/#'] }],
+    ['several filters', { out: ['s/a/#', 's/b/#'] }, { out: ['s/+/1', 'x'] }],
+    ['a wider filter in a stream', { out: ['s/a/#'], streams: STREAM }, { out: ['s/#'], streams: STREAM }],
+    ['a filter wider than its stream', { out: ['s/a/#'], streams: STREAM }, { out: ['#'], streams: STREAM }],
+    ['a new stream', { out: ['s/#'] }, { out: ['s/#'], streams: STREAM }],
+    ['a removed stream', { out: ['s/#'], streams: STREAM }, { out: ['s/#'] }],
+    ['a renamed stream', { out: ['s/#'], streams: STREAM }, { out: ['s/#'], streams: ['two s/#'] }],
+  ])('arrives before new messages after the change to %s', async (_, before, after) => {
+    await using edge = await ChangingEdge.start(target, before);
+    for (let n = 0; n < 20; n++) await edge.publish('s/a/1', n);
+    await edge.restartWith(after);
+    for (let n = 20; n < 30; n++) await edge.publish('s/a/1', n);
+    await edge.restartWith(after, 'kill');
+    expect(await edge.drain()).toEqual(numbered('s/a/1', 0, 30));
+    expect((await edge.subscriptionsOf())?.sort()).toEqual(after.out.map((filter) => `${filter} active`));
+  });
+
+  it.each([[[]], [STREAM]])(
+    'of a removed route leaves under that route, and grows no more (streams: %j)',
+    async (streams) => {
+      await using edge = await ChangingEdge.start(target, { out: ['-s/a/debug', `s/a/# -> old/\${1}`], streams });
+      for (const topic of ['s/a/1', 's/a/debug', 's/a/junk']) await edge.publish(topic, 'queued');
+      await edge.restartWith({ out: ['-s/a/junk', 's/b/#'], streams });
+      await edge.publish('s/a/1', 'too late');
+      await edge.publish('s/b/1', 'new');
+      expect(unique(await edge.drain())).toEqual(['old/1 queued', 's/b/1 new']);
+    },
+  );
+
+  it.each([[[]], [STREAM]])('of a renamed bridge stays until it is assigned (streams: %j)', async (streams) => {
+    await using edge = await ChangingEdge.start(target, { out: ['s/#'], streams });
+    await edge.publish('s/a', 'queued');
+    await edge.restartWith({ name: 'office', out: ['s/#'], streams });
+    await edge.publish('s/a', 'new');
+    expect(await edge.drain()).toEqual(['s/a new']);
+    expect(await edge.subscriptionsOf('cloud')).toEqual(['s/# draining']);
+    edge.two.records.assigned.set('cloud', 'office');
+    expect(unique(await edge.drain())).toEqual(['s/a new', 's/a queued']);
+    expect([await edge.subscriptionsOf('cloud'), edge.two.records.assigned.size]).toEqual([undefined, 0]);
+  });
+});
+
+it('no client reads a range of the log', async () => {
+  await using edge = await ChangingEdge.start('broker', { out: ['s/#'], streams: STREAM });
+  const client = await edge.two.edge.connect();
+  expect(await client.subscribe('$replay/range-0-0-100/#')).toMatchObject({ reasonCodes: [0x83] });
+});

@@ -1,0 +1,99 @@
+// An edge broker that is restarted with other filters, streams and names of its bridge, and its target.
+
+import type { TestClient } from '@robustmq/mqtt-broker/testing';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { BridgeError, prepareQueues, type Sink } from '../src/index.js';
+import { TwoBrokers, taken } from './two-brokers.js';
+
+export type Target = 'broker' | 'sink';
+
+export interface EdgeConfig {
+  readonly name?: string;
+  readonly out: readonly string[];
+  readonly streams?: readonly string[];
+}
+
+export class ChangingEdge implements AsyncDisposable {
+  readonly two: TwoBrokers;
+  readonly #target: Target;
+  readonly #engine: { streams: readonly string[] };
+  readonly #reader: TestClient;
+  readonly #arrived: string[] = [];
+  #name: string | undefined;
+
+  private constructor(two: TwoBrokers, target: Target, engine: { streams: readonly string[] }, reader: TestClient) {
+    this.two = two;
+    this.#target = target;
+    this.#engine = engine;
+    this.#reader = reader;
+  }
+
+  /** The target is offline at first. */
+  static async start(target: Target, config: EdgeConfig): Promise<ChangingEdge> {
+    const engine = { streams: config.streams ?? [], inflightMax: 8 };
+    const two = await TwoBrokers.start({ edge: { engine } });
+    const reader = await two.cloud.connect({ keepAlive: 0 });
+    await reader.subscribe('#', { qos: 0 });
+    two.isLineUp = false;
+    const edge = new ChangingEdge(two, target, engine, reader);
+    await edge.#startBridge(config);
+    return edge;
+  }
+
+  /** Each message as `topic payload`, in the order of arrival. */
+  get arrived(): readonly string[] {
+    this.#arrived.push(...taken(this.#reader).map(({ topicName, payload }) => `${topicName} ${payload}`));
+    return this.#arrived;
+  }
+
+  async publish(topicName: string, payload: string | number, qos: 0 | 1 = 1): Promise<void> {
+    await this.two.edge.broker.publish({ topicName, payload: String(payload), qos });
+  }
+
+  async restartWith(config: EdgeConfig, how: 'restart' | 'kill' = 'restart'): Promise<void> {
+    await this.two.bridge.close();
+    this.#engine.streams = config.streams ?? [];
+    await this.two.edge[how]();
+    await this.#startBridge(config);
+  }
+
+  /** Brings the target online, and waits until all has arrived. */
+  async drain(): Promise<readonly string[]> {
+    this.two.isLineUp = true;
+    for (let round = 0; round < 8; round++) await this.two.advance(10_000);
+    return this.arrived;
+  }
+
+  async subscriptionsOf(name = 'cloud'): Promise<string[] | undefined> {
+    const all = await this.two.edge.broker.insight.bridges.subscriptionsOf(`$bridge/${name}`);
+    return all?.map(({ filter, state }) => `${filter} ${state}`);
+  }
+
+  async #startBridge({ name = 'cloud', out }: EdgeConfig): Promise<void> {
+    const { two } = this;
+    const settings = { url: [this.#target === 'broker' ? 'mqtt://cloud' : 'http://erp'], out };
+    const removed = this.#name === undefined || this.#name === name ? [] : [this.#name];
+    this.#name = name;
+    two.records.assigned.delete(name);
+    const deps = { ...two.queueDeps, logger: nullLogger, prng: createPrng(name) };
+    await prepareQueues({ configured: { [name]: settings }, removed }, deps);
+    await two.startBridge({ name, ...settings }, { sinkOf: () => this.#sink() });
+  }
+
+  #sink(): Sink {
+    const check = async () => {
+      if (!this.two.isLineUp) throw new BridgeError('UNREACHED', 'the target is offline');
+      return [];
+    };
+    const write: Sink['write'] = async (batch) => {
+      await check();
+      this.#arrived.push(...batch.map(({ topic, payload }) => `${topic} ${payload}`));
+    };
+    return { batchMax: 3, check, write, close: async () => {} };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.two[Symbol.asyncDispose]();
+  }
+}

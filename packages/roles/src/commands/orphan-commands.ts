@@ -1,0 +1,59 @@
+// `bridges deliver` and `bridges discard`: what becomes of the queue of a bridge that was renamed or removed.
+
+import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { BridgeRecords } from '../node/bridge-records.js';
+import { type BridgesOfNode, orphansOfAll } from '../node/orphaned-queues.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askApi } from './ask-api.js';
+import { askMetadata, changeMetadata } from './ask-metadata.js';
+import { askAll } from './broker-commands.js';
+
+interface Server {
+  readonly loaded: LoadedConfig;
+  /** As the server runs. */
+  readonly config: Config;
+}
+
+/** Errors: USAGE, for an unknown name. */
+export async function deliverQueue(
+  { loaded, config }: Server,
+  { name, to }: { readonly name: string; readonly to: string },
+  { print }: Pick<AccessTerminal, 'print'>,
+): Promise<ExitCode> {
+  const running = (await withOrphan(loaded, name)).flatMap(({ bridges }) => bridges.map((bridge) => bridge.name));
+  if (!running.includes(to))
+    throw new RuntimeError('USAGE', `no bridge called ${to} runs; running: ${running.join(', ') || 'none'}`);
+  await changeMetadata(
+    config,
+    () => `assigned the queue of the bridge ${name} to ${to}`,
+    (meta) => new BridgeRecords(meta).assign(name, to),
+  );
+  print(`${to} delivers the queue of ${name} before its own; \`bridges list\` shows the progress`);
+  return EXIT_CODES.ok;
+}
+
+/** Errors: USAGE, for an unknown name. */
+export async function discardQueue(
+  { loaded, config }: Server,
+  name: string,
+  { print }: Pick<AccessTerminal, 'print'>,
+): Promise<ExitCode> {
+  await withOrphan(loaded, name);
+  // first, or a bridge that delivers it would connect to it again
+  await askMetadata(config, (meta) => new BridgeRecords(meta).delete(name));
+  const query = new URLSearchParams({ id: `$bridge/${name}`, session: 'true' });
+  await askApi(loaded, { method: 'DELETE', path: `/client?${query}` });
+  print(`the queue of ${name} is deleted`);
+  return EXIT_CODES.ok;
+}
+
+/** The bridges of all nodes. Errors: USAGE, unless the name is that of a queue without a bridge. */
+async function withOrphan(loaded: LoadedConfig, name: string): Promise<readonly BridgesOfNode[]> {
+  const { bridges = [] } = await askAll(loaded);
+  const orphans = orphansOfAll(bridges).map((one) => one.name);
+  if (orphans.includes(name)) return bridges;
+  throw new RuntimeError(
+    'USAGE',
+    `${name} is not the queue of a renamed or removed bridge; such queues: ${orphans.join(', ') || 'none'}`,
+  );
+}

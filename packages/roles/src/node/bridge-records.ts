@@ -1,0 +1,71 @@
+// What the metadata says of bridges:
+//
+//   mqtt/bridges/nodes/<node id>    the names of the bridges in the configuration of that node
+//   mqtt/bridges/queues/<name>      the routes that the queue of a bridge was subscribed for
+//   mqtt/bridges/assigned/<name>    the bridge that is to deliver the queue of a removed one
+
+import type { QueueRecord, QueueRecords } from '@robustmq/bridges';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+
+const NODES = 'mqtt/bridges/nodes/';
+const QUEUES = 'mqtt/bridges/queues/';
+const ASSIGNED = 'mqtt/bridges/assigned/';
+
+/** Errors of all calls: MetaError. */
+export class BridgeRecords implements QueueRecords {
+  readonly #meta: MetaClient;
+
+  constructor(meta: MetaClient) {
+    this.#meta = meta;
+  }
+
+  async get(name: string): Promise<QueueRecord | undefined> {
+    const found = await this.#meta.get(`${QUEUES}${name}`);
+    return found && JSON.parse(String(found.value));
+  }
+
+  async put(name: string, record: QueueRecord): Promise<void> {
+    await this.#meta.put(`${QUEUES}${name}`, Buffer.from(JSON.stringify(record)));
+  }
+
+  async delete(name: string): Promise<void> {
+    const then = [QUEUES, ASSIGNED].map((prefix) => ({ delete: { key: `${prefix}${name}` } }));
+    await this.#meta.transact({ when: [], then });
+  }
+
+  async names(): Promise<string[]> {
+    return [...(await this.#below(QUEUES)).keys()];
+  }
+
+  async assign(removed: string, to: string): Promise<void> {
+    await this.#meta.put(`${ASSIGNED}${removed}`, Buffer.from(to));
+  }
+
+  /** By the name of a removed bridge, the one that delivers its queue. */
+  assignments(): Promise<ReadonlyMap<string, string>> {
+    return this.#below(ASSIGNED);
+  }
+
+  async assignedTo(name: string): Promise<string[]> {
+    return [...(await this.assignments())].flatMap(([removed, to]) => (to === name ? removed : []));
+  }
+
+  /** By node id, the bridges that it was last started with. */
+  async configured(): Promise<ReadonlyMap<number, readonly string[]>> {
+    return new Map(Array.from(await this.#below(NODES), ([node, names]) => [Number(node), names.split(',')]));
+  }
+
+  /** Stores the bridges of a node. One that is configured again delivers its queue itself. */
+  async configure(node: number, names: readonly string[]): Promise<void> {
+    const [key, value] = [`${NODES}${node}`, names.join()];
+    if (String((await this.#meta.get(key))?.value ?? '') === value) return;
+    await (names.length === 0 ? this.#meta.delete({ key }) : this.#meta.put(key, Buffer.from(value)));
+    for (const name of (await this.assignments()).keys())
+      if (names.includes(name)) await this.#meta.delete({ key: `${ASSIGNED}${name}` });
+  }
+
+  async #below(prefix: string): Promise<ReadonlyMap<string, string>> {
+    const { kvs } = await this.#meta.range({ prefix });
+    return new Map(kvs.map(({ key, value }) => [key.slice(prefix.length), String(value)]));
+  }
+}
