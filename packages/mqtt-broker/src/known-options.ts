@@ -104,6 +104,7 @@ const AUTH: KindsOf<AuthOptions> = {
   },
   passwordFile: TEXT,
   certificate: oneOf('common_name', 'alternative_name'),
+  psk: oneOf('identity'),
   jwt: OBJECT,
   http: OBJECT,
   order: {
@@ -158,6 +159,7 @@ const TLS: KindsOf<TlsOptions> = {
   certificates: LIST,
   ca: TEXT,
   crl: TEXT,
+  pskFile: TEXT,
   clientCertificate: oneOf('none', 'optional', 'required'),
   minVersion: oneOf('TLSv1.2', 'TLSv1.3'),
 };

@@ -384,6 +384,23 @@ describe('A service over HTTP', () => {
     }
   });
 
+  it.each([
+    [401, 4],
+    [403, 5],
+  ])('that says %i refuses with CONNACK %i, unless a later method knows the client', async (status, returnCode) => {
+    await using served = await serve((_request, response) => response.writeHead(status).end());
+    const users = { ann: await hashPassword('secret', randomBytes(16)) };
+    const auth = { http: { url: served.url }, users, order: ['http', 'password'] } as const;
+    await using broker = await TestBroker.start({ meta: createMemoryMeta(), auth });
+    await broker.connect({ username: 'ann', password: 'secret' });
+    for (const who of [{ username: 'bob', password: 'secret' }, {}]) {
+      const client = broker.open();
+      client.sendConnect(who);
+      await client.closed;
+      expect(client.pending).toMatchObject([{ type: 'connack', reasonCode: 0x82 + returnCode }]);
+    }
+  });
+
   it('that does not answer in time lets nobody in', async () => {
     const clock = new ManualClock();
     const served = await serve(() => clock.advance(5001)); // the question is there, and stays without an answer

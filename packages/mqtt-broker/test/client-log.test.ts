@@ -6,6 +6,7 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { ReasonCode } from '../src/index.js';
+import { rawPacket } from '../src/protocol/testing/raw-packet.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 
 interface Line {
@@ -95,8 +96,24 @@ describe('The log says', () => {
     await at.broker.idle();
     expect(at.lines.slice(1)).toMatchObject([
       { clientId: 'pump', text: expect.stringMatching(/^a client was closed: .*\[MQTT-/) },
-      { address: 'memory:0', text: expect.stringContaining('the first packet is not CONNECT') },
+      { address: 'memory:0', text: expect.stringContaining('it speaks HTTP or WebSocket') },
     ]);
+  });
+
+  it('which topic is faulty, and whose will, with the text escaped and bounded', async () => {
+    await using at = await start();
+    (await at.broker.connect({ clientId: 'gateway' })).publish({ topicName: `lamp #2/\u202e${'x'.repeat(5000)}` });
+    (await at.broker.connect({ clientId: 'camera' })).publish({ topicName: 'a\tb\u009b' });
+    at.broker.openLink().send(rawPacket(0x10, 'MQTT', 4, 0x06, [0, 60], 'pump', 'gone/#', ''));
+    at.broker.openLink().send(rawPacket(0x10, 'MQTT', 4, 0x82, [0, 60], 'valve', 'a-token\n'));
+    await at.broker.idle();
+    const closed = at.lines.filter(({ text }) => text.startsWith('a client was closed'));
+    expect(Object.fromEntries(closed.map(({ clientId, text }) => [clientId, text]))).toEqual({
+      gateway: expect.stringMatching(/wildcard: "lamp #2\/\\u\{202e\}x{100,200}… /),
+      camera: expect.stringContaining('"a\\tb\\u{9b}"'),
+      pump: expect.stringContaining('the will topic holds a wildcard: "gone/#"'),
+      valve: expect.not.stringContaining('a-token'),
+    });
   });
 
   it('nothing of what follows DISCONNECT', async () => {

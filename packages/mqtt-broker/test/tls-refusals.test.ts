@@ -1,10 +1,12 @@
 // What the log says of clients that do not come through a TLS handshake: it names the device, also behind a proxy.
 
+import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { createBroker } from '../src/index.js';
+import { createBroker, type ListenerOptions } from '../src/index.js';
+import { OpensslAuthority } from './openssl-authority.js';
 import { newAuthority, toFiles } from './test-certificates.js';
 
 const authority = await newAuthority('test authority');
@@ -43,4 +45,64 @@ describe.each(['tls', 'wss'] as const)('Over %s the log names', (kind) => {
     socket.destroy();
     await broker.close();
   });
+});
+
+/** A broker, with the lines of its log about clients and certificates. */
+async function logging(listener: ListenerOptions) {
+  const lines: string[] = [];
+  let onLine = (): void => {};
+  const write = (_fields: object | string, text = '') => {
+    if (!/client|ca lacks/.test(text)) return;
+    lines.push(text);
+    onLine();
+  };
+  const broker = await createBroker({ logger: { ...nullLogger, info: write, warn: write }, listeners: [listener] });
+  const nextLine = () =>
+    new Promise<void>((resolve) => {
+      onLine = resolve;
+    });
+  const address = { host: '127.0.0.1', port: broker.addresses[0]?.port ?? 0 };
+  return { address, lines, nextLine, [Symbol.asyncDispose]: () => broker.close() };
+}
+
+const HEADER = 'PROXY TCP4 203.0.113.9 198.51.100.1 40000 1883\r\n';
+const tls = { certificates: [{ cert, key }] };
+
+it('A ca without its root is named at the start, and for each client that it keeps out', async () => {
+  const chain = await OpensslAuthority.create();
+  const ca = chain.path('intermediate.pem');
+  await using at = await logging({ kind: 'tls', port: 0, tls: { ...tls, ca, clientCertificate: 'required' } });
+  const socket = connectTls({ ...(await chain.device('pump')), ...at.address, rejectUnauthorized: false });
+  socket.on('error', () => {}).resume();
+  await at.nextLine();
+  socket.destroy();
+  expect(at.lines).toEqual([expect.stringMatching(/^ca lacks the root/), expect.stringMatching(/not the root above/)]);
+});
+
+it.each<[ListenerOptions, string, RegExp]>([
+  [{ kind: 'tcp', port: 0 }, HEADER, /proxy_protocol/],
+  [{ kind: 'tcp', port: 0 }, '\r\n\r\n\0\r\nQUIT\n\x20\0\0\0', /proxy_protocol/],
+  [{ kind: 'tls', port: 0, tls }, HEADER, /proxy_protocol/],
+  [{ kind: 'ws', port: 0 }, HEADER, /proxy_protocol/],
+  [{ kind: 'ws', port: 0 }, '\x10\x0d\0\x04MQTT', /plain MQTT, and this port is for WebSocket/],
+])('The log names what a client speaks at the wrong port (%#)', async (listener, bytes, wanted) => {
+  await using at = await logging(listener);
+  const socket = connectTcp(at.address).on('error', () => {});
+  socket.write(bytes);
+  await at.nextLine();
+  socket.destroy();
+  expect(at.lines).toEqual([expect.stringMatching(wanted)]);
+});
+
+it.each(['tcp', 'tls', 'ws', 'wss'] as const)('A health check at a %s port leaves no line', async (kind) => {
+  const common = { port: 0, proxyProtocol: ['127.0.0.1'] };
+  await using at = await logging(kind === 'tcp' || kind === 'ws' ? { kind, ...common } : { kind, tls, ...common });
+  const check = connectTcp(at.address).on('error', () => {});
+  check.end(HEADER).resume();
+  await once(check, 'close');
+  const faulty = connectTcp(at.address).on('error', () => {});
+  faulty.write(`${HEADER}${HEADER}`);
+  await at.nextLine();
+  faulty.destroy();
+  expect(at.lines).toEqual([expect.stringMatching(kind === 'wss' || kind === 'tls' ? /without TLS/ : /PROXY/)]);
 });

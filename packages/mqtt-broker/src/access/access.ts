@@ -162,14 +162,15 @@ export function warnOfUnaskedUsers({ order, users = {}, passwordFile }: AuthOpti
 /** Methods that are configured, in the order of the options. One that is left out there would be a door left shut. */
 export function orderOf(order: readonly AuthMethod[] = AUTH_METHODS, options: AuthOptions = {}): readonly AuthMethod[] {
   const configured: Readonly<Record<AuthMethod, boolean>> = {
-    certificate: options.certificate !== undefined,
+    certificate: options.certificate !== undefined || options.psk !== undefined,
     jwt: options.jwt !== undefined,
     password: true, // users may be added to the metadata at any time
     http: options.http !== undefined,
   };
   const left = AUTH_METHODS.find((method) => configured[method] && !order.includes(method));
   if (left !== undefined && left !== 'password') {
-    throw new MqttError('INVALID_OPTION', `auth.${left} is configured, and auth.order does not name it`);
+    const [name, method] = left === 'certificate' && options.certificate === undefined ? ['psk', left] : [left, 'it'];
+    throw new MqttError('INVALID_OPTION', `auth.${name} is configured, and auth.order does not name ${method}`);
   }
   return [...new Set(order)].filter((method) => configured[method]);
 }
@@ -186,8 +187,8 @@ interface Opening {
 
 async function open(method: AuthMethod, opening: Opening): Promise<Authenticator> {
   const { options, deps, closers, files, enhanced, removedUsers } = opening;
-  const { certificate, jwt, http, users = {}, passwordFile } = options;
-  if (method === 'certificate' && certificate !== undefined) return new CertificateUsers(certificate);
+  const { certificate, psk, jwt, http, users = {}, passwordFile } = options;
+  if (method === 'certificate') return new CertificateUsers(certificate, psk);
   if (method === 'jwt' && jwt !== undefined) return await JwtAuthenticator.open(jwt, deps.clock);
   if (method === 'http' && http !== undefined) {
     const { admissionTimeoutMs: atMostMs, logger, clock } = deps;

@@ -26,6 +26,8 @@ export interface AuthOptions {
   readonly passwordFile?: string | undefined;
   /** Which name of a verified client certificate is a user name. Default: none, it opens the listener and no more. */
   readonly certificate?: CertificateName | undefined;
+  /** `identity`: the identity of a pre-shared key is a user name. Part of `certificate` in `order`. */
+  readonly psk?: 'identity' | undefined;
   /** Default: tokens are passwords like any other. */
   readonly jwt?: JwtOptions | undefined;
   /** A service that is asked. Default: none. */

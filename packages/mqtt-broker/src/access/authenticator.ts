@@ -27,8 +27,11 @@ export type Authentication =
       readonly kind: 'refused';
       readonly reasonCode: ReasonCode;
       readonly why: string;
-      /** `open`: whom it asks did not answer, and a later one may accept the client. Default `final`. */
-      readonly decision?: 'final' | 'open';
+      /**
+       * `open`: whom it asks did not answer, and a later one may accept the client. `fallback`: the refusal stands if
+       * no later one knows the client. Default `final`.
+       */
+      readonly decision?: 'final' | 'open' | 'fallback';
     }
   /** The authenticator does not know the client: the next one is asked. `why` is for the log. */
   | { readonly kind: 'unknown'; readonly why?: string };
@@ -68,6 +71,7 @@ export function authenticateInOrder(
 ): (credentials: Credentials) => Promise<Authentication> {
   return async (credentials) => {
     let open: Authentication | undefined;
+    let fallback: Authentication | undefined;
     let hint = '';
     for (const authenticator of authenticators) {
       const answer = authenticator.authenticate(credentials);
@@ -77,9 +81,11 @@ export function authenticateInOrder(
         continue;
       }
       if (result.kind === 'refused' && result.decision === 'open') open ??= result;
+      else if (result.kind === 'refused' && result.decision === 'fallback') fallback ??= result;
       else if (result.kind === 'accepted' || open === undefined) return result;
     }
     if (open !== undefined) return open;
+    if (fallback !== undefined) return fallback;
     // A name that no authenticator can check proves nothing. A name that one could check and does not know is wrong.
     if (credentials.username !== undefined && authenticators.some(({ knowsNobody }) => knowsNobody !== true)) {
       return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: `unknown user name${hint}` };

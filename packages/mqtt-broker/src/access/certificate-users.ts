@@ -1,30 +1,35 @@
+import { quoted } from '../protocol/quoted.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 
 /** Which of its names a client with a verified certificate goes by. */
 export type CertificateName = 'common_name' | 'alternative_name';
 
 /**
- * Takes the name in a verified client certificate for the user name. A name in CONNECT must be the same: a device
- * may not go by another's. A certificate without a name, or with several, says nothing.
+ * Takes the name in a verified client certificate, or the identity of a pre-shared key, for the user name. A name in
+ * CONNECT must be the same: a device may not go by another's. A certificate without a name, or with several, says
+ * nothing.
  */
 export class CertificateUsers implements Authenticator {
-  readonly #name: CertificateName;
+  readonly #name: CertificateName | undefined;
+  readonly #psk: 'identity' | undefined;
 
-  constructor(name: CertificateName) {
+  constructor(name: CertificateName | undefined, psk?: 'identity') {
+    this.#psk = psk;
     this.#name = name;
   }
 
-  authenticate({ peer: { certificate }, username }: Credentials): Authentication {
-    if (certificate === undefined) return { kind: 'unknown' };
+  authenticate({ peer: { certificate, pskIdentity }, username }: Credentials): Authentication {
+    if (pskIdentity !== undefined && this.#psk !== undefined) return acceptAs(pskIdentity, username, 'pre-shared key');
+    if (certificate === undefined || this.#name === undefined) return { kind: 'unknown' };
     const { commonName, alternativeNames } = certificate;
     const name =
       this.#name === 'common_name' ? commonName : alternativeNames.length === 1 ? alternativeNames[0] : undefined;
     if (name === undefined || name === '') return { kind: 'unknown', why: 'its certificate has no name, or several' };
-    if (username !== undefined && username !== name)
-      return {
-        kind: 'unknown',
-        why: `its certificate is for ${JSON.stringify(name)}: it is to send that user name, or none`,
-      };
-    return { kind: 'accepted', username: name };
+    return acceptAs(name, username, 'certificate');
   }
+}
+
+function acceptAs(name: string, claimed: string | undefined, proof: string): Authentication {
+  if (claimed === undefined || claimed === name) return { kind: 'accepted', username: name };
+  return { kind: 'unknown', why: `its ${proof} is for ${quoted(name)}: it is to send that user name, or none` };
 }

@@ -6,6 +6,7 @@
 // `password` is text where it is UTF-8; what is absent in CONNECT is null. `ignore` leaves the client to the next
 // authenticator.
 //
+//   - Status 401 and 403 refuse the client with a CONNACK, unless a later authenticator accepts it.
 //   - Anything else is a refusal: another status, another form, a redirect, no answer in time, none at all. It leaves the
 //     next authenticators to accept the client: who is known here logs in while the service is away.
 //   - Only `allow` is remembered, under a keyed hash of all that was asked, for a short while.
@@ -18,7 +19,7 @@ import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
-import { fieldOf, HttpQuestions } from './http-questions.js';
+import { DeniedByStatus, fieldOf, HttpQuestions } from './http-questions.js';
 
 export interface HttpAuthOptions {
   readonly url: string;
@@ -67,6 +68,10 @@ export class HttpAuthenticator implements Authenticator {
       if (result.kind === 'accepted') this.#remember(key, result);
       return result;
     } catch (error) {
+      if (error instanceof DeniedByStatus) {
+        const why = `the HTTP authenticator answered with ${error.message}`;
+        return { kind: 'refused', reasonCode: error.reasonCode, why, decision: 'fallback' };
+      }
       const why = `the HTTP authenticator did not answer: ${errorMessage(error)}`;
       return unanswered(ReasonCode.serverUnavailable, why);
     } finally {
@@ -96,6 +101,7 @@ function questionOf({ clientId, username, password, peer, version }: Credentials
     address: peer.address,
     protocolVersion: version,
     certificateCommonName: peer.certificate?.commonName ?? null,
+    pskIdentity: peer.pskIdentity,
   };
 }
 

@@ -13,6 +13,14 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 const ANSWER_BYTES_MAX = 64 * 1024;
 export const TIMEOUT_MS_MAX = 60_000;
 
+/** Status 401 or 403, with which many services deny. */
+export class DeniedByStatus extends MqttError {
+  constructor(status: 401 | 403) {
+    const reasonCode = status === 401 ? ReasonCode.badUserNameOrPassword : ReasonCode.notAuthorized;
+    super('NOT_AUTHORIZED', `status ${status}`, { reasonCode });
+  }
+}
+
 export class HttpQuestions {
   readonly #url: string;
   readonly #timeoutMs: number;
@@ -90,6 +98,7 @@ async function textOf(response: Response): Promise<string> {
   const { status } = response;
   if (status !== 200) {
     await response.body?.cancel(); // a body that nobody reads holds its socket until garbage is collected
+    if (status === 401 || status === 403) throw new DeniedByStatus(status);
     throw saysLater(status) ? noAnswer(`status ${status}`) : new MqttError('NOT_AUTHORIZED', `status ${status}`);
   }
   const chunks: Uint8Array[] = [];

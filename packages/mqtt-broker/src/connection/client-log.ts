@@ -6,12 +6,15 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../insight/event-log.js';
+import type { MqttError } from '../protocol/errors.js';
 import { addressOf } from '../transport/transport.js';
 
 /** Lines of each kind in ten seconds: all of a building that comes back together, and little of a storm. */
 const LINES_MAX = 100;
 
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
+
+type Named = Pick<ClientIdentity, 'clientId' | 'username' | 'peer'>;
 
 export class ClientLog {
   /** Apart, so that a storm of one kind hides no other. */
@@ -51,7 +54,8 @@ export class ClientLog {
   }
 
   /** Logs a client that was closed because it broke the protocol, perhaps before it had a name. */
-  closedFor(fault: { readonly code: string; readonly message: string }, client: ClientIdentity): void {
+  closedFor(fault: Pick<MqttError, 'code' | 'message' | 'clientId'>, { clientId, username, peer }: Named): void {
+    const client = { clientId: fault.clientId ?? clientId, username, peer };
     this.#faults.say({ ...namesOf(client), code: fault.code }, `a client was closed: ${fault.message}`);
     this.#note('closed', client, fault.message);
   }
@@ -61,13 +65,13 @@ export class ClientLog {
     this.#note('refused', client, why, 'connect');
   }
 
-  #note(kind: EventKind, { clientId, username, peer }: ClientIdentity, reason: string, action?: string): void {
+  #note(kind: EventKind, { clientId, username, peer }: Named, reason: string, action?: string): void {
     const client = clientId === '' ? undefined : clientId;
     this.#events.add(kind, { client, user: username, address: addressOf(peer), reason, action });
   }
 }
 
-function namesOf({ clientId, username, peer }: ClientIdentity): object {
+function namesOf({ clientId, username, peer }: Named): object {
   const names = username === undefined ? { clientId } : { clientId, username };
   return { ...(clientId === '' ? {} : names), address: addressOf(peer) };
 }

@@ -28,6 +28,8 @@ export interface ConnackTerms {
 
 /** MQTT 3 has none. */
 const NONE: Properties = {};
+/** Paho for Python rejects a CONNACK that announces more. */
+const ANNOUNCED_PACKET_BYTES_MAX = 268_435_455;
 const RECEIVE_MAXIMUM_DEFAULT = 65_535; // [MQTT5 §3.1.2.11.3]
 
 /** `clientId` is the one in force: where the client sent none, it is told. [MQTT-3.1.3-7] */
@@ -53,7 +55,7 @@ export function terms(
             ...(limits.receiveMaximum === RECEIVE_MAXIMUM_DEFAULT ? {} : { receiveMaximum: limits.receiveMaximum }),
             ...(limits.maximumQoS === 2 ? {} : { maximumQoS: limits.maximumQoS }), // [MQTT-3.2.2-9]
             ...(connect.clientId === clientId ? {} : { assignedClientIdentifier: clientId }),
-            maximumPacketSize: limits.packetBytesMax,
+            maximumPacketSize: Math.min(limits.packetBytesMax, ANNOUNCED_PACKET_BYTES_MAX),
             ...(limits.topicAliasMaximum === 0 ? {} : { topicAliasMaximum: limits.topicAliasMaximum }),
           },
   };

@@ -17,6 +17,7 @@ import { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-path.js';
 import { encodeConnack, type WireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ConnectPacket, Properties, Will } from '../protocol/packets.js';
+import { quoted } from '../protocol/quoted.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
 import { isPassing } from '../session/record-writer.js';
@@ -223,11 +224,14 @@ export class ConnectSteps {
     const address = topics.addressOf(written.topicName, this.#owner);
     const wrong = 'why' in address ? address : checkTopicName(address.topicName, limits.topics);
     if ('why' in address || wrong !== undefined)
-      throw new MqttError('TOPIC_NAME_INVALID', `the topic of the will cannot be used: ${wrong?.why}`);
+      throw new MqttError(
+        'TOPIC_NAME_INVALID',
+        `the topic of the will cannot be used: ${wrong?.why}: ${quoted(written.topicName)}`,
+      );
     const will = { ...written, topicName: address.topicName }; // a delay would be one of two: MQTT 5 has its own
     const decision = await permission.mayPublish(this.#owner, { ...will, dup: false, packetId: 0 });
     if (decision === 'allow') return will;
-    const topic = JSON.stringify(will.topicName);
+    const topic = quoted(will.topicName);
     if (decision === 'deny') throw notAuthorized(`the client may not publish its will to ${topic}`);
     throw notAuthorized(
       `nobody could say whether the client may publish its will to ${topic}`,

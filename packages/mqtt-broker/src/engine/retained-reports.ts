@@ -40,7 +40,7 @@ export class RetainedReports {
   async list({ filter, after, limit }: RetainedQuery): Promise<RetainedReport> {
     const { clock, retained, portions } = this.#deps;
     const nowMs = clock.wallTime();
-    const isWanted = (bytes: Buffer) => (new StoredMessage(bytes).expiresAtMs ?? nowMs + 1) > nowMs;
+    const isWanted = (bytes: Buffer) => retained.expiryOf(new StoredMessage(bytes)) > nowMs;
     const messages = await retained.first({ filter, after, limit, isWanted }, portions);
     return { total: await retained.count(filter), messages: messages.map((bytes) => new StoredMessage(bytes)) };
   }

@@ -396,7 +396,12 @@ export class SessionLink implements LinkToSession, LinkToClient {
 
   #refuseTopic({ packetId, qos, topicName }: PublishPacket, why: string): void {
     const reason = ReasonCode.topicNameInvalid;
-    this.#deps.reached.reached('topic', { clientId: this.session.clientId, bytes: Buffer.byteLength(topicName), why });
+    this.#deps.reached.reached('topic', {
+      clientId: this.session.clientId,
+      topic: topicName,
+      bytes: Buffer.byteLength(topicName),
+      why,
+    });
     if (qos === 0) this.port.disconnect(reason, why);
     else this.acks.refuse({ packetId, qos }, reason, why);
   }

@@ -384,6 +384,12 @@ export const SESSION_OPTIONS = {
    */
   retainedBytesMax: { setting: 'mqtt.limits.max_retained_bytes', standard: GiB, low: 0, high: ANY },
   /**
+   * Age at which a retained message is removed, in seconds since it was published; 0 is never.
+   *
+   * Default 0. It also applies to messages that were retained before it was set. A shorter message expiry counts first.
+   */
+  retainedAgeSecondsMax: { setting: 'mqtt.limits.retained_max_age_seconds', standard: 0, low: 0, high: 0xffff_ffff },
+  /**
    * Longest time the session of a disconnected client is kept, in seconds.
    *
    * Default 7 days: longer than a weekend, and messages for a client that never comes back are held at most that long.

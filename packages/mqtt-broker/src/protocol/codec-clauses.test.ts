@@ -510,7 +510,6 @@ describe('accepts', () => {
     expect(ofNoWill[0]?.[1]).toMatchObject({ clientId: 'c', cleanStart: true, will: undefined });
     expect(serve(3, rawPacket(0xc2), rawPacket(0x48, [0, 1]), publish(8, T))).toHaveLength(3);
     expect(serve(3, subscribe(T, 0x81))[0]?.[1]).toMatchObject({ subscriptions: [{ topicFilter: T, qos: 1 }] });
-    expect(refusal(() => serve(3, rawPacket(0x84, [0, 1], T, 0))).clause).toBe('MQTT-2.1.3-1');
   });
 
   it('the bridge bit of the protocol level', () => {
@@ -565,4 +564,10 @@ describe('accepts', () => {
       ],
     });
   });
+});
+
+it('MQTT 3.1 takes PUBREL, SUBSCRIBE and UNSUBSCRIBE without their flags', () => {
+  const packets = [rawPacket(0x60, [0, 1]), rawPacket(0x80, [0, 2], 't', 0), rawPacket(0xa0, [0, 3], 't')];
+  expect(serve(3, ...packets)).toHaveLength(3);
+  expect(refusal(() => serve(3, rawPacket(0xf1))).code).toBe(MALFORMED);
 });

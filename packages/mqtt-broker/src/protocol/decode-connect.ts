@@ -13,6 +13,7 @@ import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import type { ConnectPacket, Properties, ProtocolVersion, QoS, Will } from './packets.js';
 import { PropertyPlace } from './property-rules.js';
+import { quoted } from './quoted.js';
 
 const Flag = {
   reserved: 0x01,
@@ -40,11 +41,16 @@ export function decodeConnect(reader: PacketReader, limits: ConnectLimits): Conn
 
   const cleanStart = (flags & Flag.cleanStart) !== 0;
   const clientId = decodeClientId(reader, version, cleanStart);
-  const will = (flags & Flag.will) === 0 ? undefined : decodeWill(reader, flags, { version, ...limits });
-  const username = (flags & Flag.username) === 0 ? undefined : decodeUsername(reader, version);
-  const password = (flags & Flag.password) === 0 ? undefined : decodePassword(reader, version);
-  reader.expectEnd('CONNECT');
-  return { protocolVersion: version, clientId, cleanStart, keepAlive, will, username, password, properties, bridge };
+  try {
+    const will = (flags & Flag.will) === 0 ? undefined : decodeWill(reader, flags, { version, ...limits });
+    const username = (flags & Flag.username) === 0 ? undefined : decodeUsername(reader, version);
+    const password = (flags & Flag.password) === 0 ? undefined : decodePassword(reader, version);
+    reader.expectEnd('CONNECT');
+    return { protocolVersion: version, clientId, cleanStart, keepAlive, will, username, password, properties, bridge };
+  } catch (error) {
+    if (error instanceof MqttError) error.clientId = clientId;
+    throw error;
+  }
 }
 
 /** Authentication data has a meaning only with a method (§3.1.2.11.10, §3.15.2.2.3). */
@@ -58,9 +64,13 @@ function decodeProtocol(reader: PacketReader, limits: ConnectLimits) {
   // The name is compared as bytes by its length first: a stranger's protocol is not worth a string.
   const name = reader.text('the protocol name', 'free text'); // [MQTT-3.1.2-1]
   if (name !== 'MQTT' && name !== 'MQIsdp') {
-    throw new MqttError('UNSUPPORTED_PROTOCOL_VERSION', 'the protocol name is neither MQTT nor MQIsdp', {
-      clause: 'MQTT-3.1.2-1',
-    });
+    throw new MqttError(
+      'UNSUPPORTED_PROTOCOL_VERSION',
+      `the protocol name is neither MQTT nor MQIsdp: ${quoted(name)}`,
+      {
+        clause: 'MQTT-3.1.2-1',
+      },
+    );
   }
   const byte = reader.u8('the protocol level');
   const level = byte & ~BRIDGE;
@@ -117,7 +127,7 @@ function decodeWill(reader: PacketReader, flags: number, { version, propertyCoun
   const topicName = reader.text('the will topic', 'name'); // [MQTT-3.1.3-11]
   if (topicName === '') throw malformed('the will topic is empty', 'MQTT-4.7.3-1');
   if (topicName.includes('+') || topicName.includes('#'))
-    throw malformed('the will topic holds a wildcard', 'MQTT-4.7.0-1');
+    throw malformed(`the will topic holds a wildcard: ${quoted(topicName)}`, 'MQTT-4.7.0-1');
   const payload = reader.binary('the will payload');
   const qos = ((flags >> 3) & 3) as QoS; // 3 was refused with the flags
   return { topicName, payload, qos, retain: (flags & Flag.willRetain) !== 0, properties };
@@ -126,7 +136,7 @@ function decodeWill(reader: PacketReader, flags: number, { version, propertyCoun
 /** MQTT 3.1 lets the packet end before a user name or password that its flags announce (MQTT 3.1 §3.1). */
 function decodeUsername(reader: PacketReader, version: ProtocolVersion): string | undefined {
   if (version === 3 && reader.left === 0) return undefined;
-  return reader.text('the user name', 'name'); // [MQTT-3.1.3-12]
+  return reader.text('the user name', 'secret name'); // [MQTT-3.1.3-12]
 }
 
 function decodePassword(reader: PacketReader, version: ProtocolVersion): Buffer | undefined {

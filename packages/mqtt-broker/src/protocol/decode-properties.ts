@@ -4,6 +4,7 @@ import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
 import type { Properties } from './packets.js';
 import { PropertyPlace, type PropertyRule, RULE_BY_ID } from './property-rules.js';
+import { quoted } from './quoted.js';
 import { ReasonCode } from './reason-codes.js';
 
 type Value = number | string | Buffer;
@@ -67,7 +68,7 @@ function decodeValue(reader: PacketReader, rule: PropertyRule): Value {
       const topicName = reader.text(rule.name, 'name');
       if (topicName === '') throw protocolError(`${rule.name} is empty`, 'MQTT-4.7.3-1');
       if (topicName.includes('+') || topicName.includes('#')) {
-        throw protocolError(`${rule.name} holds a wildcard`, 'MQTT-3.3.2-14');
+        throw protocolError(`${rule.name} holds a wildcard: ${quoted(topicName)}`, 'MQTT-3.3.2-14');
       }
       return topicName;
     }

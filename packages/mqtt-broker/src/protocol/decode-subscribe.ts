@@ -15,6 +15,7 @@ import type {
   UnsubscribePacket,
 } from './packets.js';
 import { PropertyPlace } from './property-rules.js';
+import { quoted } from './quoted.js';
 import { ReasonCode } from './reason-codes.js';
 
 export interface DecodeContext {
@@ -90,7 +91,7 @@ function decodeRequest(reader: PacketReader, { version, bridge }: DecodeContext)
   if (retainHandling === 3) throw protocolError('the retain handling is 3', 'MQTT5 §3.8.3.1');
   const noLocal = (options & 0x04) !== 0;
   if (noLocal && isShared(topicFilter)) {
-    throw protocolError('no local on a shared subscription', 'MQTT-3.8.3-4');
+    throw protocolError(`no local on a shared subscription: ${quoted(topicFilter)}`, 'MQTT-3.8.3-4');
   }
   return {
     topicFilter,

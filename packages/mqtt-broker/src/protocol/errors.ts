@@ -157,6 +157,8 @@ export interface MqttErrorOptions extends CodedErrorOptions {
 export class MqttError extends CodedError<MqttErrorCode> {
   readonly reasonCode: ReasonCode;
   readonly clause: string | undefined;
+  /** For a CONNECT that is faulty after its client identifier: the connection does not know its client yet. */
+  declare clientId?: string;
 
   constructor(code: MqttErrorCode, message: string, options: MqttErrorOptions = {}) {
     const { clause } = options;

@@ -3,6 +3,7 @@ import { decodeAuth, decodeDisconnect, takeAck } from './decode-acks.js';
 import { decodeConnect } from './decode-connect.js';
 import { decodePublish, type PublishContext } from './decode-publish.js';
 import { type DecodeContext, decodeSubscribe, decodeUnsubscribe } from './decode-subscribe.js';
+import { foreignProtocolOf } from './foreign-protocol.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
 import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
@@ -71,6 +72,8 @@ export class FrameDecoder extends FrameReader {
   readonly #pace: DecoderPace | undefined;
   #phase: 'awaiting CONNECT' | 'connected' = 'awaiting CONNECT';
   #version: ProtocolVersion | undefined;
+  /** What the client speaks instead of MQTT. */
+  #foreign: string | undefined;
   #context: PublishContext & DecodeContext = UNCONNECTED;
 
   /** Without a pace everything that comes is decoded at once. */
@@ -119,6 +122,8 @@ export class FrameDecoder extends FrameReader {
   }
 
   push(chunk: Buffer): FrameReaderState {
+    if (this.#phase === 'awaiting CONNECT' && (chunk[0] ?? 0) >> 4 !== PacketType.connect)
+      this.#foreign = foreignProtocolOf(chunk)?.why;
     return this.pushChunk(chunk);
   }
 
@@ -129,7 +134,8 @@ export class FrameDecoder extends FrameReader {
   protected acceptFirstByte(first: number): void {
     const type = first >> 4;
     if (this.#phase === 'awaiting CONNECT') {
-      if (type !== PacketType.connect) throw protocolError('the first packet is not CONNECT', 'MQTT-3.1.0-1');
+      if (type !== PacketType.connect)
+        throw protocolError(this.#foreign ?? 'the first packet is not CONNECT', 'MQTT-3.1.0-1');
       return; // its flags are judged with its version: see #connect
     } else if (type === PacketType.connect) {
       throw protocolError('a second CONNECT on one connection', 'MQTT-3.1.0-2');
@@ -142,8 +148,8 @@ export class FrameDecoder extends FrameReader {
       return;
     }
     if (FLAGS[type] === undefined) throw malformed(`a client does not send packets of type ${type}`, 'MQTT5 §2.1.2');
-    // MQTT 3.1 marks a repeated PUBREL, SUBSCRIBE or UNSUBSCRIBE with DUP, and does not use the flags of others (§2.1).
-    if (this.#version === 3 && (FLAGS[type] === 0 || flags === 10)) return;
+    // MQTT 3.1 does not ask a server to check the flags (§2.1), and some of its clients set none.
+    if (this.#version === 3 && type !== PacketType.auth) return;
     if (type === PacketType.auth || !this.#handler.toleratesFlags()) throw wrongFlags(type, flags);
   }
 

@@ -2,6 +2,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { readText } from './encoded-text.js';
 import { malformed } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
+import { quoted } from './quoted.js';
 
 const PLUS = 0x2b;
 const HASH = 0x23;
@@ -35,7 +36,7 @@ export function readTopicName(reader: PacketReader): string {
   let plain = 0; // FNV-1a while all bytes are printable ASCII, then -1
   for (let i = start; i < end; i++) {
     const byte = buffer[i] as number; // inside the packet, as checked above
-    if (byte === PLUS || byte === HASH) throw malformed('the topic name holds a wildcard', 'MQTT-3.3.2-2');
+    if (byte === PLUS || byte === HASH) throw holdsWildcard(buffer.toString('utf8', start, end));
     if (byte < SPACE || byte >= DEL) plain = -1;
     else if (plain >= 0) plain = Math.imul(plain ^ byte, 0x01000193) & 0x7fff_ffff;
   }
@@ -51,6 +52,9 @@ export function readTopicName(reader: PacketReader): string {
   }
   return last;
 }
+
+const holdsWildcard = (topicName: string) =>
+  malformed(`the topic name holds a wildcard: ${quoted(topicName)}`, 'MQTT-3.3.2-2');
 
 /**
  * Whether the ASCII text lies at `start`; the buffer is long enough. Names differ at their ends as a rule: it looks

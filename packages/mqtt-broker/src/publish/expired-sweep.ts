@@ -17,6 +17,8 @@ const REST_MS = 60_000;
 export interface ExpiredSweepDeps {
   readonly clock: Clock;
   readonly trie: RetainedTrie<Buffer>;
+  /** Infinite for a message that never expires. */
+  readonly expiryOf: (message: StoredMessage) => number;
   readonly onExpired: (expired: readonly StoredMessage[]) => void;
 }
 
@@ -62,11 +64,11 @@ export class ExpiredSweep {
   }
 
   #goOn(topics: ReturnType<RetainedTrie<Buffer>['all']>): void {
-    const { clock, onExpired } = this.#deps;
+    const { clock, expiryOf, onExpired } = this.#deps;
     const nowMs = clock.wallTime();
     const { values, state } = topics.next(PORTION);
-    const expiring = values.map((bytes) => new StoredMessage(bytes)).filter((one) => one.expiresAtMs !== undefined);
-    const expired = expiring.filter(({ expiresAtMs = nowMs }) => expiresAtMs <= nowMs);
+    const expiring = values.map((bytes) => new StoredMessage(bytes)).filter((one) => Number.isFinite(expiryOf(one)));
+    const expired = expiring.filter((one) => expiryOf(one) <= nowMs);
     if (expired.length < expiring.length) this.#isNeeded = true;
     if (expired.length > 0) onExpired(expired);
     if (state === 'more') this.#timer = clock.setTimer(PORTION_EVERY_MS, () => this.#goOn(topics));

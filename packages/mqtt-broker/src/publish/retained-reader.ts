@@ -250,9 +250,9 @@ export class RetainedReader {
     { stored, nowMs }: { readonly stored: StoredMessage; readonly nowMs: number },
   ): 'done' | 'blocked' {
     const { retained } = this.#deps;
-    const { topicName, publisherId, expiresAtMs } = stored;
+    const { topicName, publisherId } = stored;
     if (retained.isBeingReplaced(topicName)) replaced.push(stored.bytes);
-    else if (expiresAtMs !== undefined && expiresAtMs <= nowMs)
+    else if (retained.expiryOf(stored) <= nowMs)
       retained.expire(stored); // [MQTT-3.3.2-5]
     else if (subscription.record.noLocal && publisherId === session.clientId)
       return 'done'; // [MQTT-3.8.3-3]

@@ -20,7 +20,7 @@ afterEach(() => storage.close());
 const open = (own: ShardStorage = storage) =>
   RetainedStore.open({
     ...{ storage: own, clock, logger: nullLogger },
-    options: { tenant: 'default', retainedMessagesMax: 10, retainedBytesMax: 10_000 },
+    options: { tenant: 'default', retainedMessagesMax: 10, retainedBytesMax: 10_000, retainedAgeSecondsMax: 0 },
     reached: new LimitReport(clock, nullLogger),
     losses: { messagesLost: () => {} },
   });

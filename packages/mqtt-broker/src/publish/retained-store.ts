@@ -64,6 +64,7 @@ export interface RetainedStoreDeps extends MirroredShardDeps {
     readonly tenant: string;
     readonly retainedMessagesMax: number;
     readonly retainedBytesMax: number;
+    readonly retainedAgeSecondsMax: number;
   };
   readonly reached: LimitReport;
 }
@@ -118,7 +119,8 @@ export class RetainedStore {
       },
     });
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
-    this.#sweep = new ExpiredSweep({ clock: deps.clock, trie: this.#trie, onExpired });
+    const expiryOf = (message: StoredMessage) => this.expiryOf(message);
+    this.#sweep = new ExpiredSweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
     this.#coming = new ComingRetained(deps.clock, (topicName) => this.changedAtMs(topicName));
     this.#expired = new ExpiredRemovals({
       clock: deps.clock,
@@ -297,6 +299,14 @@ export class RetainedStore {
     assert(this.#shown.size <= this.#trie.size, 'what is shown is retained');
   }
 
+  /** When a retained message ends, by its own expiry or by the maximum age; infinite for never. */
+  expiryOf(message: StoredMessage): number {
+    const { expiresAtMs = Number.POSITIVE_INFINITY } = message;
+    const ageMsMax = this.#deps.options.retainedAgeSecondsMax * 1000;
+    if (ageMsMax === 0 || this.#shown.has(message.topicName)) return expiresAtMs;
+    return Math.min(expiresAtMs, message.publishedAtMs + ageMsMax);
+  }
+
   /** Removes messages whose lifetime is over, unless others have taken their place. */
   expire(...expired: readonly StoredMessage[]): void {
     for (const message of expired) {
@@ -311,10 +321,11 @@ export class RetainedStore {
     this.#expired.write();
   }
 
-  #expireOne({ topicName, bytes, expiresAtMs }: StoredMessage): ExpiredRemoval | undefined {
+  #expireOne(message: StoredMessage): ExpiredRemoval | undefined {
+    const { topicName, bytes } = message;
     if (this.bytesOf(topicName) !== bytes) return undefined;
     // the time when its lifetime was over, not when this was noticed: a message in between is newer
-    const removedAtMs = expiresAtMs ?? this.#deps.clock.wallTime();
+    const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
     this.#removals.note(topicName, removedAtMs);
     this.#mirror(topicName, undefined);
     this.#shown.delete(topicName);
@@ -495,7 +506,7 @@ export class RetainedStore {
     assert(this.#trie.size > 0 || this.#bytes === 0, 'where nothing is retained nothing is counted');
     if (retained === undefined) return;
     this.#bytes += sizeOf(topicName, retained);
-    if (new StoredMessage(retained).expiresAtMs !== undefined) this.#sweep.expect();
+    if (Number.isFinite(this.expiryOf(new StoredMessage(retained)))) this.#sweep.expect();
   }
 }
 

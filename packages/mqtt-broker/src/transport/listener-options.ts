@@ -93,7 +93,10 @@ export function resolveListener(listener: ListenerOptions, place: string): Resol
     );
   if (kind === 'tls' || kind === 'wss' || kind === 'quic') {
     const certificates: unknown = listener.tls?.certificates;
-    if (!Array.isArray(certificates) || certificates.length === 0)
+    const hasKeys = listener.kind !== 'quic' && listener.tls?.pskFile !== undefined;
+    if (hasKeys && certificates === undefined)
+      return { ...listener, host, port, tls: { ...listener.tls, certificates: [] } };
+    if (!Array.isArray(certificates) || (certificates.length === 0 && !hasKeys))
       throw refused(
         `${prefix}tls is missing: { certificates: [{ cert: 'cert.pem', key: 'key.pem' }] } is needed for ${kind}`,
       );

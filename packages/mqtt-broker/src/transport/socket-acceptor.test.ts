@@ -40,3 +40,16 @@ it('knows whom a socket speaks for, also when an older one with its port closes 
   await once(old, 'close');
   expect(acceptor.peerOf(next).address).toBe('203.0.113.2');
 });
+
+it('drops a socket that was reset before it had an address, where a PROXY header may come first', () => {
+  const behind = createServer();
+  const clock = new ManualClock();
+  const acceptor = new SocketAcceptor(behind, {
+    ...{ sockets: new OpenSockets(2, () => {}), trusted: new TrustedAddresses(['192.0.2.1']), certificates: 'ignored' },
+    ...{ allowHalfOpen: 'no', timeoutMs: 1000, tcpKeepAliveMs: 1000, clock },
+    refusals: new LimitedLog(clock, nullLogger),
+  } as const);
+  const socket = Object.assign(new PassThrough(), { setNoDelay: () => socket, setKeepAlive: () => socket });
+  acceptor.server.emit('connection', socket);
+  expect(socket.destroyed).toBe(true);
+});

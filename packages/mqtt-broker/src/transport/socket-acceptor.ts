@@ -42,6 +42,7 @@ export class SocketAcceptor {
   readonly #options: SocketAcceptorOptions;
   /** Whom accepted sockets speak for, where a proxy said so. */
   readonly #peers = new WeakMap<Socket, PeerAddress>();
+  readonly #headerBytes = new WeakMap<Socket, number>();
 
   /** `behind` is a server that does not listen itself: of TCP, TLS or HTTP. */
   constructor(behind: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
@@ -54,6 +55,11 @@ export class SocketAcceptor {
     const allowHalfOpen = options.allowHalfOpen === 'yes';
     const take = (socket: Socket): void => {
       const address = plainAddress(socket.remoteAddress);
+      // Reset before it was accepted, as health checks do. Without an address nobody knows if a header comes first.
+      if (address === '' && !trusted.isEmpty) {
+        socket.destroy();
+        return;
+      }
       if (sockets.admit(socket, address) === 'full') return;
       if (trusted.has(address)) this.#readHeader(socket);
       else this.#behind.emit('connection', socket);
@@ -75,6 +81,12 @@ export class SocketAcceptor {
     const accepted = acceptedSocketOf(socket);
     if (accepted === undefined) return { ...peerOfSocket(socket), scope: 'remote' }; // a proxy may have brought it
     return this.#peers.get(accepted) ?? peerOfSocket(accepted);
+  }
+
+  /** Whether a socket has sent nothing but its PROXY header, like a health check. */
+  isSilent(socket: Socket): boolean {
+    const accepted = acceptedSocketOf(socket);
+    return accepted !== undefined && accepted.bytesRead === (this.#headerBytes.get(accepted) ?? 0);
   }
 
   #readHeader(socket: Socket): void {
@@ -107,12 +119,13 @@ export class SocketAcceptor {
       .on('end', onGone);
   }
 
-  #pass(socket: Socket, { source, commonName }: ReadHeader, rest: Buffer): void {
+  #pass(socket: Socket, { source, commonName, length }: ReadHeader, rest: Buffer): void {
     if (socket.destroyed) return;
     const peer = peerBehind(peerOfSocket(socket), source);
     const hasName = commonName !== undefined && this.#options.certificates === 'trusted';
     const certificate = hasName ? { commonName, alternativeNames: [], fingerprint: '' } : undefined;
     this.#peers.set(socket, certificate === undefined ? peer : { ...peer, certificate });
+    this.#headerBytes.set(socket, length);
     if (rest.length > 0) socket.unshift(rest);
     this.#behind.emit('connection', socket);
   }

@@ -3,6 +3,7 @@ import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener.js';
 import { peerCertificateOf } from './peer-certificate.js';
+import { pskIdentityOf } from './pre-shared-keys.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import { sayFailed, sayUntrusted } from './tls-refusals.js';
@@ -12,7 +13,9 @@ import type { PeerAddress } from './transport.js';
 export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Listener> {
   const { port, backlog, reusePort, credentials } = deps;
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
-  const server = credentials === undefined ? plainServer({ accept, peerOf }) : tlsServer(deps, { accept, peerOf });
+  const isSilent = (socket: Socket): boolean => acceptor.isSilent(socket);
+  const server =
+    credentials === undefined ? plainServer({ accept, peerOf }) : tlsServer(deps, { accept, peerOf }, isSilent);
   const acceptor = deps.acceptorFor(server, 'no');
   await listenAt(acceptor, { host: deps.host, port, backlog, reusePort });
   const bound = boundPort(acceptor.server, port);
@@ -38,7 +41,7 @@ function plainServer({ accept, peerOf }: Clients): Server {
   return createServer((socket) => accept(new StreamTransport(socket, 'tcp', peerOf(socket))));
 }
 
-function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
+function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients, isSilent: (socket: Socket) => boolean): Server {
   const { credentials, handshakeTimeoutMs: handshakeTimeout, refusals } = deps;
   assert(credentials !== undefined, 'a server of TLS has certificates');
   const server = createTlsServer({ ...credentials.serverOptions, handshakeTimeout }, (socket) => {
@@ -50,15 +53,17 @@ function tlsServer(deps: ListenDeps, { accept, peerOf }: Clients): Server {
     }
   });
   server.on('tlsClientError', (error, socket) => {
-    sayFailed(refusals, { error, socket, peer: peerOf(socket) });
+    sayFailed(refusals, { error, socket, peer: peerOf(socket), isSilent: isSilent(socket) });
     socket.destroy(); // Node leaves one open that has not said anything in time
   });
   credentials.watch((standard) => server.setSecureContext(standard));
   return server;
 }
 
-/** The peer with the name in its certificate; undefined for one that shows an untrusted certificate. */
+/** The peer with its certificate or PSK identity; undefined for one that shows an untrusted certificate. */
 export function withCertificate(peer: PeerAddress, socket: TLSSocket): PeerAddress | undefined {
+  const pskIdentity = pskIdentityOf(socket);
+  if (pskIdentity !== undefined) return { ...peer, pskIdentity };
   const certificate = peerCertificateOf(socket);
   if (certificate === undefined) return peer;
   return certificate === 'untrusted' ? undefined : { ...peer, certificate };

@@ -9,7 +9,7 @@
 //     buffer. What is missing or ends soon is said in time: the clients that are refused then have done nothing wrong.
 
 import { X509Certificate } from 'node:crypto';
-import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -17,11 +17,15 @@ import { ExpiryReport } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import { mistakeInCertificates, mistakeInPair } from '@robustmq/stdx/pem-mistakes';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
-import { readPemFile } from '@robustmq/stdx/text-file';
+import { readPemFile, readTextFile } from '@robustmq/stdx/text-file';
 import { MqttError } from '../protocol/errors.js';
+import { keyFor, type PreSharedKeys, PSK_CONTEXT, parsePskFile } from './pre-shared-keys.js';
 
 export interface TlsOptions {
-  /** PEM files. The first is shown to clients that name no server, or one that no certificate is for. */
+  /**
+   * PEM files. The first is shown to clients that name no server, or one that no certificate is for. May be empty with
+   * `pskFile`.
+   */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
   /** PEM file of the authorities that sign client certificates. Required when those are asked for. */
   readonly ca?: string | undefined;
@@ -29,6 +33,8 @@ export interface TlsOptions {
   readonly crl?: string | undefined;
   /** Whether clients show a certificate. Default `none`. One that is shown and not trusted is always refused. */
   readonly clientCertificate?: 'none' | 'optional' | 'required';
+  /** A file of pre-shared keys, `identity:key` on each line with the key in hexadecimal digits. Default: none. */
+  readonly pskFile?: string | undefined;
   /** Default TLSv1.2: older ones are broken. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
 }
@@ -48,6 +54,7 @@ interface Loaded {
   /** The content of each of the `files`. */
   readonly bytes: readonly Buffer[];
   readonly standard: SecureContextOptions;
+  readonly keys: PreSharedKeys;
   readonly contexts: readonly { readonly certificate: X509Certificate; readonly context: SecureContext }[];
 }
 
@@ -72,7 +79,8 @@ export class TlsCredentials {
   /** Errors: INVALID_OPTION, with the file that does not fit. */
   static async load(options: TlsOptions, deps: TlsCredentialsDeps): Promise<TlsCredentials> {
     const asks = (options.clientCertificate ?? 'none') !== 'none';
-    if (options.certificates.length === 0) throw new MqttError('INVALID_OPTION', 'a TLS listener needs a certificate');
+    if (options.certificates.length === 0 && options.pskFile === undefined)
+      throw new MqttError('INVALID_OPTION', 'a TLS listener needs a certificate, or pre-shared keys');
     if (asks && options.ca === undefined) {
       throw new MqttError('INVALID_OPTION', 'client certificates are asked for, and ca names nobody who signs them');
     }
@@ -81,9 +89,11 @@ export class TlsCredentials {
 
   /** Options for a TLS server; clients that name a server are shown its certificate. */
   get serverOptions() {
-    const { clientCertificate = 'none' } = this.#options;
+    const { clientCertificate = 'none', pskFile } = this.#options;
+    const pskCallback = (socket: TLSSocket, identity: string) => keyFor(this.#loaded.keys, socket, identity);
     return {
       ...this.#loaded.standard,
+      ...(pskFile === undefined ? {} : { pskCallback }),
       requestCert: clientCertificate !== 'none',
       rejectUnauthorized: clientCertificate === 'required',
       SNICallback: (name: string, done: (error: Error | null, context?: SecureContext) => void) => {
@@ -126,7 +136,8 @@ export class TlsCredentials {
     this.#onReplaced?.(this.#loaded.standard);
     this.#report();
     const validTo = this.#loaded.contexts[0]?.certificate.validTo;
-    logger.info({ files: this.#options.certificates.map(({ cert }) => cert), validTo }, 'new TLS files are in force');
+    const { certificates, pskFile = [] } = this.#options;
+    logger.info({ files: certificates.map(({ cert }) => cert).concat(pskFile), validTo }, 'new TLS files are in force');
     return 'replaced';
   }
 
@@ -139,6 +150,10 @@ export class TlsCredentials {
     const mistake = mistakeInCertificates({ file: ca, pem });
     if (mistake !== undefined)
       this.#deps.logger.warn({ file: ca }, `each client that shows a certificate is refused: ${mistake}`);
+    for (const authority of withoutIssuer(pem)) {
+      const message = 'ca lacks the root above an authority: clients whose certificate leads to it are refused';
+      this.#deps.logger.warn({ file: ca, authority }, message);
+    }
     if (crl === undefined) return;
     const parts = this.#loaded.bytes.flatMap(partsOfPem);
     const listed = new Set(parts.filter(({ kind }) => kind === 'revocation list').map(({ ofWhom }) => ofWhom));
@@ -170,29 +185,32 @@ export class TlsCredentials {
   }
 }
 
-const filesOf = ({ certificates, ca, crl }: TlsOptions): readonly string[] => [
+const filesOf = ({ certificates, ca, crl, pskFile }: TlsOptions): readonly string[] => [
   ...certificates.flatMap(({ cert, key }) => [cert, key]),
-  ...[ca, crl].filter((one) => one !== undefined),
+  ...[ca, crl, pskFile].filter((one) => one !== undefined),
 ];
 
 async function readAll(options: TlsOptions): Promise<readonly Buffer[]> {
   return await Promise.all(
     filesOf(options).map((file) =>
-      readPemFile(file).catch((error: unknown) => {
-        throw new MqttError('INVALID_OPTION', `cannot read the TLS file ${file}: ${errorMessage(error)}`, {
-          cause: error,
-        });
-      }),
+      (file === options.pskFile ? readTextFile(file).then((text) => Buffer.from(text)) : readPemFile(file)).catch(
+        (error: unknown) => {
+          throw new MqttError('INVALID_OPTION', `cannot read the TLS file ${file}: ${errorMessage(error)}`, {
+            cause: error,
+          });
+        },
+      ),
     ),
   );
 }
 
 function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer | undefined): Loaded {
-  const { certificates, ca, crl, minVersion = 'TLSv1.2' } = given;
+  const { certificates, ca, crl, pskFile, minVersion = 'TLSv1.2' } = given;
   assert(bytes.length === filesOf(given).length, 'each file of the options was read, in their order');
   let next = certificates.length * 2;
   const common: SecureContextOptions = {
     minVersion, // a server forgets what a new set does not name
+    ...(pskFile === undefined ? {} : PSK_CONTEXT),
     ...(ticketKeys === undefined ? {} : { ticketKeys }),
     ...(ca === undefined ? {} : { ca: bytes[next++] }),
     ...(crl === undefined ? {} : { crl: listsIn(bytes[next] ?? Buffer.alloc(0)) }),
@@ -211,7 +229,8 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
       throw new MqttError('INVALID_OPTION', why, { cause: error });
     }
   });
-  return { files: filesOf(given), bytes, standard: each[0]?.options ?? common, contexts: each };
+  const keys = pskFile === undefined ? new Map() : parsePskFile(String(bytes.at(-1)), pskFile);
+  return { files: filesOf(given), bytes, keys, standard: each[0]?.options ?? common, contexts: each };
 }
 
 /**
@@ -221,6 +240,19 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
 function listsIn(pem: Buffer): (string | Buffer)[] {
   const lists = partsOfPem(pem).filter(({ kind }) => kind === 'revocation list');
   return lists.length === 0 ? [pem] : lists.map((list) => list.pem);
+}
+
+/** The subjects of the certificates in a file whose issuer is not in it. OpenSSL trusts a chain only up to a root. */
+function withoutIssuer(pem: Buffer): string[] {
+  const certificates = partsOfPem(pem).flatMap((part) => {
+    try {
+      return [new X509Certificate(part.pem)];
+    } catch {
+      return []; // a revocation list, or what mistakeInCertificates() reports
+    }
+  });
+  const subjects = new Set(certificates.map(({ subject }) => subject));
+  return certificates.filter(({ issuer }) => !subjects.has(issuer)).map(({ subject }) => subject);
 }
 
 function areEqual(some: readonly Buffer[], others: readonly Buffer[]): boolean {

@@ -3,11 +3,18 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { RefusalLog } from '../limits/refusal-log.js';
+import { pskFailureOf } from './pre-shared-keys.js';
 import type { PeerAddress } from './transport.js';
 
 interface TlsClient {
   readonly socket: Socket;
   readonly peer: PeerAddress;
+}
+
+interface FailedClient extends TlsClient {
+  readonly error: Error & { readonly code?: string };
+  /** Whether it has sent no byte of a handshake. */
+  readonly isSilent: boolean;
 }
 
 /** A client was let through the handshake, and its certificate is not trusted. */
@@ -17,14 +24,12 @@ export function sayUntrusted(refusals: RefusalLog, { socket, peer: { address } }
 }
 
 /** The event `tlsClientError` of a server. */
-export function sayFailed(
-  refusals: RefusalLog,
-  { error, socket, peer }: TlsClient & { readonly error: Error & { readonly code?: string } },
-): void {
+export function sayFailed(refusals: RefusalLog, { error, socket, peer, isSilent }: FailedClient): void {
+  if (isSilent && error.code === 'ECONNRESET') return; // a health check
   const { address } = peer;
   // Node ends the connection of a client that must show a trusted certificate and does not, and calls that a reset.
   const isUntrusted = distrustOf(socket) !== undefined;
-  const reason = FAILURES[error.code ?? ''];
+  const reason = pskFailureOf(socket, error.code) ?? FAILURES[error.code ?? ''];
   if (isUntrusted) sayUntrusted(refusals, { socket, peer });
   else if (reason === undefined) refusals.say({ address, error: error.message }, 'a TLS handshake failed');
   else refusals.say({ address, error: error.code }, reason);
@@ -45,7 +50,8 @@ const REASONS: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_CRL: 'crl has no revocation list of an authority in the chain of its TLS certificate: add it',
   CERT_REVOKED: 'its TLS certificate is revoked',
   CERT_HAS_EXPIRED: 'its TLS certificate is over',
-  UNABLE_TO_GET_ISSUER_CERT: 'it showed no TLS certificate, or one that no authority in ca has signed',
+  UNABLE_TO_GET_ISSUER_CERT:
+    'ca has the authority that signed its TLS certificate, but not the root above it: add the whole chain to ca',
 };
 
 const whyDistrusted = (error = ''): string =>
@@ -54,7 +60,8 @@ const whyDistrusted = (error = ''): string =>
 const DISTRUSTS =
   'a client ended the TLS handshake: it does not trust the certificate of this server. ' +
   'Give the client the certificate of the authority that signed it (mosquitto_pub: --cafile), or have one signed that it knows';
-const NOT_TLS = 'a client was refused: it speaks without TLS, and this port is for TLS';
+const NOT_TLS =
+  'a client was refused: it speaks without TLS, and this port is for TLS (a load balancer that sends PROXY headers must be in proxy_protocol)';
 const NO_CERTIFICATE = 'a client was refused: it showed no TLS certificate, and client_certificate is "required"';
 
 /**
@@ -63,6 +70,7 @@ const NO_CERTIFICATE = 'a client was refused: it showed no TLS certificate, and 
 const FAILURES: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: NOT_TLS,
   ERR_SSL_HTTP_REQUEST: NOT_TLS,
+  ERR_SSL_PACKET_LENGTH_TOO_LONG: NOT_TLS,
   ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: DISTRUSTS,
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE: DISTRUSTS,
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN: DISTRUSTS,

@@ -13,6 +13,8 @@ export interface PeerAddress {
   readonly through?: 'an HTTP proxy' | 'a web page of another machine' | undefined;
   /** The name in the client's TLS certificate, where it showed one and an authority of ours has signed it. */
   readonly certificate?: PeerCertificate | undefined;
+  /** The identity of the pre-shared key that the client has proved in its TLS handshake. */
+  readonly pskIdentity?: string | undefined;
 }
 
 /** A client certificate that was verified. */

@@ -13,6 +13,10 @@ export class TrustedAddresses {
     for (const network of networks) this.#add(network);
   }
 
+  get isEmpty(): boolean {
+    return this.#trusts === 'nobody';
+  }
+
   /** Understands IPv4 mapped into IPv6. */
   has(address: string): boolean {
     if (this.#trusts === 'nobody') return false; // on most listeners, for each client

@@ -1,6 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
+import { foreignProtocolOf } from '../protocol/foreign-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener.js';
 import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';
 import { sayFailed } from './tls-refusals.js';
@@ -14,8 +15,9 @@ export interface WebSocketListenerOptions extends ListenDeps, UpgradeOptions, Pi
  */
 const LATE_REQUESTS_INTERVAL_MS = 1_000;
 
-/** The first byte of a client that speaks TLS. */
+/** The first byte of a client that speaks TLS, and of one that speaks plain MQTT. */
 const TLS_HANDSHAKE = 0x16;
+const MQTT_CONNECT = 0x10;
 
 interface RequestError extends Error {
   readonly code?: string;
@@ -39,17 +41,14 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
   const peerOf = (socket: Socket): PeerAddress => acceptor.peerOf(socket);
   const take = upgradesTo(accept, options);
   server.on('clientError', (error: RequestError, socket: Socket) => {
-    if (credentials === undefined && error.rawPacket?.[0] === TLS_HANDSHAKE)
-      refusals.say(
-        { address: peerOf(socket).address },
-        'a client was refused: it speaks TLS, and this port is for clients without TLS',
-      );
+    const why = error.rawPacket && mistakeIn(error.rawPacket);
+    if (why !== undefined) refusals.say({ address: peerOf(socket).address }, `a client was refused: ${why}`);
     const status = STATUS_OF_ERROR[error.code ?? ''] ?? '400 Bad Request';
     if (socket.writable) socket.write(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
     socket.destroy();
   });
   server.on('tlsClientError', (error: Error, socket: Socket) =>
-    sayFailed(refusals, { error, socket, peer: peerOf(socket) }),
+    sayFailed(refusals, { error, socket, peer: peerOf(socket), isSilent: acceptor.isSilent(socket) }),
   );
   server.on('upgrade', (request, stream, head) => take({ request, stream, head }, peerOf(request.socket)));
   try {
@@ -73,6 +72,15 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
       await free;
     },
   };
+}
+
+/** What a client speaks whose request is no HTTP. */
+function mistakeIn(bytes: Buffer): string | undefined {
+  if (bytes[0] === TLS_HANDSHAKE) return 'it speaks TLS, and this port is for clients without TLS';
+  if (bytes[0] === MQTT_CONNECT)
+    return 'it speaks plain MQTT, and this port is for WebSocket: use the port of the tcp or tls listener';
+  const foreign = foreignProtocolOf(bytes);
+  return foreign?.kind === 'proxy' ? foreign.why : undefined;
 }
 
 function httpServer({ credentials, handshakeTimeoutMs }: WebSocketListenerOptions): Server {

@@ -178,6 +178,12 @@ export const BROKER_OPTIONS = {
       high: 9007199254740991,
       sentence: 'Topics and payloads of all retained messages, in bytes.',
     },
+    retained_max_age_seconds: {
+      standard: 0,
+      low: 0,
+      high: 4294967295,
+      sentence: 'Age at which a retained message is removed, in seconds since it was published; 0 is never.',
+    },
     session_expiry_max_seconds: {
       standard: 604800,
       low: 0,

@@ -72,6 +72,7 @@ interface TlsSettings {
   readonly key: readonly string[];
   readonly ca?: string | undefined;
   readonly client_certificate: string;
+  readonly psk_file?: string | undefined;
 }
 
 export interface Contradiction {
@@ -179,7 +180,7 @@ function* rpcTlsContradictions(tls: RpcTlsSettings): Iterable<Contradiction> {
 function* tlsContradictions(kind: 'tls' | 'wss', tls: TlsSettings): Iterable<Contradiction> {
   if (tls.bind === 'off') return;
   const path = ['mqtt', 'listeners', kind];
-  if (tls.cert.length === 0) {
+  if (tls.cert.length === 0 && tls.psk_file === undefined) {
     yield { path: [...path, 'cert'], message: `is required because mqtt.listeners.${kind}.bind is not "off"` };
   }
   if (tls.cert.length !== tls.key.length) {

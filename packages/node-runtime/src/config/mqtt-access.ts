@@ -56,6 +56,10 @@ export const auth = z
       z.enum(['none', 'common_name', 'alternative_name']).prefault('none'),
       'Which name of a verified client certificate is a user name.',
     ),
+    psk_username: setting(
+      z.enum(['none', 'identity']).prefault('none'),
+      'Whether the identity of a pre-shared key is the user name. It is asked as certificate in order.',
+    ),
     order: setting(
       z.array(z.enum(['certificate', 'jwt', 'password', 'http'])).prefault(['certificate', 'jwt', 'password', 'http']),
       'Who is asked first who a client is. The first that knows it decides; what is not configured is passed over.',

@@ -52,6 +52,10 @@ const tlsSettings = {
     z.enum(['none', 'optional', 'required']).prefault('none'),
     'Whether clients show a certificate. One that is shown and not signed by an authority in ca is always refused.',
   ),
+  psk_file: setting(
+    z.string().min(1).optional(),
+    'A file of pre-shared keys (TLS-PSK) as Mosquitto reads it: identity:key on each line, the key in hexadecimal digits. With it cert and key are optional. It is read every 30 seconds.',
+  ),
   min_version: setting(z.enum(['1.2', '1.3']).prefault('1.2'), 'The oldest version of TLS that is spoken.'),
 };
 

@@ -310,6 +310,7 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
     order,
     passwordFile: auth.password_file,
     certificate: certificate === 'none' ? undefined : certificate,
+    psk: auth.psk_username === 'none' ? undefined : auth.psk_username,
     jwt: hasKeys
       ? {
           jwksUrl: jwt.jwks_url,
@@ -370,6 +371,7 @@ function tlsOf({
   key,
   ca,
   crl,
+  psk_file,
   client_certificate,
   min_version,
 }: Config['mqtt']['listeners']['tls']): Extract<ListenerOptions, { kind: 'tls' }>['tls'] {
@@ -377,6 +379,7 @@ function tlsOf({
     certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // as many keys: contradictions.ts
     ca,
     crl,
+    pskFile: psk_file,
     clientCertificate: client_certificate,
     minVersion: `TLSv${min_version}`,
   };

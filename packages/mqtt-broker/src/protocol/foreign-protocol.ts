@@ -1,0 +1,17 @@
+// Recognizes what else than MQTT arrives at a port, so that the log can name the mistake.
+
+const PROXY =
+  'it sends a header of the PROXY protocol: add the address of the load balancer to proxy_protocol of this listener';
+const HTTP = 'it speaks HTTP or WebSocket, and this port is for plain MQTT: use the port of the ws or wss listener';
+
+/** Enough for every signature below. */
+const START_BYTES = 16;
+
+/** Says what a connection with these first bytes speaks, and what to do; undefined when it is not recognized. */
+export function foreignProtocolOf(
+  bytes: Buffer,
+): { readonly kind: 'proxy' | 'http'; readonly why: string } | undefined {
+  const start = bytes.toString('latin1', 0, START_BYTES);
+  if (start.startsWith('PROXY ') || start.startsWith('\r\n\r\n\0\r\nQUIT\n')) return { kind: 'proxy', why: PROXY };
+  return /^(GET|HEAD|POST|PUT|OPTIONS|PRI) /.test(start) ? { kind: 'http', why: HTTP } : undefined;
+}

@@ -1,0 +1,15 @@
+import { expect, it } from '@jest/globals';
+import { parsePskFile } from './pre-shared-keys.js';
+
+it('reads identities with keys, comments, blank lines and Windows line ends', () => {
+  const keys = parsePskFile('# fleet\r\n\r\npump:00DEADbeef \r\naa:bb:0c:1234', 'keys');
+  expect([...keys].map(([identity, key]) => [identity, key.toString('hex')])).toEqual([
+    ['pump', '00deadbeef'],
+    ['aa:bb:0c', '1234'],
+  ]);
+});
+
+it.each(['c0ffee', ':c0ffee', 'b:', 'b:c0ffee1', 'b:0xc0ffee', `b:${'c0ffee'.repeat(90)}`, 'a:c0ffee', 'b\tc:c0ffee'])(
+  'refuses the line %#, and does not print its key',
+  (line) => expect(() => parsePskFile(`a:00\n${line}`, 'keys')).toThrow(/^keys:2: (?!.*c0ffee)/),
+);

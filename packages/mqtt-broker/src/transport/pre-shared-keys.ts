@@ -1,0 +1,84 @@
+// TLS with pre-shared keys (RFC 4279, RFC 8446 §2.2), from a file in the form of Mosquitto's psk_file:
+//
+//   identity:key      one on each line; the key in hexadecimal digits. A line that begins with # is a comment
+//
+//   - An identity counts only if the handshake has used its key. In TLS 1.3 a client may offer an identity and then
+//     complete the handshake with the certificate of the server, without knowing the key.
+//   - Sessions are not resumed: a resumed one names no identity, and would outlive the removal of its key.
+
+import { constants } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { DEFAULT_CIPHERS, type SecureContextOptions, type TLSSocket } from 'node:tls';
+import { MqttError } from '../protocol/errors.js';
+import { quoted } from '../protocol/quoted.js';
+
+/** OpenSSL takes no longer identity, and every version of it a key of this length. */
+const IDENTITY_BYTES_MAX = 256;
+const KEY_BYTES_MAX = 256;
+
+export type PreSharedKeys = ReadonlyMap<string, Buffer>;
+
+/**
+ * Suites that work with such keys come first, or a client that also takes certificates would get the certificate. In
+ * TLS 1.3 these are the suites with SHA-256. The default list of Node excludes PSK.
+ */
+export const PSK_CONTEXT: SecureContextOptions = {
+  ciphers: [
+    ...['TLS_AES_128_GCM_SHA256', 'TLS_CHACHA20_POLY1305_SHA256', 'kECDHEPSK+HIGH', 'kPSK+HIGH'],
+    ...DEFAULT_CIPHERS.split(':').filter((name) => name !== '!PSK'),
+  ].join(':'),
+  secureOptions: constants.SSL_OP_NO_TICKET,
+};
+
+/** Errors: INVALID_OPTION, with file and line and never with a key. */
+export function parsePskFile(text: string, file: string): PreSharedKeys {
+  const keys = new Map<string, Buffer>();
+  for (const [index, untrimmed] of text.split('\n').entries()) {
+    const line = untrimmed.trim();
+    if (line === '' || line.startsWith('#')) continue;
+    const refused = (why: string) => new MqttError('INVALID_OPTION', `${file}:${index + 1}: ${why}`);
+    const colon = line.lastIndexOf(':'); // an identity may be a MAC address
+    const [identity, key] = [line.slice(0, Math.max(colon, 0)).trim(), line.slice(colon + 1).trim()];
+    if (identity === '') throw refused('not identity:key');
+    if (Buffer.byteLength(identity) > IDENTITY_BYTES_MAX || /\p{Cc}/u.test(identity))
+      throw refused(`an identity has at most ${IDENTITY_BYTES_MAX} bytes, and no control characters`);
+    if (key.length > 2 * KEY_BYTES_MAX || !/^([0-9a-f]{2})+$/i.test(key))
+      throw refused(`a key is 1 to ${KEY_BYTES_MAX} pairs of hexadecimal digits, as from: openssl rand -hex 32`);
+    if (keys.has(identity)) throw refused('an earlier line has the same identity: remove one of them');
+    keys.set(identity, Buffer.from(key, 'hex'));
+  }
+  return keys;
+}
+
+/** The identity that a socket has offered last. */
+const offers = new WeakMap<Socket, { readonly identity: string; readonly isKnown: boolean }>();
+
+/** The `pskCallback` of a server. */
+export function keyFor(keys: PreSharedKeys, socket: TLSSocket, identity: string): Buffer | null {
+  const key = keys.get(identity);
+  offers.set(socket, { identity, isKnown: key !== undefined });
+  return key ?? null;
+}
+
+/** The identity whose key a completed handshake has proved. */
+export function pskIdentityOf(socket: TLSSocket): string | undefined {
+  const offer = offers.get(socket);
+  if (offer?.isKnown !== true) return undefined;
+  // OpenSSL reports a handshake of TLS 1.3 with a key as resumed.
+  const isUsed =
+    socket.getProtocol() === 'TLSv1.3' ? socket.isSessionReused() : socket.getCipher().standardName.includes('_PSK_');
+  return isUsed ? offer.identity : undefined;
+}
+
+const WRONG_KEY = ['ERR_SSL_DECRYPTION_FAILED_OR_BAD_RECORD_MAC', 'ERR_SSL_BINDER_DOES_NOT_VERIFY'];
+
+/** The log line for a handshake that failed with this code because of its key; undefined for other causes. */
+export function pskFailureOf(socket: Socket, code = ''): string | undefined {
+  const offer = offers.get(socket);
+  if (offer === undefined) return undefined;
+  const identity = quoted(offer.identity);
+  if (!offer.isKnown) return `a client was refused: its PSK identity ${identity} is not in psk_file`;
+  return WRONG_KEY.includes(code)
+    ? `a client was refused: it has a wrong key for the PSK identity ${identity}`
+    : undefined;
+}
