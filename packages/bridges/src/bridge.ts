@@ -14,6 +14,9 @@ export interface OpenSession {
   readonly ended: Promise<BridgeError>;
   /** Whether something was sent that the other side has not answered. */
   readonly isWaiting: boolean;
+  /** Why some messages are being retried, and when next. */
+  readonly stalled?: { readonly why: string; readonly untilMs: number } | undefined;
+  retryNow?(): void;
   close(why: string): void;
 }
 
@@ -53,6 +56,8 @@ export class Bridge {
   readonly #ended = new AbortController();
   readonly #running: Promise<void>;
   #state: BridgeState = { kind: 'elsewhere' };
+  #session: OpenSession | undefined;
+  #retried = new AbortController();
   #waitMs: number = WAIT_MS.first;
   #failedSinceMs: number | undefined;
   /** When the log last had each reason of the failures that go on. */
@@ -67,7 +72,14 @@ export class Bridge {
   }
 
   get state(): BridgeState {
-    return this.#state;
+    const stalled = this.#session?.stalled;
+    return stalled === undefined ? this.#state : { kind: 'waiting', ...stalled };
+  }
+
+  /** Ends the wait for the next attempt. */
+  retryNow(): void {
+    this.#session?.retryNow?.();
+    this.#retried.abort();
   }
 
   /** Messages that were not acknowledged stay with the broker. */
@@ -95,6 +107,7 @@ export class Bridge {
     try {
       const session = await open(this, signal);
       const sinceMs = clock.now();
+      this.#session = session;
       this.#state = { kind: 'connected' };
       if (this.#failedSinceMs === undefined) this.#deps.logger.info({ bridge: this.name }, 'a bridge is connected');
       end = await this.#untilEnd(session, sinceMs, signal);
@@ -102,6 +115,7 @@ export class Bridge {
     } catch (error) {
       end = error;
     }
+    this.#session = undefined;
     if (end !== 'outdated' && !signal.aborted && this.#deps.isOwner()) await this.#wait(end, signal);
   }
 
@@ -148,7 +162,8 @@ export class Bridge {
     const waitMs = isHeld ? HELD_MS : Math.max(this.#waitMs, askedMs);
     this.#state = { kind: isHeld ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
     this.#onFailure(why, waitMs);
-    await pause(clock, waitMs, signal);
+    this.#retried = new AbortController();
+    await pause(clock, waitMs, AbortSignal.any([signal, this.#retried.signal]));
   }
 
   #isTakenAgain(): boolean {

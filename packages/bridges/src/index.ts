@@ -2,7 +2,7 @@ export { Bridge, type BridgeState } from './bridge.js';
 export type { BridgeNumbers } from './contract/bridge-numbers.js';
 export type { QueueRecord, QueueRecords } from './contract/queue-records.js';
 export { type Routed, Routes } from './contract/routes.js';
-export type { Sink, SinkMessage, SinkWork } from './contract/sink.js';
+export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
 export { importMosquitto, includedBy, type MosquittoFile } from './import/mosquitto.js';
 export type { OwnBroker } from './link/own-session.js';

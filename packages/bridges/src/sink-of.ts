@@ -20,6 +20,7 @@ export interface SinkSettings extends TlsFiles {
   readonly password?: string | undefined;
   /** Of a web server. */
   readonly batch?: number | undefined;
+  readonly concurrency?: number | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Of a database. */
   readonly table?: string | undefined;
@@ -79,7 +80,18 @@ export function sinkOf(
   settings: SinkSettings,
   { reader, clock }: { readonly reader: string; readonly clock: Clock },
 ): Sink {
-  const { username, password = '', batch = 1, headers = {}, table = '', columns = {}, ca, cert, key } = settings;
+  const {
+    username,
+    password = '',
+    batch = 1,
+    concurrency = 1,
+    headers = {},
+    table = '',
+    columns = {},
+    ca,
+    cert,
+    key,
+  } = settings;
   const [first = ''] = settings.url;
   const tls = { ca, cert, key };
   if (targetOf(first) === 'Kafka')
@@ -95,7 +107,8 @@ export function sinkOf(
   const url = new URL(first);
   if (username !== undefined) url.username = encodeURIComponent(username);
   if (settings.password !== undefined) url.password = encodeURIComponent(password);
-  if (targetOf(first) === 'web server') return new WebhookSink({ url: url.href, batch, headers, ...tls }, clock);
+  if (targetOf(first) === 'web server')
+    return new WebhookSink({ url: url.href, batch, concurrency, headers, ...tls }, clock);
   return new PostgresSink({ url: url.href, table, columns, reader, ...tls });
 }
 

@@ -171,6 +171,8 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const refused = new LimitedLog(clock, logger, { level: 'warn' });
   const onRefused = (topic: string, why: string) =>
     refused.say({ bridge: name, topic }, `a message is refused: ${why}`);
+  const stalled = new LimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
+  const onStalled = (why: string) => stalled.say({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
   const session = { clock, onRefused, broker };
   const makeSink = deps.sinkOf ?? sinkOf;
   let current: Queue | undefined;
@@ -186,7 +188,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
       if (urls.every(isBrokerUrl))
         return await MqttSession.open(reading, { ...session, numbers, history, dial: deps.dial ?? dial }, signal);
       const sink = makeSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
-      return await SinkSession.open(reading, { ...session, numbers, sink }, signal);
+      return await SinkSession.open(reading, { ...session, numbers, sink, onStalled }, signal);
     },
   });
 }

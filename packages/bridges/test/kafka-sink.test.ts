@@ -10,7 +10,7 @@ import { beginLogin } from '../src/kafka/requests.js';
 import { dialSocket } from '../src/mqtt/dial.js';
 import { checkSink } from '../src/sink-of.js';
 import { hasKafkaMock, KafkaMock } from './kafka-mock.js';
-import { sinkMessage, write } from './sink-message.js';
+import { attempt, sinkMessage, write } from './sink-message.js';
 
 /** For waits of many seconds. */
 const SPEED = 20;
@@ -94,12 +94,17 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
   it('gets all messages of a topic in their order while its servers change', async () => {
     await kafka.do('create plant 5');
     const sink = sinkTo();
-    await write(sink, numbered(0, 100));
+    const writeAll = async (batch: ReturnType<typeof numbered>) => {
+      const { deferred } = await attempt(sink, batch);
+      const again = batch.filter((_, index) => deferred.some(([at]) => at === index));
+      if (again.length > 0) await writeAll(again);
+    };
+    await writeAll(numbered(0, 100));
     await kafka.do('fail 0 6 7 19'); // of three servers each refuses once
-    await write(sink, numbered(100, 100));
+    await writeAll(numbered(100, 100));
     await kafka.do('down 1');
     for (const partition of [0, 1, 2, 3, 4]) await kafka.do(`lead plant ${partition} 2`);
-    await write(sink, numbered(200, 100));
+    await writeAll(numbered(200, 100));
     await kafka.do('up 1');
     expect(await valuesOf('plant', 300)).toEqual(expected(300));
   });
@@ -138,7 +143,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     expect(await write(sinkTo([], fastClock), batch)).toEqual(
       new Map([[0, expect.stringContaining('the topic missing of Kafka')]]),
     );
-    await expect(write(sinkTo(['missing'], fastClock), batch)).rejects.toMatchObject({ code: 'UNREACHED' });
+    await expect(write(sinkTo(['missing'], fastClock), batch)).rejects.toThrow('deferred: the topic missing');
     await expect(sinkTo(['missing'], fastClock).check()).rejects.toThrow(
       'the topic missing of Kafka is unknown: create it',
     );

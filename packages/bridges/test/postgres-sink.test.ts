@@ -1,10 +1,16 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { hasPostgres, PostgresServer } from '../../storage-adapter/test/postgres-server.js';
-import { SilentWay, skipAloud } from '../../storage-adapter/test/servers.js';
+import { SilentWay, skipAloud, until } from '../../storage-adapter/test/servers.js';
 import { BridgeError } from '../src/index.js';
+import { connectionOptions } from '../src/postgres/connection-options.js';
 import { PostgresSink } from '../src/postgres/postgres-sink.js';
-import { sinkMessage, write } from './sink-message.js';
+import { attempt, sinkMessage, write } from './sink-message.js';
+import { TwoBrokers } from './two-brokers.js';
 
 const columns = { time: `\${time}`, device: `\${1}`, celsius: `\${json.room.celsius}` };
 /** Messages of a stream, numbered from `first` on. */
@@ -112,6 +118,107 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     ]);
   });
 
+  it.each([
+    ['another shard', { shard: 2 }],
+    ['a later time', { publishedAtMs: Date.UTC(2026, 0, 3) }],
+  ])('takes messages whose offsets it has, if they have %s', async (_, differing) => {
+    await write(sinkTo(), numbered(0, 10));
+    await write(
+      sinkTo(),
+      numbered(0, 4).map((message) => ({ ...message, ...differing })),
+    );
+    expect([await rows(), await sinkTo().place('sensors/#')]).toEqual([[{ rows: 14 }], 4]);
+  });
+
+  it('knows the backlog of a former stream when it comes again', async () => {
+    await write(sinkTo(), [...numbered(0, 5), sinkMessage('{}', { offset: 0, shard: 2 })]);
+    await write(sinkTo(), numbered(3, 2));
+    expect(await rows()).toEqual([{ rows: 6 }]);
+  });
+
+  it('shares its checkpoint with earlier versions', async () => {
+    await write(sinkTo(), numbered(0, 10));
+    await server.ask(`UPDATE robustmq_places SET next = 15 WHERE reader = 'edge/history' AND next = 10`);
+    const later = numbered(10, 10).map((message) => ({ ...message, publishedAtMs: Date.UTC(2026, 0, 3) }));
+    await write(sinkTo(), later);
+    expect(await rows()).toEqual([{ rows: 15 }]);
+    await server.ask(`DELETE FROM robustmq_places WHERE reader <> 'edge/history'`);
+    const ofEmptyStream = sinkTo();
+    expect(await ofEmptyStream.place('sensors/#', async function* () {})).toBeUndefined();
+    await write(ofEmptyStream, numbered(0, 3));
+    expect(await rows()).toEqual([{ rows: 18 }]);
+  });
+
+  it('takes no batch after its checkpoint has disappeared, and resumes at its first row', async () => {
+    const sink = sinkTo();
+    await write(sink, numbered(5, 10));
+    await server.ask('TRUNCATE readings, robustmq_places');
+    await expect(write(sink, numbered(15, 1))).rejects.toThrow('as after a restore');
+    expect([await rows(), await sinkTo().place('sensors/#')]).toEqual([[{ rows: 0 }], 5]);
+  });
+
+  it('gets what a restored backup lacks, each time and without a new message', async () => {
+    await using two = await TwoBrokers.start({ edge: { engine: { streams: ['all sensors/#'] } } });
+    await two.startBridge({ url: [server.url], out: ['sensors/#'], table: 'readings', columns });
+    const device = await two.edge.connect();
+    const arrived = (count: number) =>
+      until(async () => {
+        await two.advance(1000);
+        return isDeepStrictEqual(await rows(), [{ rows: count }]);
+      });
+    const publish = (count: number) => {
+      for (let n = 0; n < count; n++) device.publish({ topicName: 'sensors/a', payload: '{}', qos: 1 });
+    };
+    publish(3);
+    await arrived(3);
+    await server.ask('CREATE TABLE old_rows AS TABLE readings; CREATE TABLE old_places AS TABLE robustmq_places');
+    publish(4);
+    for (let round = 0; round < 3; round++) {
+      await arrived(7);
+      await server.ask(`TRUNCATE robustmq_places, readings; INSERT INTO readings TABLE old_rows;
+        INSERT INTO robustmq_places TABLE old_places`);
+    }
+    await arrived(7);
+  });
+
+  const trigger = (action: string, kind = 'TRIGGER no_sevens BEFORE INSERT ON readings') =>
+    `CREATE OR REPLACE FUNCTION inspect() RETURNS trigger LANGUAGE plpgsql AS
+      $$ BEGIN IF NEW.celsius = 7 THEN ${action}; END IF; RETURN NEW; END $$;
+     CREATE ${kind} FOR EACH ROW EXECUTE FUNCTION inspect()`;
+
+  it.each([
+    [trigger(`RAISE 'no' USING ERRCODE = 'ZZ001'`), 'no (trigger no_sevens, SQLSTATE ZZ001)'],
+    [trigger(`RAISE 'no'`, 'CONSTRAINT TRIGGER late AFTER INSERT ON readings INITIALLY DEFERRED'), 'trigger late'],
+    [
+      `CREATE ROLE tenant LOGIN; GRANT ALL ON readings TO tenant; GRANT CREATE ON SCHEMA public TO tenant;
+       ALTER TABLE readings ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON readings USING (celsius <> 7)`,
+      'row-level security',
+    ],
+  ])('refuses only the row that a trigger or a policy rejects: %#', async (setup, why) => {
+    await server.ask(setup);
+    const sink = sinkTo(setup.includes('tenant') ? { url: server.url.replace('postgres@', 'tenant@') } : {});
+    expect(await write(sink, numbered(0, 8))).toEqual(new Map([[7, expect.stringContaining(why)]]));
+    expect(await rows()).toEqual([{ rows: 7 }]);
+  });
+
+  it.each([
+    [trigger('INSERT INTO audit VALUES (1)'), 'relation "audit" does not exist (trigger no_sevens'],
+    [
+      `DROP TABLE readings; CREATE TABLE readings (time timestamptz, device text, celsius int) PARTITION BY RANGE (celsius);
+       CREATE TABLE low PARTITION OF readings FOR VALUES FROM (0) TO (7);
+       CREATE TABLE high PARTITION OF readings FOR VALUES FROM (8) TO (99)`,
+      'no partition',
+    ],
+  ])('defers a row for which the table may be at fault, until a later row is accepted: %#', async (setup, text) => {
+    await server.ask(setup);
+    const sink = sinkTo();
+    const why = expect.stringContaining(text);
+    expect(await attempt(sink, numbered(0, 8))).toEqual({ refused: [], deferred: [[7, { why }]] });
+    expect(await sinkTo().place('sensors/#')).toBe(7);
+    expect(await write(sink, numbered(7, 2))).toEqual(new Map([[0, why]]));
+    expect(await rows()).toEqual([{ rows: 8 }]);
+  });
+
   it('is looked at without a change there', async () => {
     expect(await sinkTo().check()).toEqual([expect.stringMatching(/^the database lets the bridge in/)]);
     await expect(sinkTo({ table: 'nowhere' }).check()).rejects.toThrow('relation "nowhere" does not exist');
@@ -137,5 +244,23 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     await expect(writeTo({ columns: { speed: `\${json}` } })).rejects.toThrow('column "speed"');
     await expect(writeTo({ url: 'postgres://127.0.0.1:1/x' })).rejects.toThrow('ECONNREFUSED');
     expect(() => sinkTo({ columns: { a: `\${jsn.a}` } })).toThrow(/the column a cannot be filled: \$\{jsn.a\}/);
+  });
+});
+
+const directory = mkdtempSync(join(tmpdir(), 'postgres-ca-'));
+const ca = join(directory, 'ca.pem');
+writeFileSync(ca, `${rootCertificates[0]}\n`);
+afterAll(() => rmSync(directory, { recursive: true }));
+
+it.each([
+  ['', {}],
+  ['&sslmode=require', {}],
+  ['&ssl=true&sslrootcert=/elsewhere', {}],
+  ['&sslmode=no-verify', { rejectUnauthorized: false }],
+  ['&sslmode=verify-ca&uselibpqcompat=true', { checkServerIdentity: expect.any(Function) }],
+])('the setting ca counts beside the TLS parameters "%s"', async (query, more) => {
+  expect(await connectionOptions(`postgres://db/plant?options=x${query}`, { ca })).toEqual({
+    connectionString: 'postgres://db/plant?options=x',
+    ssl: { ca: expect.anything(), ...more },
   });
 });

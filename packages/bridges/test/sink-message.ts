@@ -15,18 +15,20 @@ export const sinkMessage = (payload: string | Buffer, more = {}) => ({
   ...more,
 });
 
-/** Returns what the target refuses, which a bridge would keep. */
-export async function write(
+/** One write, with what the target refuses and defers. */
+export async function attempt(
   sink: Sink,
   batch: readonly SinkMessage[],
   signal: AbortSignal = new AbortController().signal,
 ) {
-  let kept: ReadonlyMap<number, string> | undefined;
-  await sink.write(batch, {
-    signal,
-    keepRefused: async (refused) => {
-      kept = refused;
-    },
-  });
-  return kept;
+  const refused: [number, string][] = [];
+  const deferred = await sink.write(batch, { signal, keepRefused: async (some) => void refused.push(...some) });
+  return { refused, deferred: [...(deferred ?? [])] };
+}
+
+/** Returns what the target refuses, which a bridge would keep. Throws if it defers a message. */
+export async function write(sink: Sink, batch: readonly SinkMessage[], signal?: AbortSignal) {
+  const { refused, deferred } = await attempt(sink, batch, signal);
+  if (deferred[0] !== undefined) throw new Error(`deferred: ${deferred[0][1].why}`);
+  return new Map(refused);
 }

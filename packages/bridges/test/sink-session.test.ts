@@ -117,6 +117,84 @@ describe('messages for a target that is no broker', () => {
     expect(sink.batches.flat().slice(refused)).toEqual(all.slice(refused));
   });
 
+  /** A target that takes messages one by one, and defers those for which `fails` holds. */
+  const concurrent = async (fails: (payload: string) => boolean) => {
+    const accepted: string[] = [];
+    const gate = { open: Promise.resolve(), inFlight: 0 };
+    const { two } = await start({
+      batchMax: 1,
+      concurrency: 2,
+      write: async (batch) => {
+        const payload = batch.map(text).join();
+        gate.inFlight++;
+        await gate.open;
+        gate.inFlight--;
+        if (fails(payload)) return new Map([[0, { why: 'status 500', isSuspect: true }]]);
+        accepted.push(payload);
+        return new Map();
+      },
+      close: async () => {},
+    });
+    const device = await two.edge.connect();
+    const publish = async (...payloads: string[]) => {
+      for (const payload of payloads) device.publish({ topicName: `alarms/${payload[0]}`, payload, qos: 1 });
+      await two.idle();
+    };
+    const pass = async (seconds: number) => {
+      for (let second = 0; second < seconds; second++) await two.advance(1000);
+    };
+    return { two, accepted, gate, publish, pass };
+  };
+
+  it('are in flight together for different topics, and in order within a topic', async () => {
+    const { two, accepted, gate, publish } = await concurrent(() => false);
+    await using _ = two;
+    let open = () => {};
+    gate.open = new Promise((resolve) => {
+      open = resolve;
+    });
+    await publish('a1', 'a2');
+    expect(gate.inFlight).toBe(1);
+    await publish('b1', 'c1', 'b2');
+    expect(gate.inFlight).toBe(2);
+    open();
+    await two.idle();
+    expect(accepted.sort((one, other) => one.charCodeAt(0) - other.charCodeAt(0))).toEqual([
+      'a1',
+      'a2',
+      'b1',
+      'b2',
+      'c1',
+    ]);
+  });
+
+  it('pass a deferred topic, which is reported and loses nothing', async () => {
+    let isDown = true;
+    const { two, accepted, publish, pass } = await concurrent((payload) => isDown && payload.startsWith('a'));
+    await using _ = two;
+    await publish('a1', 'b1', 'a2', 'b2');
+    expect(accepted).toEqual(['b1', 'b2']);
+    await pass(60);
+    expect(two.bridge.state).toMatchObject({
+      kind: 'waiting',
+      why: expect.stringMatching(/^status 500; .* alarms\/a of/),
+    });
+    isDown = false;
+    two.bridge.retryNow();
+    await two.idle();
+    expect(accepted).toEqual(['b1', 'b2', 'a1', 'a2']);
+    expect([two.bridge.state.kind, two.bridge.numbers.refused]).toEqual(['connected', 0]);
+  });
+
+  it('are dead letters if they keep failing while later ones of their topic succeed', async () => {
+    const { two, accepted, publish, pass } = await concurrent((payload) => payload === 'a2');
+    await using _ = two;
+    await publish('a1', 'a2', 'a3', 'a4');
+    await pass(45);
+    expect(accepted).toEqual(['a1', 'a3', 'a4']);
+    expect(two.bridge.numbers).toMatchObject({ sent: 3, refused: 1 });
+  });
+
   it('have their numbers in a stream, and come once where filters overlap', async () => {
     const sink = new MemorySink();
     const { two, publish } = await start(sink, { out: ['alarms/+', '+/a'], streams: ['all #'] });

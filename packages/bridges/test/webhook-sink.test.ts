@@ -1,9 +1,10 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { ManualClock } from '@robustmq/stdx/clock';
+import { ManualClock, systemClock } from '@robustmq/stdx/clock';
+import { scanJson } from '../src/webhook/large-json.js';
 import { WebhookSink } from '../src/webhook/webhook-sink.js';
-import { sinkMessage, write } from './sink-message.js';
+import { attempt, sinkMessage, write } from './sink-message.js';
 
 interface Heard {
   readonly headers: IncomingMessage['headers'];
@@ -19,7 +20,7 @@ describe('a web server as a target', () => {
   let url: string;
   const sinks: WebhookSink[] = [];
   const sinkOf = (more = {}) => {
-    const sink = new WebhookSink({ url, batch: 1, headers: {}, ...more }, clock);
+    const sink = new WebhookSink({ url, batch: 1, concurrency: 16, headers: {}, ...more }, clock);
     sinks.push(sink);
     return sink;
   };
@@ -63,7 +64,7 @@ describe('a web server as a target', () => {
     ]);
     expect(heard[0]?.headers).toMatchObject({
       authorization: `Basic ${Buffer.from('ann:p@ss').toString('base64')}`,
-      'idempotency-key': 'history-7',
+      'idempotency-key': '"history-7"',
       'mqtt-time': '2026-01-02T03:04:05.678Z',
       'mqtt-topic': 'k%C3%BCche/ alarm',
       'x-key': 'abc',
@@ -98,8 +99,6 @@ describe('a web server as a target', () => {
     [503, { 'retry-after': '999999' }, 600_000, /status 503/],
     [429, {}, undefined, /status 429/],
     [500, { 'retry-after': 'soon' }, undefined, /status 500/],
-    [425, {}, undefined, /status 425/],
-    [408, {}, undefined, /status 408/],
     [401, {}, undefined, /check the login/],
     [302, { location: '/new' }, undefined, /sends to another address/],
   ])('is asked again after status %d with %j', async (status, headers, afterMs, why) => {
@@ -107,6 +106,49 @@ describe('a web server as a target', () => {
     const writing = write(sinkOf(), [sinkMessage('x')]);
     await expect(writing).rejects.toMatchObject({ code: 'UNREACHED', message: expect.stringMatching(why), afterMs });
     expect(heard).toHaveLength(1);
+  });
+
+  it.each([408, 425, 500, 502, 503, 504])('defers a message after status %d', async (status) => {
+    answer = () => [status];
+    expect(await attempt(sinkOf(), [sinkMessage('x')])).toEqual({
+      refused: [],
+      deferred: [[0, { why: `status ${status}`, isSuspect: status === 500 }]],
+    });
+  });
+
+  it('accepts the messages of a batch that precede one for which it fails', async () => {
+    answer = (one) => [idsOf(one).includes('5') ? 500 : 200];
+    const batch = Array.from({ length: 8 }, (_, n) => sinkMessage('{}', { id: String(n) }));
+    expect((await attempt(sinkOf({ batch: 8 }), batch)).deferred.map(([index]) => index)).toEqual([5, 6, 7]);
+  });
+
+  it('refuses a message with status 409, unless an earlier request may be in progress', async () => {
+    const sink = sinkOf();
+    const order = [sinkMessage('order')];
+    answer = () => [504];
+    await attempt(sink, order);
+    answer = () => [409];
+    await expect(write(sink, order)).rejects.toThrow('deferred: status 409');
+    await expect(write(sink, [sinkMessage('x', { isRepeated: true })])).rejects.toThrow('deferred: status 409');
+    expect(await write(sink, [sinkMessage('new')])).toEqual(new Map([[0, 'status 409']]));
+    clock.advance('5m');
+    expect(await write(sink, order)).toEqual(new Map([[0, 'status 409']]));
+  });
+
+  it('gets large payloads of a batch whole, though they are encoded in portions', async () => {
+    const text = '\0ä"€'.repeat(30_000);
+    const bytes = Buffer.alloc(200_001, 0xfe);
+    const sink = new WebhookSink({ url, batch: 3, concurrency: 1, headers: {} }, systemClock);
+    sinks.push(sink);
+    await write(
+      sink,
+      [text, JSON.stringify([text]), bytes].map((payload) => sinkMessage(payload)),
+    );
+    expect(JSON.parse(String(heard[0]?.body))).toMatchObject([
+      { payload: text },
+      { payload: [text] },
+      { base64: bytes.toString('base64') },
+    ]);
   });
 
   it('is asked again when it does not answer in time, and can tell the repetition', async () => {
@@ -120,7 +162,7 @@ describe('a web server as a target', () => {
     await expect(writing).rejects.toThrow('no answer within 30 s');
     answer = () => [200];
     await write(sink, [sinkMessage('x')]);
-    expect(heard.map(({ headers }) => headers['idempotency-key'])).toEqual(['history-7', 'history-7']);
+    expect(heard.map(({ headers }) => headers['idempotency-key'])).toEqual(['"history-7"', '"history-7"']);
     expect(clock.pendingTimers).toBe(0);
   });
 
@@ -153,4 +195,36 @@ describe('a web server as a target', () => {
     stop.abort();
     await expect(writing).rejects.toThrow(/abort/i);
   });
+});
+
+it('a payload is JSON exactly if JSON.parse takes it', () => {
+  const parts = [
+    '{',
+    '}',
+    '[',
+    ']',
+    ',',
+    ':',
+    '"a"',
+    '1',
+    '{"a":',
+    '"\\u12"',
+    '-0.5e+1',
+    '01',
+    ' ',
+    'null',
+    '"',
+    '"\\""',
+  ];
+  const parses = (text: string) => {
+    try {
+      JSON.parse(text);
+      return true;
+    } catch {
+      return false;
+    }
+  };
+  const longer = (texts: string[]) => texts.flatMap((text) => ['', ...parts].map((part) => text + part));
+  const texts = [...longer(longer(longer(['']))), '[1,]', '{"a":1,}', '{"a":[1,{"b":null}],"c":2}', '[[1]}', '"\n"'];
+  expect(texts.filter((text) => scanJson(Buffer.from(text)).next().value !== parses(text))).toEqual([]);
 });

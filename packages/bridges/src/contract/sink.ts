@@ -2,6 +2,7 @@
 // its broker, hands them to the sink in batches, and acknowledges them to the broker when the sink has written them.
 
 import type { Properties } from '@robustmq/mqtt-broker/client';
+import type { ReadStream } from './read-stream.js';
 
 export interface SinkMessage {
   /** A repetition has the id of the message that it repeats, and no other message has it. */
@@ -22,6 +23,10 @@ export interface SinkMessage {
   readonly publishedAtMs: number;
   /** The number of the message in its stream; undefined where no stream keeps the topic. */
   readonly offset: number | undefined;
+  /** The shard that `offset` counts in: each stream has its own. */
+  readonly shard?: number | undefined;
+  /** Whether the target may have been sent this message before. */
+  readonly isRepeated?: boolean;
 }
 
 export interface SinkWork {
@@ -33,20 +38,43 @@ export interface SinkWork {
   readonly keepRefused: (refused: ReadonlyMap<number, string>) => Promise<void>;
 }
 
+/** Why the target has neither accepted nor refused a message. */
+export interface Deferral {
+  readonly why: string;
+  /** The least time until the next attempt, in milliseconds. */
+  readonly afterMs?: number | undefined;
+  /** The message itself may be the cause. It is refused if it keeps failing while a later one of its topic succeeds. */
+  readonly isSuspect?: boolean;
+}
+
+/** By index in the batch. */
+export type Deferrals = ReadonlyMap<number, Deferral>;
+
 export interface Sink {
   /** The largest batch that it takes. */
   readonly batchMax: number;
+  /**
+   * How many batches may be in flight; no two of them have messages of the same topic. With it, a deferred message
+   * delays only its own topic. Without it, the target gets all messages in one order, one batch at a time.
+   */
+  readonly concurrency?: number | undefined;
   /** Connects without writing, and says what it finds there. A target without it is first reached by write(). */
   check?(): Promise<string[]>;
+  /** Called instead of check() when a session begins, where that would fail for a fault of some messages only. */
+  connect?(): Promise<void>;
   /**
-   * Resolves when the other side keeps the batch. What it throws is tried again, for ever, and not before `afterMs` of
-   * a BridgeError have passed.
+   * Resolves when each message is stored, refused or deferred. Deferred messages come again, as the same objects. A
+   * sink that defers a message also defers those of the batch that must follow it. An exception ends the session: the
+   * whole batch comes again in the next one, and not before `afterMs` of a BridgeError have passed.
    */
-  write(batch: readonly SinkMessage[], work: SinkWork): Promise<void>;
+  // biome-ignore lint/suspicious/noConfusingVoidType: a sink that never defers need not return anything
+  write(batch: readonly SinkMessage[], work: SinkWork): Promise<Deferrals | void>;
   /**
    * Of a target that keeps its place in streams together with what it writes: the number of the first message that it
    * does not have yet. The bridge reads the stream of `filter` from there, and each message counts once.
    */
-  place?(filter: string): Promise<number | undefined>;
+  place?(filter: string, read?: ReadStream): Promise<number | undefined>;
+  /** Called now and then while there is nothing to write. An exception ends the session. */
+  probe?(signal: AbortSignal): Promise<void>;
   close(): Promise<void>;
 }

@@ -3,6 +3,14 @@
 /** Kafka has the records: they came a second time. */
 export const DUPLICATE = 46;
 
+export const UNKNOWN_TOPIC = 3;
+
+/** The topic does not exist, cannot exist, is internal to Kafka, or is closed to the user. */
+export const isUnwritable = (errorCode: number): boolean => [UNKNOWN_TOPIC, 17, 29].includes(errorCode);
+
+/** The sequence number is out of order, or the producer id is expired or unknown. */
+export const needsNewProducer = (errorCode: number): boolean => [45, 47, 49, 59].includes(errorCode);
+
 /** What Kafka says of records, and not of itself. */
 const REFUSALS: ReadonlyMap<number, string> = new Map([
   [10, 'the message is larger than the topic takes: see max.message.bytes of the topic'],
@@ -16,7 +24,7 @@ const FAILURES: ReadonlyMap<number, string> = new Map([
   [5, 'has no leader now'],
   [6, 'has another leader now'],
   [7, 'has replicas that do not answer in time'],
-  [17, 'has a name that Kafka does not take'],
+  [17, 'is internal, or has a name that Kafka does not take'],
   [19, 'has too few replicas in sync'],
   [20, 'has too few replicas in sync'],
   [29, 'is closed to the user of the bridge: let this user write there'],

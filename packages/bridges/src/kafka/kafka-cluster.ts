@@ -6,7 +6,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
-import { KafkaServer } from './kafka-server.js';
+import { ClosedByServer, KafkaServer } from './kafka-server.js';
 import { logIn, MECHANISMS, type Mechanism, type User } from './login.js';
 import type { ProducerId } from './record-batch.js';
 import {
@@ -35,6 +35,8 @@ export interface KafkaClusterDeps {
   readonly dial: (address: Address, tls: TlsFiles | undefined) => Promise<Duplex>;
 }
 
+const nameOf = ({ host, port }: Address): string => `${host} ${port}`;
+
 export class KafkaCluster {
   readonly #options: KafkaClusterOptions;
   readonly #deps: KafkaClusterDeps;
@@ -42,6 +44,9 @@ export class KafkaCluster {
   #servers: ReadonlyMap<number, Address> = new Map();
   /** That of the last login first. */
   #mechanisms: readonly Mechanism[] = MECHANISMS;
+  #metadataVersion: 1 | 4 = 1;
+  /** By address, when a server reads requests again after a quota was exceeded. */
+  readonly #throttledUntilMs = new Map<string, number>();
   #closedBecause: string | undefined;
 
   constructor(options: KafkaClusterOptions, deps: KafkaClusterDeps) {
@@ -51,8 +56,16 @@ export class KafkaCluster {
 
   /** Errors: UNREACHED, REFUSED. */
   async topics(names: readonly string[]): Promise<readonly Topic[]> {
-    const server = await this.#any();
-    const { servers, topics } = await server.ask(askForTopics(names));
+    const ask = async (version: 1 | 4) => {
+      const view = await (await this.#any()).ask(askForTopics(names, version));
+      this.#metadataVersion = version;
+      return view;
+    };
+    // Some implementations of the protocol lack version 4, and Kafka may drop those before it (KAFKA-18648).
+    const { servers, topics } = await ask(this.#metadataVersion).catch((error: unknown) => {
+      if (!(error instanceof ClosedByServer)) throw error;
+      return ask(this.#metadataVersion === 1 ? 4 : 1);
+    });
     this.#servers = servers;
     return topics;
   }
@@ -72,7 +85,19 @@ export class KafkaCluster {
     const address = this.#servers.get(leader);
     if (address === undefined) throw new BridgeError('UNREACHED', 'a partition of Kafka has no leader now');
     const server = await this.#connected(address);
-    return await server.ask(sendBatches(batches));
+    const { codes, throttleMs } = await server.ask(sendBatches(batches));
+    this.#throttledUntilMs.set(nameOf(address), this.#deps.clock.now() + throttleMs);
+    return codes;
+  }
+
+  /** For how long nothing may be sent to a leader, in milliseconds. */
+  throttleMsOf(leader: number): number {
+    const address = this.#servers.get(leader);
+    return address === undefined ? 0 : this.#throttleMs(nameOf(address));
+  }
+
+  #throttleMs(name: string): number {
+    return Math.max(0, (this.#throttledUntilMs.get(name) ?? 0) - this.#deps.clock.now());
   }
 
   close(why: string): void {
@@ -82,10 +107,12 @@ export class KafkaCluster {
 
   /** A server that is connected, or the first that can be reached. */
   async #any(): Promise<KafkaServer> {
-    for (const server of this.#open.values()) if (server.isOpen) return server;
+    for (const [name, server] of this.#open) if (server.isOpen && this.#throttleMs(name) === 0) return server;
     const failures = new Set<string>();
     for (const address of [...this.#options.addresses, ...this.#servers.values()]) {
       try {
+        // Kafka throttles a connection: a new one is read at once.
+        if (this.#throttleMs(nameOf(address)) > 0) this.#open.get(nameOf(address))?.close('it is throttled');
         return await this.#connected(address);
       } catch (error) {
         if (error instanceof BridgeError && error.code === 'REFUSED') throw error;
@@ -96,7 +123,7 @@ export class KafkaCluster {
   }
 
   async #connected(address: Address): Promise<KafkaServer> {
-    const name = `${address.host} ${address.port}`;
+    const name = nameOf(address);
     const known = this.#open.get(name);
     if (known?.isOpen) return known;
     const server = await this.#connect(address);

@@ -14,6 +14,9 @@ const ANSWER_MS_MAX = 30_000;
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 const CLIENT_ID = 'robustmq';
 
+/** The server has closed the connection, which is how Kafka rejects a request that it cannot read. */
+export class ClosedByServer extends BridgeError {}
+
 export class KafkaServer {
   readonly #stream: Duplex;
   readonly #clock: Clock;
@@ -28,8 +31,12 @@ export class KafkaServer {
     this.#stream = stream;
     this.#clock = clock;
     stream.on('data', (chunk: Buffer) => this.#onBytes(chunk));
-    stream.on('error', (error) => this.close(errorMessage(error)));
-    stream.on('close', () => this.close(this.#hasAnswered ? 'a server of Kafka has closed the connection' : NO_KAFKA));
+    stream.on('error', (error) => this.#end(new ClosedByServer('UNREACHED', errorMessage(error))));
+    stream.on('close', () =>
+      this.#end(
+        new ClosedByServer('UNREACHED', this.#hasAnswered ? 'a server of Kafka has closed the connection' : NO_KAFKA),
+      ),
+    );
   }
 
   get isOpen(): boolean {
@@ -67,8 +74,12 @@ export class KafkaServer {
   }
 
   close(why: string): void {
+    this.#end(new BridgeError('UNREACHED', why));
+  }
+
+  #end(why: BridgeError): void {
     if (this.#closedBecause !== undefined) return;
-    this.#closedBecause = new BridgeError('UNREACHED', why);
+    this.#closedBecause = why;
     this.#stream.destroy();
     this.#waiting?.reject(this.#closedBecause);
   }

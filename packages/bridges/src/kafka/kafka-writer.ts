@@ -1,166 +1,279 @@
 // Writes records to the partitions of a Kafka cluster, each partition in its order.
 //
 //   - A partition gets its next records when all replicas in sync have those before (acks=all).
-//   - Records that may have arrived are sent again under their old numbers, by which Kafka knows them. Another writer has
-//     another producer id: what it sends again is there twice.
+//   - An error defers the records of its partition and no others. They stay queued here: Kafka recognizes a repeated
+//     batch only if it has the same producer id, sequence number and length.
 //   - Of records that a partition refuses together halves are sent, until those are found that it does not take.
-//
-// Where a server fails, another one soon leads its partitions: the writer looks for that some times before it gives up.
 
+import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
+import type { Deferral } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
-import { DUPLICATE, whyFailed, whyRefused } from './answers.js';
+import { DUPLICATE, needsNewProducer, UNKNOWN_TOPIC, whyFailed, whyRefused } from './answers.js';
 import type { KafkaCluster } from './kafka-cluster.js';
+import { ClosedByServer } from './kafka-server.js';
+import type { KafkaTopics } from './kafka-topics.js';
+import { partitionOf } from './partition-of.js';
 import { encodeRecordBatch, type KafkaRecord, type ProducerId } from './record-batch.js';
+import { isTopicName } from './topic-names.js';
 
-export interface PartitionRecords<Kept extends KafkaRecord> {
+type Outcome =
+  | { readonly kind: 'written' }
+  | { readonly kind: 'refused'; readonly why: string }
+  | ({ readonly kind: 'deferred' } & Deferral);
+
+export interface Outgoing {
   readonly topic: string;
-  readonly partition: number;
-  /** Batches in their order. They leave the list when Kafka has answered for them. */
-  readonly batches: Kept[][];
+  readonly record: KafkaRecord;
+  readonly bytes: number;
+  isQueued: boolean;
+  outcome: Outcome | undefined;
 }
 
-/** Waits before another attempt, in milliseconds. A server that has ended is replaced within some seconds. */
-const AGAIN_MS = [100, 250, 500, 1000, 2000, 4000];
-/** No further attempt begins after so long: a server that hangs takes all this time for the first. */
-const ATTEMPTS_MS_MAX = 20_000;
-/** Waits for a topic that is unknown, in milliseconds: Kafka may be about to create it. */
-const CREATED_MS = [100, 250, 500, 1000];
-/** Topics whose partitions are remembered. */
-const REMEMBERED_MAX = 1000;
+interface Batch {
+  readonly records: Outgoing[];
+  bytes: number;
+  /** How often it was sent. From the first time on it does not change. */
+  attempts: number;
+  /** How often the server has closed the connection in response. */
+  closings: number;
+}
+
+interface Partition {
+  readonly topic: string;
+  readonly partition: number;
+  /** The number of the next record. */
+  sequence: number;
+  readonly batches: Batch[];
+}
+
+const WRITTEN: Outcome = { kind: 'written' };
+/** Unless configured otherwise a topic takes 1 MiB in one batch. */
+const BATCH_BYTES_MAX = 900 * 1024;
+/** Azure Event Hubs closes the connection for a request above 1,046,528 bytes. A larger record is sent alone. */
+const REQUEST_BYTES_MAX = 1_000_000;
+/** The headers of a batch and of its partition, and the name of its topic. */
+const BATCH_OVERHEAD_BYTES = 384;
+/** A record above the size of a request is refused when the server has closed the connection for it so often. */
+const CLOSINGS_MAX = 5;
+/** A longer throttle defers the records, so that other servers get theirs meanwhile. */
+const THROTTLE_WAIT_MS_MAX = 1000;
 /** Partitions whose records are numbered. With more of them the numbers begin anew, under another producer id. */
 const NUMBERED_MAX = 100_000;
 
 export class KafkaWriter {
   readonly #cluster: KafkaCluster;
+  readonly #topics: KafkaTopics;
   readonly #clock: Clock;
-  /** The server that leads each partition, by topic. */
-  readonly #leaders = new Map<string, readonly number[]>();
-  /** Topics that Kafka did not create while they were waited for. */
-  readonly #awaited = new Set<string>();
-  /** The number of the next record, by topic and partition. */
-  readonly #next = new Map<string, number>();
+  readonly #partitions = new Map<string, Partition>();
+  /** The partition of each record that an earlier write() has left in a queue. */
+  readonly #leftIn = new WeakMap<Outgoing, Partition>();
   #producer: ProducerId | undefined;
 
-  constructor(cluster: KafkaCluster, clock: Clock) {
+  constructor(cluster: KafkaCluster, topics: KafkaTopics, clock: Clock) {
     this.#cluster = cluster;
+    this.#topics = topics;
     this.#clock = clock;
   }
 
-  /** Undefined for a topic that find() has not found. */
-  partitionsOf(topic: string): number | undefined {
-    return this.#leaders.get(topic)?.length;
+  /** Errors: UNREACHED, REFUSED. */
+  async producerId(): Promise<ProducerId> {
+    if (this.#producer !== undefined && this.#partitions.size <= NUMBERED_MAX) return this.#producer;
+    this.#producer = await this.#cluster.producerId();
+    for (const [name, partition] of this.#partitions) {
+      partition.sequence = 0;
+      if (partition.batches.length === 0) this.#partitions.delete(name);
+    }
+    return this.#producer;
   }
 
-  /** Resolves with the topics that cannot be written to, and why. Errors: UNREACHED, REFUSED. */
-  async find(topics: Iterable<string>, signal?: AbortSignal): Promise<ReadonlyMap<string, string>> {
-    if (this.#leaders.size + this.#awaited.size > REMEMBERED_MAX) {
-      this.#leaders.clear();
-      this.#awaited.clear();
-    }
-    const wanted = new Set(topics);
-    for (let attempt = 0; ; attempt++) {
-      const missing = [...wanted].filter((topic) => !this.#leaders.has(topic));
-      const failed = missing.length === 0 ? new Map<string, string>() : await this.#look(missing);
-      const isKnown = [...failed.keys()].every((topic) => this.#awaited.has(topic));
-      const waitMs = isKnown ? undefined : CREATED_MS[attempt];
-      if (waitMs === undefined) {
-        for (const topic of failed.keys()) this.#awaited.add(topic);
-        return failed;
+  /** Gives each record its outcome. A deferred record may be written with a later call. Errors: REFUSED. */
+  async write(records: readonly Outgoing[], signal: AbortSignal): Promise<void> {
+    const open = records.filter(isOpen);
+    for (const record of open) record.outcome = undefined;
+    try {
+      const producer = await this.producerId();
+      const missing = await this.#topics.find([...new Set(open.map(({ topic }) => topic))].filter(isTopicName), signal);
+      const byLeader = new Map<number, Partition[]>();
+      for (const partition of this.#enqueue(open, missing)) {
+        const leader = this.#topics.leadersOf(partition.topic)?.[partition.partition];
+        if (leader === undefined) this.#onError(partition, missing.get(partition.topic) ?? UNKNOWN_TOPIC);
+        else if (byLeader.get(leader)?.push(partition) === undefined) byLeader.set(leader, [partition]);
       }
-      await pause(this.#clock, waitMs, signal);
-      signal?.throwIfAborted();
+      await Promise.all([...byLeader].map(([leader, some]) => this.#drain(leader, some, { producer, signal })));
+    } catch (error) {
+      const why = whyUnreached(error);
+      for (const record of open) record.outcome ??= { kind: 'deferred', why };
     }
+    signal.throwIfAborted();
   }
 
-  /** Resolves with the records that Kafka does not take, and why. Errors: UNREACHED, REFUSED. */
-  async write<Kept extends KafkaRecord>(
-    all: readonly PartitionRecords<Kept>[],
-    signal: AbortSignal,
-  ): Promise<ReadonlyMap<Kept, string>> {
-    const refused = new Map<Kept, string>();
-    if (this.#next.size > NUMBERED_MAX) {
-      this.#next.clear();
-      this.#producer = undefined;
-    }
-    this.#producer ??= await this.#cluster.producerId();
-    let failures = 0;
-    let fineUntilMs = this.#clock.now();
-    for (let left = all; left.length > 0; left = left.filter(({ batches }) => batches.length > 0)) {
-      const why = await this.#round(left, { producer: this.#producer, refused });
-      if (why === undefined) {
-        failures = 0;
-        fineUntilMs = this.#clock.now();
+  /** Returns the partitions that have these records. */
+  #enqueue(records: readonly Outgoing[], missing: ReadonlyMap<string, number>): Set<Partition> {
+    const partitions = new Set<Partition>();
+    for (const record of records) {
+      const partition = record.isQueued ? this.#leftIn.get(record) : this.#partitionFor(record);
+      if (partition === undefined) {
+        record.outcome = this.#withoutTopic(record.topic, missing.get(record.topic));
         continue;
       }
-      const waitMs = AGAIN_MS[failures++];
-      if (waitMs === undefined || this.#clock.now() - fineUntilMs > ATTEMPTS_MS_MAX)
-        throw new BridgeError('UNREACHED', why);
-      await pause(this.#clock, waitMs, signal);
-      signal.throwIfAborted();
-      await this.#look([...new Set(left.map(({ topic }) => topic))]).catch(() => {}); // the next round says why
+      partitions.add(partition);
+      if (record.isQueued) continue;
+      record.isQueued = true;
+      const last = partition.batches.at(-1);
+      if (last?.attempts === 0 && last.bytes + record.bytes <= BATCH_BYTES_MAX) {
+        last.records.push(record);
+        last.bytes += record.bytes;
+      } else partition.batches.push(batchOf([record]));
     }
-    return refused;
+    return partitions;
   }
 
-  /** Sends the first batch of each partition. Resolves with a reason where some are to be sent again. */
-  async #round<Kept extends KafkaRecord>(
-    all: readonly PartitionRecords<Kept>[],
-    { producer, refused }: { readonly producer: ProducerId; readonly refused: Map<Kept, string> },
-  ): Promise<string | undefined> {
-    const byLeader = new Map<number, PartitionRecords<Kept>[]>();
-    for (const one of all) {
-      const leader = this.#leaders.get(one.topic)?.[one.partition] ?? -1;
-      byLeader.set(leader, [...(byLeader.get(leader) ?? []), one]);
-    }
-    const reasons = await Promise.all(
-      [...byLeader].map(async ([leader, some]) => {
-        try {
-          const codes = await this.#cluster.send(
-            leader,
-            some.map((one) => this.#encode(one, producer)),
-          );
-          return some.map((one, at) => this.#onAnswer(one, codes[at] ?? 0, refused)).find((why) => why !== undefined);
-        } catch (error) {
-          if (error instanceof BridgeError && error.code === 'UNREACHED') return errorMessage(error);
-          throw error;
-        }
-      }),
-    );
-    return reasons.find((why) => why !== undefined);
-  }
-
-  #encode({ topic, partition, batches: [first = []] }: PartitionRecords<KafkaRecord>, producer: ProducerId) {
-    const sequence = this.#next.get(`${topic} ${partition}`) ?? 0;
-    return { topic, partition, records: encodeRecordBatch(first, { producer, sequence }) };
-  }
-
-  /** Returns why the batch is to be sent again. */
-  #onAnswer<Kept extends KafkaRecord>(
-    { topic, partition, batches }: PartitionRecords<Kept>,
-    errorCode: number,
-    refused: Map<Kept, string>,
-  ): string | undefined {
-    const why = whyRefused(errorCode);
-    if (errorCode !== 0 && errorCode !== DUPLICATE && why === undefined) return whyFailed(topic, errorCode);
-    const batch = batches.shift() ?? [];
-    const [first] = batch;
+  #partitionFor({ topic, record }: Outgoing): Partition | undefined {
+    const count = this.#topics.leadersOf(topic)?.length;
+    if (count === undefined) return undefined;
+    const partition = partitionOf(record.key, count);
     const name = `${topic} ${partition}`;
-    const half = Math.ceil(batch.length / 2);
-    if (why === undefined) this.#next.set(name, ((this.#next.get(name) ?? 0) + batch.length) % 2 ** 31);
-    else if (batch.length > 1) batches.unshift(batch.slice(0, half), batch.slice(half));
-    else if (first !== undefined) refused.set(first, why);
-    return undefined;
+    const known = this.#partitions.get(name) ?? { topic, partition, sequence: 0, batches: [] };
+    this.#partitions.set(name, known);
+    return known;
   }
 
-  async #look(names: readonly string[]): Promise<Map<string, string>> {
-    const failed = new Map<string, string>();
-    for (const { name, errorCode, leaders } of await this.#cluster.topics(names)) {
-      if (errorCode === 0 && leaders.length > 0) this.#leaders.set(name, leaders);
-      else failed.set(name, whyFailed(name, errorCode));
-    }
-    return failed;
+  #withoutTopic(topic: string, errorCode: number | undefined): Outcome {
+    if (errorCode === undefined)
+      return { kind: 'refused', why: `${topic} is no name of a topic in Kafka: a-z, A-Z, 0-9, . _ and -` };
+    return { kind: this.#topics.refuses(topic, errorCode) ? 'refused' : 'deferred', why: whyFailed(topic, errorCode) };
   }
+
+  /** Sends requests to one server until each of its partitions is empty or deferred. */
+  async #drain(
+    leader: number,
+    partitions: readonly Partition[],
+    { producer, signal }: { readonly producer: ProducerId; readonly signal: AbortSignal },
+  ): Promise<void> {
+    let left = partitions;
+    while (left.length > 0) {
+      const afterMs = this.#cluster.throttleMsOf(leader);
+      if (afterMs > THROTTLE_WAIT_MS_MAX || producer !== this.#producer) {
+        const why = afterMs > 0 ? 'the bridge has exceeded its quota in Kafka' : 'the bridge needs a new producer id';
+        for (const partition of left) this.#defer(partition, { why, afterMs });
+        return;
+      }
+      if (afterMs > 0) await pause(this.#clock, afterMs, signal);
+      const sent = inOneRequest(left);
+      try {
+        const codes = await this.#cluster.send(
+          leader,
+          sent.map((partition) => encode(partition, producer)),
+        );
+        const again = sent.filter((partition, index) => this.#onResponse(partition, at(codes, index)) === 'go on');
+        left = [...left.slice(sent.length), ...again.filter(({ batches }) => batches.length > 0)];
+      } catch (error) {
+        const why = whyUnreached(error);
+        if (error instanceof ClosedByServer) this.#onClosed(at(sent, 0));
+        for (const partition of left) {
+          this.#topics.expire(partition.topic);
+          this.#defer(partition, { why });
+        }
+        return;
+      }
+    }
+  }
+
+  #onResponse(partition: Partition, errorCode: number): 'go on' | 'stop' {
+    const { batches } = partition;
+    const { records, attempts } = at(batches, 0);
+    const why = whyRefused(errorCode);
+    if (errorCode === 0 || errorCode === DUPLICATE) {
+      partition.sequence = (partition.sequence + records.length) % 2 ** 31;
+      settle(batches.splice(0, 1), WRITTEN);
+    } else if (why === undefined) {
+      this.#onError(partition, errorCode);
+      return 'stop';
+    } else {
+      if (attempts > 1) this.#forgetProducer();
+      const half = Math.ceil(records.length / 2);
+      if (records.length === 1) settle(batches.splice(0, 1), { kind: 'refused', why });
+      else batches.splice(0, 1, batchOf(records.slice(0, half)), batchOf(records.slice(half)));
+    }
+    return 'go on';
+  }
+
+  /** An error that is not about the records. */
+  #onError(partition: Partition, errorCode: number): void {
+    const { topic, batches } = partition;
+    const why = whyFailed(topic, errorCode);
+    const leaders = this.#topics.leadersOf(topic);
+    // A server also says "unknown" of a partition that has moved: only metadata tells that it is gone.
+    const isGone = errorCode === UNKNOWN_TOPIC && leaders !== undefined && partition.partition >= leaders.length;
+    const isRefused = this.#topics.refuses(topic, errorCode) && (errorCode !== UNKNOWN_TOPIC || leaders === undefined);
+    if (needsNewProducer(errorCode)) this.#forgetProducer();
+    if (isGone || isRefused) {
+      if (at(batches, 0).attempts > (isGone || leaders === undefined ? 0 : 1)) this.#forgetProducer();
+      settle(batches.splice(0), { kind: isGone ? 'deferred' : 'refused', why });
+    } else {
+      this.#defer(partition, { why });
+      this.#topics.expire(topic);
+    }
+  }
+
+  #onClosed({ batches }: Partition): void {
+    const batch = at(batches, 0);
+    if (batch.bytes <= REQUEST_BYTES_MAX || ++batch.closings < CLOSINGS_MAX) return;
+    this.#forgetProducer();
+    const why = 'the message is larger than a request may be: the server closes the connection when it comes';
+    settle(batches.splice(0, 1), { kind: 'refused', why });
+  }
+
+  /** Also needed when a batch is dropped that Kafka may have: it would take the next batch for a repetition. */
+  #forgetProducer(): void {
+    this.#producer = undefined;
+  }
+
+  #defer(partition: Partition, deferral: Deferral): void {
+    const outcome = { kind: 'deferred', ...deferral } as const;
+    for (const record of partition.batches.flatMap(({ records }) => records)) {
+      record.outcome = outcome;
+      this.#leftIn.set(record, partition);
+    }
+  }
+}
+
+const isOpen = ({ outcome }: Outgoing): boolean => outcome === undefined || outcome.kind === 'deferred';
+
+function batchOf(records: Outgoing[]): Batch {
+  const bytes = records.reduce((sum, record) => sum + record.bytes, BATCH_OVERHEAD_BYTES);
+  return { records, bytes, attempts: 0, closings: 0 };
+}
+
+function settle(batches: readonly Batch[], outcome: Outcome): void {
+  for (const { records } of batches)
+    for (const record of records) {
+      record.outcome = outcome;
+      record.isQueued = false;
+    }
+}
+
+/** The first partitions, as many as one request holds the next batches of. */
+function inOneRequest(partitions: readonly Partition[]): readonly Partition[] {
+  let bytes = 0;
+  const count = partitions.findIndex(({ batches }) => {
+    bytes += at(batches, 0).bytes;
+    return bytes > REQUEST_BYTES_MAX;
+  });
+  return count < 0 ? partitions : partitions.slice(0, Math.max(1, count));
+}
+
+function encode({ topic, partition, sequence, batches }: Partition, producer: ProducerId) {
+  const batch = at(batches, 0);
+  batch.attempts++;
+  const records = batch.records.map(({ record }) => record);
+  return { topic, partition, records: encodeRecordBatch(records, { producer, sequence }) };
+}
+
+/** Throws every other error on. */
+function whyUnreached(error: unknown): string {
+  if (error instanceof BridgeError && error.code === 'UNREACHED') return error.message;
+  throw error;
 }

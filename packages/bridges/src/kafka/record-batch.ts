@@ -31,6 +31,13 @@ const HEAD_BYTES = 61;
 const CRC_AT = 17;
 const BYTES_BEFORE_LENGTH = 12;
 
+/** An upper bound of the encoded size: a varint has up to 5 bytes, and that of the time up to 10. */
+export function recordBytesMax({ key, value, headers }: KafkaRecord): number {
+  let bytes = 36 + key.length + (value?.length ?? 0);
+  for (const [name, text] of headers) bytes += 10 + Buffer.byteLength(name) + Buffer.byteLength(text);
+  return bytes;
+}
+
 export function encodeRecordBatch(
   records: readonly KafkaRecord[],
   { producer, sequence }: { readonly producer: ProducerId; readonly sequence: number },

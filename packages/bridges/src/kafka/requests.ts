@@ -2,7 +2,7 @@
 // enough: so they work with every server since Kafka 1.0. https://kafka.apache.org/protocol
 //
 // No client library fits: kafkajs has had no release since 2023, kafka-ts writes text only, @platformatic/kafka wants
-// Node 22, and the others need a compiler.
+// Node 22, and those that wrap librdkafka download or compile a binary when they are installed.
 
 import type { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
@@ -39,12 +39,14 @@ export interface ClusterView {
 }
 
 /** Creates missing topics where the cluster allows it to clients. */
-export function askForTopics(names: readonly string[]): KafkaRequest<ClusterView> {
+export function askForTopics(names: readonly string[], version: 1 | 4): KafkaRequest<ClusterView> {
   const body = new ByteWriter().u32(names.length);
   for (const name of names) writeText(body, name);
+  if (version === 4) body.u8(1); // allow_auto_topic_creation
   return {
-    ...{ api: 3, version: 1, body: body.finish() },
+    ...{ api: 3, version, body: body.finish() },
     read: (answer) => {
+      if (version === 4) answer.u32(); // throttle_time_ms
       const servers = new Map(
         readList(answer, () => {
           const server = [answer.u32(), { host: readText(answer), port: answer.u32() }] as const;
@@ -52,6 +54,7 @@ export function askForTopics(names: readonly string[]): KafkaRequest<ClusterView
           return server;
         }),
       );
+      if (version === 4) readText(answer); // the id of the cluster
       answer.u32(); // who controls the cluster
       return { servers, topics: readList(answer, () => readTopic(answer)) };
     },
@@ -82,8 +85,14 @@ export interface PartitionBatch {
   readonly records: Buffer;
 }
 
-/** Resolves with an error code for each batch, in their order. */
-export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<readonly number[]> {
+export interface Produced {
+  /** An error code for each batch, in their order. */
+  readonly codes: readonly number[];
+  /** For how long the server reads no further request, because the client has exceeded its quota (KIP-219). */
+  readonly throttleMs: number;
+}
+
+export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<Produced> {
   const topics = new Map<string, PartitionBatch[]>(); // Kafka passes over a topic that is named a second time
   for (const batch of batches) topics.set(batch.topic, [...(topics.get(batch.topic) ?? []), batch]);
   const bytes = batches.reduce((sum, { records }) => sum + records.length + 256, 64);
@@ -103,7 +112,10 @@ export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<re
           answer.raw(16); // the offset of the first record, and when it was written
         });
       });
-      return batches.map(({ topic, partition }) => codes.get(`${topic} ${partition}`) ?? UNKNOWN_ERROR);
+      return {
+        codes: batches.map(({ topic, partition }) => codes.get(`${topic} ${partition}`) ?? UNKNOWN_ERROR),
+        throttleMs: Math.max(0, answer.u32() | 0),
+      };
     },
   };
 }

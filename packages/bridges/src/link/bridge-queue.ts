@@ -53,7 +53,13 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const all = await subscribeTo(wanted, options, deps);
   const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>
     one.filter === other.filter && one.shard === other.shard;
-  const older = before?.filters.filter((one) => wanted.some(isAlike(one))) ?? [];
+  // The cursor is below `since` only if the stream has gone back, as one in memory does with a restart.
+  const older = (before?.filters ?? [])
+    .filter((one) => wanted.some(isAlike(one)))
+    .map((one) => ({
+      ...one,
+      since: one.since && Math.min(one.since, activeFor(all, one)?.replay?.cursor ?? one.since),
+    }));
   const newer = wanted
     .filter((one) => !older.some(isAlike(one)))
     .map((one) => ({ ...one, since: before && activeFor(all, one)?.replay?.cursor }));

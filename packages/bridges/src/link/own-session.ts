@@ -10,6 +10,7 @@ import type { Duplex } from 'node:stream';
 import { type BridgeSessions, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
+import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
 import { BridgeError } from '../errors.js';
 import { ClientConnection, type ConnectionEvents } from './client-connection.js';
 
@@ -20,6 +21,10 @@ export interface OwnBroker {
    * published.
    */
   openLink(options: { readonly publishedAt: boolean }): Duplex | undefined;
+  consume(
+    filter: string,
+    options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now' },
+  ): AsyncIterable<StreamEntry>;
   readonly insight: {
     readonly bridges: BridgeSessions;
     endClient(clientId: string, what: 'session'): Promise<unknown>;
@@ -57,6 +62,11 @@ export const clientIdOf = (name: string): string => `$bridge/${name}`;
 export const identifierOf = (topicFilter: string): number => (hash32(topicFilter) % IDENTIFIER_MAX) + 1;
 
 export const replayFrom = (start: string, filter: string): string => `$replay/${start},acknowledged/${filter}`;
+
+export const streamsOf =
+  (broker: OwnBroker): ReadStream =>
+  (filter, from) =>
+    broker.consume(filter, { from, until: 'now' });
 
 /** Connects to the session, whose messages come from then on. Errors: UNREACHED. */
 export async function connectToOwnSession(

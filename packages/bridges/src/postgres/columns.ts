@@ -5,6 +5,8 @@
 //   ${1}                  what the first wildcard of the route's filter stands for
 //   ${json}               the whole payload, which must be JSON
 //   ${json.room.celsius}  a field of it; NULL where it is missing
+//   ${json.values[0]}     an element of an array, also written ${json.values.0}
+//   ${json["a.b"]}        a field with any name
 //   ${payload}            the payload as text
 //   ${bytes}              the payload for a column of the type bytea
 //
@@ -19,9 +21,13 @@ import { BridgeError } from '../errors.js';
 type Value = (message: MessageFields) => string | undefined;
 
 const PLACEHOLDER = /\$\{([^}]*)\}/;
-/** Numbers of JSON from so many digits on may not fit into a number of JavaScript. */
-const LONG_NUMBER = /\d{16}/;
-const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
+/** A number with so many digits, or such an exponent, may not fit into a number of JavaScript. */
+const LONG_NUMBER = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+/** Long numbers are parsed as strings that begin with U+0000, which PostgreSQL takes in no string. */
+const MARKED_NUMBER = /"\\u0000(-?\d[\d.eE+-]*)"/g;
+/** A step of a path: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of a name. */
+const STEP = /\[(\d+)\]|\["([^"]*)"\]|\['([^']*)'\]|\.?((?:(?!\[(?:\d+|"[^"]*"|'[^']*')\])[^.])+)|\.(?!\[)/g;
 
 /** Why a message is no row. */
 export class NoRow extends Error {}
@@ -39,8 +45,12 @@ export class Columns {
   /** The row as a JSON object. Throws NoRow for a payload that the columns cannot be made of. */
   rowOf(message: SinkMessage): string {
     const fields = new MessageFields(message);
-    const values = this.#values.map(([name, value]) => `${name}:${value(fields) ?? 'null'}`);
-    return `{${values.join(',')}}`;
+    try {
+      const values = this.#values.map(([name, value]) => `${name}:${value(fields) ?? 'null'}`);
+      return `{${values.join(',')}}`;
+    } catch (error) {
+      throw error instanceof NoRow ? error : new NoRow('the payload is too large or too deeply nested for a row');
+    }
   }
 }
 
@@ -66,15 +76,23 @@ function placeholder(column: string, name: string): Value {
   if (name === 'payload') return ({ text }) => JSON.stringify(text);
   if (name === 'bytes') return ({ message }) => JSON.stringify(`\\x${message.payload.toString('hex')}`);
   if (name === 'json') return (fields) => (fields.json === undefined ? undefined : fields.text);
-  if (name.startsWith('json.')) {
-    const path = name.split('.').slice(1);
-    return ({ json }) => JSON.stringify(path.reduce(inside, json));
-  }
+  if (/^json(\.|\[[\d"'])/.test(name)) return fieldAt(name.slice('json'.length));
   if (/^[1-9]\d?$/.test(name)) return ({ message }) => JSON.stringify(message.wildcards[Number(name) - 1]);
   throw new BridgeError(
     'INVALID_COLUMN',
     `the column ${column} cannot be filled: \${${name}} is not time, topic, payload, bytes, json, json.FIELD or the number of a wildcard`,
   );
+}
+
+function fieldAt(path: string): Value {
+  const steps = Array.from(path.matchAll(STEP), (step) => step.slice(1).find((part) => part !== undefined) ?? '');
+  const names = path.split('.').slice(1); // a field may have brackets in its name
+  const mayBeNames = path.startsWith('.') && path.includes('[');
+  return ({ json }) => {
+    const named = mayBeNames ? names.reduce(inside, json) : undefined;
+    const value = named === undefined ? steps.reduce(inside, json) : named;
+    return value === undefined ? undefined : JSON.stringify(value).replace(MARKED_NUMBER, '$1');
+  };
 }
 
 const inside = (value: unknown, field: string): unknown =>
@@ -102,14 +120,14 @@ class MessageFields {
   }
 }
 
-/** Numbers that JavaScript would round stay as texts: the server reads every digit of them. */
+/** Numbers that JavaScript would round are marked, and keep every digit. */
 function parseJson(text: string): unknown {
   try {
     if (!LONG_NUMBER.test(text)) return JSON.parse(text);
     JSON.parse(text); // what follows would accept more
     return JSON.parse(
       text.replace(STRING_OR_NUMBER, (token) =>
-        LONG_NUMBER.test(token) && !token.startsWith('"') ? `"${token}"` : token,
+        LONG_NUMBER.test(token) && !token.startsWith('"') ? `"\\u0000${token}"` : token,
       ),
     );
   } catch {

@@ -1,20 +1,27 @@
 // PostgreSQL or TimescaleDB as a target: a message is a row, and a batch is a transaction.
 //
-//   - Messages of a stream count once. The transaction that inserts their rows also writes how far the stream has come,
-//     into the table `robustmq_places`. What comes again after a COMMIT without an answer is known by its number.
+//   - Messages of a stream count once. The transaction that inserts their rows also stores a checkpoint. If the database
+//     has another checkpoint than this sink last saw, the session ends, and the next one resumes from there.
 //   - All other messages may come again, and make another row, unless a unique key of the table keeps it out.
-//   - A row that the database refuses leaves the batch: the batch is inserted in halves until the row is found. The
-//     bridge keeps the message before the transaction is committed.
+//   - A rejected row is refused if the error is about its values, or if a later row is accepted. Otherwise the table may
+//     be at fault, and the row is deferred. Dead letters are stored before the transaction is committed.
 //
 // The connection is made when a batch is written, and made anew after each error.
 
+import { isDeepStrictEqual } from 'node:util';
+import { at } from '@robustmq/stdx/at';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { whyNotLoaded } from '@robustmq/stdx/missing-package';
-import type { Client, QueryResult } from 'pg';
-import type { Sink, SinkMessage, SinkWork } from '../contract/sink.js';
-import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
+import type { Client } from 'pg';
+import type { ReadStream } from '../contract/read-stream.js';
+import type { Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js';
+import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
+import { type Checkpoint, checkpointAfter, isCommitted, resumeOffset } from './checkpoint.js';
+import { CheckpointTable } from './checkpoint-table.js';
 import { Columns, NoRow } from './columns.js';
+import { connectionOptions } from './connection-options.js';
+import { type Row, RowInserter } from './insert-rows.js';
 
 /** How long a connection or an answer may take, in milliseconds. */
 const CONNECT_MS_MAX = 10_000;
@@ -22,7 +29,9 @@ const ANSWER_MS_MAX = 60_000;
 /** A machine that is gone keeps its locks for so long, in milliseconds. */
 const IDLE_MS_MAX = 5_000;
 const BATCH = 1000;
-const PLACES_COLUMNS = '(reader text, filter text, next bigint NOT NULL, PRIMARY KEY (reader, filter))';
+/** A deferred constraint would fail at COMMIT, where its row cannot be found. */
+const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; SET CONSTRAINTS ALL IMMEDIATE;
+  SET LOCAL lock_timeout = ${ANSWER_MS_MAX / 2}; SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX};`;
 const PACKAGE = { name: 'pg', range: '^8.11', neededBy: 'this bridge' };
 
 export interface PostgresOptions extends TlsFiles {
@@ -31,16 +40,18 @@ export interface PostgresOptions extends TlsFiles {
   readonly table: string;
   /** What stands in each column: columns.ts. */
   readonly columns: Readonly<Record<string, string>>;
-  /**
-   * Names the bridge and the log that it reads. A log that begins anew needs another name, or the database would take
-   * its messages for old ones.
-   */
+  /** Names the bridge and its cluster. */
   readonly reader: string;
 }
 
-interface Row {
-  readonly index: number;
-  readonly json: string;
+/** What this sink knows of the stream of a filter. */
+interface Progress {
+  /** What the database had when it was last asked or written to. */
+  readonly checkpoint: Checkpoint | undefined;
+  /** The offset to resume from if the checkpoint disappears. */
+  readonly origin: number;
+  /** The checkpoint is an offset beyond the end of the stream, and nothing says which stream it belongs to. */
+  readonly isObsolete?: boolean;
 }
 
 export class PostgresSink implements Sink {
@@ -49,8 +60,11 @@ export class PostgresSink implements Sink {
   readonly #columns: Columns;
   readonly #table: string;
   readonly #columnList: string;
-  readonly #places: string;
+  readonly #checkpoints: CheckpointTable;
+  readonly #progress = new Map<string, Progress>();
   readonly #insert: string;
+  /** All checkpoints, as the present transaction has read them. */
+  #stored: ReadonlyMap<string, Checkpoint> = new Map();
   #client: Client | undefined;
 
   /** Errors: INVALID_COLUMN. */
@@ -61,7 +75,10 @@ export class PostgresSink implements Sink {
     const columns = this.#columns.names.map(quoted).join(', ');
     this.#table = path.join('.');
     this.#columnList = columns;
-    this.#places = [...path.slice(0, -1), 'robustmq_places'].join('.');
+    this.#checkpoints = new CheckpointTable([...path.slice(0, -1), 'robustmq_places'].join('.'), {
+      schema: options.table.split('.').at(-2),
+      reader: options.reader,
+    });
     this.#insert = `INSERT INTO ${this.#table} (${columns})
       SELECT ${columns} FROM json_populate_recordset(NULL::${this.#table}, $1::json)`;
   }
@@ -74,7 +91,7 @@ export class PostgresSink implements Sink {
       const { rows } = await client.query(`SELECT has_table_privilege($1, 'INSERT') AS may`, [this.#table]);
       if (rows[0]?.may !== true)
         throw new BridgeError('UNREACHED', `the user may not insert into ${this.#table}: GRANT INSERT, SELECT`);
-      await this.#havePlaces(client);
+      await this.#checkpoints.exists(client);
       return [`the database lets the bridge in, and ${this.#table} has all columns`];
     } finally {
       await client.end();
@@ -82,42 +99,42 @@ export class PostgresSink implements Sink {
   }
 
   /** Errors: UNREACHED. */
-  async write(batch: readonly SinkMessage[], { signal, keepRefused }: SinkWork): Promise<void> {
-    await this.#ask(signal, async (client) => {
-      const refused = new Map<number, string>();
-      const places = await this.#begin(client, batch);
-      const numbered: Row[] = [];
-      const others: Row[] = [];
-      const moved = new Map<string, number>();
-      for (const [index, message] of batch.entries()) {
-        const { filter, offset } = message;
-        if (offset !== undefined) {
-          if (offset < (places.get(filter) ?? 0)) continue; // committed before
-          moved.set(filter, offset + 1);
-        }
-        try {
-          (offset === undefined ? others : numbered).push({ index, json: this.#columns.rowOf(message) });
-        } catch (error) {
-          if (!(error instanceof NoRow)) throw error;
-          refused.set(index, error.message);
-        }
-      }
-      await insert(client, { statement: this.#insert, refused }, numbered);
-      await insert(client, { statement: `${this.#insert} ON CONFLICT DO NOTHING`, refused }, others);
-      await keepRefused(refused);
-      await client.query(`${this.#moveOn(client, moved)} COMMIT`);
+  async write(batch: readonly SinkMessage[], { signal, keepRefused }: SinkWork): Promise<Deferrals> {
+    return await this.#ask(signal, async (client) => {
+      const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
+      const { numbered, others, unreadable } = this.#rowsOf(batch);
+      await client.query(`${BEGIN} ${this.#checkpoints.lock(client, filters)}`);
+      if (filters.size > 0) await this.#verify(client, filters);
+      const isNew = (index: number) => !this.#has(at(batch, index));
+      const inserter = new RowInserter(client, this.#table);
+      await inserter.insert(
+        this.#insert,
+        numbered.filter(({ index }) => isNew(index)),
+      );
+      await inserter.insert(`${this.#insert} ON CONFLICT DO NOTHING`, others);
+      const rejected = [...inserter.rejected].sort(([a], [b]) => a - b);
+      const doubtful = rejected.find(([index, { isAboutRow }]) => !isAboutRow && index > inserter.lastInserted);
+      const [end = batch.length, { why = '' } = {}] = doubtful ?? [];
+      const refused = [...unreadable, ...rejected.map(([index, { why }]) => [index, why] as const)];
+      await keepRefused(new Map(refused.filter(([index]) => index < end && isNew(index))));
+      await this.#commit(client, batch.slice(0, end));
+      return new Map(batch.slice(end).map((_, after) => [end + after, { why }]));
     });
   }
 
   /** Errors: UNREACHED. */
-  async place(filter: string): Promise<number | undefined> {
-    return await this.#ask(new AbortController().signal, async (client) => {
-      const found = await client.query(`SELECT next FROM ${this.#places} WHERE reader = $1 AND filter = $2`, [
-        this.#options.reader,
-        filter,
-      ]);
-      return found.rows[0] && Number(found.rows[0].next);
-    });
+  async place(filter: string, read?: ReadStream): Promise<number | undefined> {
+    const checkpoints = await this.#ask(new AbortController().signal, (client) => this.#checkpoints.read(client));
+    const checkpoint = checkpoints.get(filter);
+    const offset = checkpoint && read ? await resumeOffset(checkpoint, { filter, read }) : checkpoint?.next;
+    this.#progress.set(filter, { checkpoint, origin: 0, isObsolete: offset === undefined && !checkpoint?.last });
+    return offset;
+  }
+
+  /** Notices a restored backup while no messages arrive. Errors: UNREACHED. */
+  async probe(signal: AbortSignal): Promise<void> {
+    const written = [...this.#progress].flatMap(([filter, { checkpoint }]) => (checkpoint ? [filter] : []));
+    if (written.length > 0) await this.#ask(signal, (client) => this.#verify(client, written));
   }
 
   async close(): Promise<void> {
@@ -126,56 +143,65 @@ export class PostgresSink implements Sink {
     await client?.end();
   }
 
-  /** Begins the transaction, and locks the places of the streams in it: another node may write as well. */
-  async #begin(client: Client, batch: readonly SinkMessage[]): Promise<ReadonlyMap<string, number>> {
-    const begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on;
-      SET LOCAL lock_timeout = ${ANSWER_MS_MAX / 2}; SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX};`;
-    const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
-    if (filters.size === 0) {
-      await client.query(begin);
-      return new Map();
+  #rowsOf(batch: readonly SinkMessage[]) {
+    const numbered: Row[] = [];
+    const others: Row[] = [];
+    const unreadable = new Map<number, string>();
+    for (const [index, message] of batch.entries()) {
+      try {
+        (message.offset === undefined ? others : numbered).push({ index, json: this.#columns.rowOf(message) });
+      } catch (error) {
+        if (!(error instanceof NoRow)) throw error;
+        unreadable.set(index, error.message);
+      }
     }
-    const reader = client.escapeLiteral(this.#options.reader);
-    const rows = [...filters].sort().map((filter) => `(${reader}, ${client.escapeLiteral(filter)}, 0)`);
-    // An update that changes nothing locks the row, and returns it.
-    const results = await client.query(`${begin} INSERT INTO ${this.#places} AS place VALUES ${rows.join(', ')}
-      ON CONFLICT (reader, filter) DO UPDATE SET next = place.next RETURNING filter, next`);
-    const { rows: places } = ([results].flat() as QueryResult[]).at(-1) ?? { rows: [] }; // one result a statement
-    return new Map(places.map(({ filter, next }) => [String(filter), Number(next)]));
+    return { numbered, others, unreadable };
   }
 
-  /** The statements that write how far each stream has come. */
-  #moveOn(client: Client, places: ReadonlyMap<string, number>): string {
-    const reader = client.escapeLiteral(this.#options.reader);
-    const updates = [...places].map(
-      ([filter, next]) =>
-        `UPDATE ${this.#places} SET next = ${next} WHERE reader = ${reader} AND filter = ${client.escapeLiteral(filter)};`,
-    );
-    return updates.join(' ');
+  #has(message: SinkMessage): boolean {
+    const { checkpoint, isObsolete } = this.#progress.get(message.filter) ?? {};
+    if (checkpoint === undefined || isObsolete) return false;
+    const isFormer = checkpoint.last !== undefined && checkpoint.last.shard !== (message.shard ?? 0);
+    const ofStream = isFormer ? this.#stored.get(formerKey(message.filter, message.shard ?? 0)) : checkpoint;
+    return ofStream !== undefined && isCommitted(message, ofStream);
   }
 
-  /** Whether the table of places is there, or this user may make it. Errors: UNREACHED, with what is to be done. */
-  async #havePlaces(client: Client): Promise<boolean> {
-    const [schema] = this.#options.table.split('.').slice(-2, -1);
-    const { rows } = await client.query(
-      `SELECT quote_ident(current_user) AS name, to_regclass($1) IS NOT NULL AS exists, CASE WHEN to_regclass($1) IS NULL
-        THEN has_schema_privilege(coalesce($2, current_schema()), 'CREATE') ELSE has_table_privilege($1, 'SELECT')
-        AND has_table_privilege($1, 'INSERT') AND has_table_privilege($1, 'UPDATE') END AS may`,
-      [this.#places, schema],
-    );
-    const { name, exists, may } = rows[0] ?? {};
-    if (may === true) return exists === true;
-    const make = exists === true ? '' : `CREATE TABLE ${this.#places} ${PLACES_COLUMNS}; `;
+  /** Errors: UNREACHED, if a checkpoint is not the one that this sink last saw. */
+  async #verify(client: Client, filters: Iterable<string>): Promise<void> {
+    const stored = await this.#checkpoints.read(client);
+    this.#stored = stored;
+    const changed = [...filters].find((filter) => {
+      const known = this.#progress.get(filter) ?? { checkpoint: stored.get(filter), origin: 0 };
+      this.#progress.set(filter, known);
+      return !isDeepStrictEqual(known.checkpoint, stored.get(filter));
+    });
+    if (changed === undefined) return;
+    // A backup from before the first row has no checkpoint, and only this sink knows that there was one.
+    const lost = [...this.#progress].filter(([filter, { checkpoint }]) => checkpoint && !stored.has(filter));
+    const origins = new Map(lost.map(([filter, { origin }]) => [filter, { next: origin }]));
+    await client.query(`ROLLBACK; ${this.#checkpoints.store(client, origins)}`);
     throw new BridgeError(
       'UNREACHED',
-      `the bridge may not note in ${this.#places} how far it has come: let an administrator type ${make}GRANT SELECT, INSERT, UPDATE ON ${this.#places} TO ${name}`,
+      `the checkpoint of ${changed} in the database has changed, as after a restore or failover: the bridge resumes from there`,
     );
   }
 
-  /** Creates the table of places, unless it is there. */
-  async #makePlaces(client: Client): Promise<void> {
-    if (await this.#havePlaces(client)) return;
-    await client.query(`CREATE TABLE IF NOT EXISTS ${this.#places} ${PLACES_COLUMNS}`);
+  async #commit(client: Client, messages: readonly SinkMessage[]): Promise<void> {
+    const streamed = messages.filter((message) => message.offset !== undefined && !this.#has(message));
+    const moved = new Map<string, Checkpoint>();
+    const former = new Map<string, Checkpoint>();
+    for (const message of streamed) {
+      const { filter, shard = 0 } = message;
+      const before = moved.get(filter) ?? this.#progress.get(filter)?.checkpoint;
+      if (before?.last && before.last.shard !== shard) former.set(formerKey(filter, before.last.shard), before);
+      moved.set(filter, checkpointAfter(message));
+    }
+    await client.query(`${this.#checkpoints.store(client, new Map([...former, ...moved]))} COMMIT`);
+    for (const [filter, checkpoint] of moved) {
+      const known = this.#progress.get(filter);
+      const origin = known?.checkpoint ? known.origin : streamed.find((one) => one.filter === filter)?.offset;
+      this.#progress.set(filter, { checkpoint, origin: origin ?? 0 });
+    }
   }
 
   async #ask<T>(signal: AbortSignal, act: (client: Client) => Promise<T>): Promise<T> {
@@ -189,6 +215,7 @@ export class PostgresSink implements Sink {
       // The end of its connection rolls back what was not committed.
       const client = this.#client;
       this.#client = undefined;
+      this.#progress.clear(); // a COMMIT may have succeeded without a response
       client?.end().catch(() => {});
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause });
     } finally {
@@ -202,8 +229,8 @@ export class PostgresSink implements Sink {
     client.on('error', () => {
       if (this.#client === client) this.#client = undefined; // the next batch connects again
     });
-    await this.#makePlaces(client);
     this.#client = client;
+    await this.#checkpoints.createIfMissing(client);
     return client;
   }
 
@@ -211,53 +238,22 @@ export class PostgresSink implements Sink {
     const { Client } = await import('pg').catch((cause: unknown) => {
       throw new BridgeError('UNREACHED', whyNotLoaded(PACKAGE, cause), { cause });
     });
-    const { url, ca, cert } = this.#options;
     const client = new Client({
-      connectionString: url,
-      // else the address says whether the connection is encrypted
-      ...(ca === undefined && cert === undefined ? {} : { ssl: await readTlsFiles(this.#options) }),
+      ...(await connectionOptions(this.#options.url, this.#options)),
       connectionTimeoutMillis: CONNECT_MS_MAX,
       query_timeout: ANSWER_MS_MAX,
       keepAlive: true,
       application_name: 'robustmq',
     });
     client.on('error', () => {}); // whoever asks it next hears of it
-    await client.connect();
+    await client.connect().catch((cause: unknown) => {
+      throw new BridgeError('UNREACHED', errorMessage(cause), { cause });
+    });
     return client;
   }
 }
 
-/** Inserts the rows, but for those that the database refuses. */
-async function insert(
-  client: Client,
-  to: { readonly statement: string; readonly refused: Map<number, string> },
-  rows: readonly Row[],
-): Promise<void> {
-  const [first] = rows;
-  if (first === undefined) return;
-  await client.query('SAVEPOINT rows');
-  try {
-    await client.query(to.statement, [`[${rows.map(({ json }) => json).join(',')}]`]);
-  } catch (error) {
-    if (!isAboutRows(error)) throw error;
-    await client.query('ROLLBACK TO rows');
-    if (rows.length === 1) {
-      to.refused.set(first.index, errorMessage(error));
-      return;
-    }
-    const half = Math.ceil(rows.length / 2);
-    await insert(client, to, rows.slice(0, half));
-    await insert(client, to, rows.slice(half));
-  }
-}
-
-/**
- * Whether the values are at fault: they do not fit a type (22), break a constraint (23) or the check of a view (44),
- * are too large (54), or a trigger refuses them (P0001).
- */
-function isAboutRows(error: unknown): boolean {
-  const { code } = Object(error) as { code?: unknown }; // whatever was thrown
-  return typeof code === 'string' && /^(22|23|44|54|P0001)/.test(code) && code.length === 5;
-}
+/** Names the checkpoint of a stream that the filter has left: its backlog may come again after a crash. */
+const formerKey = (filter: string, shard: number): string => `$shard/${shard}/${filter}`;
 
 const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;

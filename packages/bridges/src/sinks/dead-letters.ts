@@ -15,24 +15,33 @@ interface Answer {
 
 /** Refusals of this broker that say nothing of the message: it has no room now. */
 const LATER: ReadonlySet<ReasonCode> = new Set([ReasonCode.quotaExceeded, ReasonCode.serverBusy]);
+/** More than the batches in flight have messages. */
+const PACKET_IDS = 65_535;
 
 /** Publishes refused messages to `$refused/<bridge>/<topic>` at this broker. */
 export class DeadLetters {
   readonly #bridge: string;
   readonly #link: ClientConnection;
   readonly #underWay = new Map<number, Answer>();
+  #lastId = 0;
+  #closedBecause: BridgeError | undefined;
 
   constructor(bridge: string, link: ClientConnection) {
     this.#bridge = bridge;
     this.#link = link;
   }
 
+  /** Whether responses of this broker are outstanding. */
+  get isWaiting(): boolean {
+    return this.#underWay.size > 0;
+  }
+
   /**
-   * Resolves when this broker has answered for all of them, with those that it does not take. One call at a time.
+   * Resolves when this broker has answered for all of them, with those that it does not take.
    * Errors: UNREACHED.
    */
   async keep(letters: readonly DeadLetter[]): Promise<ReadonlySet<DeadLetter>> {
-    const codes = await Promise.all(letters.map((letter, index) => this.#publish(letter, index + 1)));
+    const codes = await Promise.all(letters.map((letter) => this.#publish(letter)));
     const failed = codes.find((code) => LATER.has(code));
     if (failed !== undefined)
       throw new BridgeError('UNREACHED', `this broker could not keep a dead letter (0x${failed.toString(16)})`);
@@ -47,11 +56,16 @@ export class DeadLetters {
 
   /** The connection has ended. */
   end(why: BridgeError): void {
+    this.#closedBecause = why;
     for (const { reject } of this.#underWay.values()) reject(why);
     this.#underWay.clear();
   }
 
-  #publish({ packet, why }: DeadLetter, packetId: number): Promise<ReasonCode> {
+  #publish({ packet, why }: DeadLetter): Promise<ReasonCode> {
+    if (this.#closedBecause !== undefined) return Promise.reject(this.#closedBecause);
+    do this.#lastId = (this.#lastId % PACKET_IDS) + 1;
+    while (this.#underWay.has(this.#lastId));
+    const packetId = this.#lastId;
     const topicName = `$refused/${this.#bridge}/${packet.topicName}`;
     this.#link.publish({
       ...withProperty(packet, 'reason', why),

@@ -1,21 +1,23 @@
 // Passes messages of this broker to a target that is no broker: a database, a web server.
 //
-//   - A batch is written while the next one gathers. Its messages are acknowledged here when the target keeps them, and
-//     those that it refuses when this broker keeps them as dead letters.
-//   - An error is no refusal: the session ends, and its messages are sent again in the next one.
+//   - Messages are acknowledged here when the target has stored them, and those that it refuses when this broker has
+//     stored them as dead letters. Deferred messages are sent again within the session: send-queue.ts.
+//   - An exception is no refusal: the session ends, and its messages are sent again in the next one.
 //   - A target that refuses one message after the other shows a wrong configuration: then nothing counts as refused.
 
 import { hash } from 'node:crypto';
 import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
-import type { Clock } from '@robustmq/stdx/clock';
+import { at } from '@robustmq/stdx/at';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeNumbers } from '../contract/bridge-numbers.js';
 import type { Routed, Routes } from '../contract/routes.js';
-import type { Sink, SinkMessage } from '../contract/sink.js';
+import type { Deferral, Sink, SinkMessage } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
 import type { Queue } from '../link/bridge-queue.js';
 import type { OwnBroker } from '../link/own-session.js';
 import { type DeadLetter, DeadLetters } from './dead-letters.js';
+import { type Queued, SendQueue } from './send-queue.js';
 import { type SourceMessage, StreamSource } from './stream-source.js';
 
 export interface SinkSessionOptions {
@@ -31,23 +33,26 @@ export interface SinkSessionDeps {
   readonly numbers: BridgeNumbers;
   /** Called with each message that is refused. */
   readonly onRefused: (topicName: string, why: string) => void;
+  /** Called when a message has been deferred several times. */
+  readonly onStalled: (why: string) => void;
   readonly broker: OwnBroker;
   readonly sink: Sink;
 }
 
 /** What waits beside the batch that is written. Messages of QoS 0 know no other bound. */
 const WAITING_MAX = { messages: 4000, bytes: 16 * 1024 * 1024 } as const;
-/** A batch with more bytes has one message. */
-const BATCH_BYTES_MAX = 8 * 1024 * 1024;
-/** Messages under way for a target that takes them one by one. */
-const WINDOW_MIN = 64;
+/** Messages in flight from this broker: the more there are, the further other topics get past a deferred one. */
+const WINDOW_MIN = 1024;
+/** A message that was deferred so often is reported. */
+const STALLED_AFTER = 3;
+const PROBE_MS = 10_000;
 /** So many refusals without a message between that is kept show a wrong configuration. */
 const REFUSED_MAX = 20;
 /** How long the batch that is written may take when the bridge ends, in milliseconds. */
 const LAST_BATCH_MS = 5_000;
 
 /** A message on its way, with the packet that brought it. */
-interface Passing {
+interface Passing extends Queued {
   readonly packet: PublishPacket;
   readonly source: SourceMessage;
   readonly message: SinkMessage;
@@ -56,7 +61,6 @@ interface Passing {
 export class SinkSession {
   /** Resolves with the reason when the session has ended. */
   readonly ended: Promise<BridgeError>;
-  isWaiting = false;
   readonly #options: SinkSessionOptions;
   readonly #deps: SinkSessionDeps;
   readonly #stop = new AbortController();
@@ -64,17 +68,22 @@ export class SinkSession {
   #letters: DeadLetters | undefined;
   /** What comes before the subscriptions are there. */
   #early: PublishPacket[] = [];
-  readonly #waiting: Passing[] = [];
-  #waitingBytes = 0;
+  readonly #queue: SendQueue<Passing>;
+  readonly #inFlight = new Set<Promise<void>>();
+  #sequence = 0;
+  #probeAtMs: number;
+  #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
   #refusedInARow = 0;
   #closedBecause: BridgeError | undefined;
-  /** Called when a message has come, or the session is to end. */
+  /** Called when there may be something to send, or the session is to end. */
   #wake: () => void = () => {};
   #onEnd: (why: BridgeError) => void = () => {};
 
   private constructor(options: SinkSessionOptions, deps: SinkSessionDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#queue = new SendQueue(deps.sink.batchMax);
+    this.#probeAtMs = deps.sink.probe ? deps.clock.now() + PROBE_MS : Number.POSITIVE_INFINITY;
     this.ended = new Promise((resolve) => {
       this.#onEnd = resolve;
     });
@@ -94,11 +103,29 @@ export class SinkSession {
     return session;
   }
 
+  get isWaiting(): boolean {
+    return this.#inFlight.size + this.#queue.length > 0;
+  }
+
+  get stalled(): { readonly why: string; readonly untilMs: number } | undefined {
+    const { worst } = this.#queue;
+    if (worst === undefined || worst.attempts < STALLED_AFTER) return undefined;
+    const { item, deferral, untilMs } = worst;
+    return { untilMs, why: `${deferral.why}; ${describe(item.message)} is retried` };
+  }
+
+  retryNow(): void {
+    this.#queue.retryNow();
+    this.#wake();
+  }
+
   /** What the target has by now is acknowledged first, for a few seconds. */
   close(why: string): void {
-    if (this.#closedBecause !== undefined) return;
-    this.#closedBecause = new BridgeError('UNREACHED', why);
-    this.#deps.clock.setTimer(LAST_BATCH_MS, () => this.#stop.abort());
+    this.#end(new BridgeError('UNREACHED', why));
+  }
+
+  #end(why: BridgeError): void {
+    this.#closedBecause ??= why;
     this.#wake();
   }
 
@@ -124,10 +151,9 @@ export class SinkSession {
   }
 
   #onLinkClosed(why: BridgeError): void {
-    this.#closedBecause ??= why;
+    this.#end(why);
     this.#letters?.end(why);
     this.#stop.abort();
-    this.#wake();
   }
 
   #take(packet: PublishPacket): void {
@@ -135,79 +161,118 @@ export class SinkSession {
       this.#early.push(packet);
       return;
     }
-    const { out, clusterId, maxAgeMs } = this.#options;
-    const { clock, numbers } = this.#deps;
+    const { out, clusterId } = this.#options;
+    const { numbers, sink } = this.#deps;
     const source = this.#source.read(packet);
     const routed = out.find(packet.topicName);
-    const isTooOld = source && maxAgeMs !== undefined && clock.wallTime() - source.publishedAtMs > maxAgeMs;
+    const isTooOld = source && this.#isTooOld(source);
     if (isTooOld) numbers.tooOld++;
     if (source === undefined || routed === undefined || isTooOld) {
       this.#acknowledge(packet);
       return;
     }
     if (packet.dup) numbers.repeated++;
-    this.#waiting.push({ packet, source, message: new RoutedMessage(source, routed, clusterId) });
-    this.#waitingBytes += packet.payload.length;
-    if (this.#waiting.length > WAITING_MAX.messages || this.#waitingBytes > WAITING_MAX.bytes)
-      this.#source.connection.pause();
+    const message = new RoutedMessage(source, routed, clusterId);
+    const lane = sink.concurrency === undefined ? '' : packet.topicName;
+    this.#queue.add({ packet, source, message, lane, sequence: this.#sequence++, bytes: packet.payload.length });
+    if (this.#isFull && !this.#letters?.isWaiting) this.#source.connection.pause();
     this.#wake();
   }
 
+  #isTooOld({ publishedAtMs }: SourceMessage): boolean {
+    const { maxAgeMs } = this.#options;
+    return maxAgeMs !== undefined && this.#deps.clock.wallTime() - publishedAtMs > maxAgeMs;
+  }
+
+  get #isFull(): boolean {
+    return this.#queue.length > WAITING_MAX.messages || this.#queue.bytes > WAITING_MAX.bytes;
+  }
+
   async #run(): Promise<void> {
-    try {
-      while (this.#closedBecause === undefined) {
-        const batch = this.#takeBatch();
-        if (batch.length > 0) await this.#write(batch);
-        else
-          await new Promise<void>((resolve) => {
-            this.#wake = resolve;
-          });
-      }
-    } catch (error) {
-      this.#closedBecause ??=
-        error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error), { cause: error });
-    }
+    const { clock, sink } = this.#deps;
+    while (this.#closedBecause === undefined)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+        this.#dispatch();
+      });
+    this.#alarm?.timer.cancel();
+    const late = clock.setTimer(LAST_BATCH_MS, () => this.#stop.abort());
+    await Promise.all(this.#inFlight);
+    late.cancel();
     this.#source?.connection.close(this.#closedBecause.message);
     this.#stop.abort();
-    await this.#deps.sink.close().catch(() => {}); // it ends with its connection
+    await sink.close().catch(() => {}); // it ends with its connection
     this.#onEnd(this.#closedBecause);
   }
 
-  #takeBatch(): readonly Passing[] {
-    const { batchMax } = this.#deps.sink;
-    let count = 0;
-    let bytes = 0;
-    for (const { packet } of this.#waiting) {
-      bytes += packet.payload.length;
-      if (count === batchMax || (count > 0 && bytes > BATCH_BYTES_MAX)) break;
-      count++;
+  #dispatch(): void {
+    const { clock, sink } = this.#deps;
+    const nowMs = clock.now();
+    while (this.#inFlight.size < (sink.concurrency ?? 1)) {
+      const batch = this.#queue.take(nowMs);
+      if (batch.length > 0) this.#track(this.#write(batch));
+      else if (nowMs >= this.#probeAtMs) {
+        this.#probeAtMs = nowMs + PROBE_MS;
+        this.#track(sink.probe?.(this.#stop.signal) ?? Promise.resolve());
+      } else {
+        this.#wakeAt(Math.min(this.#queue.nextRetryMs, this.#probeAtMs));
+        break;
+      }
     }
-    const batch = this.#waiting.splice(0, count);
-    for (const { packet } of batch) this.#waitingBytes -= packet.payload.length;
-    this.#source?.connection.resume();
-    return batch;
+    if (!this.#isFull) this.#source?.connection.resume();
+  }
+
+  #track(work: Promise<void>): void {
+    const tracked = work
+      .catch((cause: unknown) =>
+        this.#end(cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause })),
+      )
+      .then(() => {
+        this.#inFlight.delete(tracked);
+        this.#wake();
+      });
+    this.#inFlight.add(tracked);
+  }
+
+  #wakeAt(atMs: number): void {
+    if (atMs >= (this.#alarm?.atMs ?? Number.POSITIVE_INFINITY)) return;
+    const { clock } = this.#deps;
+    this.#alarm?.timer.cancel();
+    const timer = clock.setTimer(Math.max(0, Math.ceil(atMs - clock.now())), () => {
+      this.#alarm = undefined;
+      this.#wake();
+    });
+    this.#alarm = { atMs, timer };
   }
 
   async #write(batch: readonly Passing[]): Promise<void> {
-    const { clock, numbers, sink } = this.#deps;
+    const { clock, numbers, sink, onStalled } = this.#deps;
     let refused = 0;
-    this.isWaiting = true;
-    await sink.write(
-      batch.map(({ message }) => message),
-      {
-        signal: this.#stop.signal,
-        keepRefused: async (reasons) => {
-          refused = reasons.size;
-          await this.#keepRefused(batch, reasons);
-        },
-      },
+    const keepRefused = async (reasons: ReadonlyMap<number, string>) => {
+      refused += reasons.size;
+      await this.#keepRefused(batch, reasons);
+    };
+    const messages = batch.map(({ message }) => message);
+    const deferrals = new Map<number, Deferral>(
+      (await sink.write(messages, { signal: this.#stop.signal, keepRefused })) ?? [],
     );
-    this.isWaiting = false;
-    if (refused < batch.length) this.#refusedInARow = 0;
-    numbers.sent += batch.length - refused;
+    for (const [index, deferral] of deferrals) {
+      if (!this.#queue.isFinal(at(batch, index), deferral)) continue;
+      await keepRefused(new Map([[index, deferral.why]]));
+      deferrals.delete(index);
+    }
+    const sent = batch.length - deferrals.size - refused;
+    if (sent > 0) this.#refusedInARow = 0;
+    numbers.sent += sent;
     numbers.refused += refused;
-    numbers.acknowledgedAtMs = clock.now();
-    for (const { packet } of batch) this.#acknowledge(packet);
+    numbers.repeated += deferrals.size;
+    if (deferrals.size < batch.length) numbers.acknowledgedAtMs = clock.now();
+    for (const [index, { packet }] of batch.entries()) if (!deferrals.has(index)) this.#acknowledge(packet);
+    this.#queue.settle(batch, deferrals, clock.now());
+    const stalled = deferrals.size > 0 && this.stalled;
+    if (stalled) onStalled(stalled.why);
+    // A sink may hold on to a deferred message. The next session discards it.
+    for (const [index, { why }] of deferrals) if (this.#isTooOld(at(batch, index).source)) this.close(why);
   }
 
   async #keepRefused(batch: readonly Passing[], reasons: ReadonlyMap<number, string>): Promise<void> {
@@ -232,6 +297,9 @@ export class SinkSession {
   }
 }
 
+const describe = ({ source, publishedAtMs }: SinkMessage): string =>
+  `the message on ${source} of ${new Date(publishedAtMs).toISOString()}`;
+
 /** A class, because V8 reads the fields of such an object faster than those of one that is put together of others. */
 class RoutedMessage implements SinkMessage {
   readonly filter: string;
@@ -243,6 +311,8 @@ class RoutedMessage implements SinkMessage {
   readonly properties: Properties;
   readonly publishedAtMs: number;
   readonly offset: number | undefined;
+  readonly shard: number | undefined;
+  readonly isRepeated: boolean;
   readonly #from: SourceMessage;
   readonly #clusterId: string;
 
@@ -257,6 +327,8 @@ class RoutedMessage implements SinkMessage {
     this.properties = message.properties ?? {};
     this.publishedAtMs = publishedAtMs;
     this.offset = offset;
+    this.shard = from.place === undefined ? undefined : Number.parseInt(from.place, 10);
+    this.isRepeated = message.dup;
     this.#from = from;
     this.#clusterId = clusterId;
   }

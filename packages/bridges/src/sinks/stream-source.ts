@@ -15,6 +15,7 @@ import {
   identifierOf,
   type OwnSessionDeps,
   replayFrom,
+  streamsOf,
   subscribeHere,
 } from '../link/own-session.js';
 import { takePublishedAt } from '../mqtt/properties.js';
@@ -44,6 +45,8 @@ interface Subscription {
   readonly isRetired: boolean;
 }
 
+const OFFSET_DIGITS_MAX = 15;
+
 export class StreamSource {
   readonly connection: ClientConnection;
   readonly #active: Queue['active'];
@@ -60,11 +63,12 @@ export class StreamSource {
     { queue, window }: SourceOptions,
     { sink, ...deps }: OwnSessionDeps & { readonly sink: Sink },
   ): Promise<StreamSource> {
-    await sink.check?.();
+    await (sink.connect?.() ?? sink.check?.());
     const active: Subscription[] = [];
     for (const { filter, shard, since = 0, topicFilter: asBefore } of queue.active) {
-      const place = shard === undefined ? undefined : await sink.place?.(filter);
-      const topicFilter = place === undefined ? asBefore : replayFrom(`offset-${Math.max(place, since)}`, filter);
+      const place = shard === undefined ? undefined : await sink.place?.(filter, streamsOf(deps.broker));
+      const topicFilter =
+        place === undefined ? asBefore : replayFrom(startAfter(asBefore, Math.max(place, since)), filter);
       active.push({ topicFilter, filter, shard, isRetired: false });
     }
     const connection = await connectToOwnSession({ name: queue.name, window, publishedAt: true }, deps);
@@ -103,6 +107,16 @@ export class StreamSource {
       offset,
     };
   }
+}
+
+/**
+ * The same subscription would go on where the session is, which is past the offset after a restore. Leading zeros make
+ * it another one, with another identifier, so that messages of the one before are recognized.
+ */
+function startAfter(before: string, offset: number): string {
+  const [, digits = ''] = /^\$replay\/offset-(\d+)/.exec(before) ?? [];
+  const isSame = digits !== '' && Number(digits) === offset && digits.length < OFFSET_DIGITS_MAX;
+  return `offset-${String(offset).padStart(isSame ? digits.length + 1 : 0, '0')}`;
 }
 
 /** Whether the copy that a subscription brings is the one to pass on. All plain subscriptions bring one together. */

@@ -1,8 +1,16 @@
 // Requests to a web server. `fetch` takes no certificates of an operator's own; the client of Node below it does.
 
-import { Agent as HttpAgent, type IncomingMessage, type OutgoingHttpHeaders, request as requestHttp } from 'node:http';
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  request as requestHttp,
+} from 'node:http';
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
+import type { Clock } from '@robustmq/stdx/clock';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
+import type { WebhookRequest } from './webhook-body.js';
 
 /** How much of an answer is read: what a server says about a message that it refuses. */
 const ANSWER_BYTES_MAX = 1024;
@@ -13,55 +21,77 @@ export interface HttpAnswer {
   readonly retryAfter: string | undefined;
   /** The beginning of the body. */
   readonly text: string;
+  /** The request was sent twice. */
+  readonly isRepeated?: boolean;
 }
 
 export class HttpPost {
   readonly #url: URL;
   readonly #tls: TlsFiles;
+  readonly #clock: Clock;
   readonly #agent: HttpAgent | HttpsAgent;
 
-  constructor(url: URL, tls: TlsFiles) {
+  constructor(url: URL, tls: TlsFiles, clock: Clock) {
+    this.#clock = clock;
     this.#url = url;
     this.#tls = tls;
     this.#agent = url.protocol === 'https:' ? new HttpsAgent({ keepAlive: true }) : new HttpAgent({ keepAlive: true });
   }
 
-  /** Rejects where no answer comes: no connection, or the signal aborts. */
-  async send(headers: OutgoingHttpHeaders, body: Buffer, signal: AbortSignal): Promise<HttpAnswer> {
-    const tls = await readTlsFiles(this.#tls);
+  /** Errors: NoResponse; others where no connection is made, or the signal aborts. */
+  async send({ headers, body }: WebhookRequest, signal: AbortSignal): Promise<HttpAnswer> {
+    const options = { ...(await readTlsFiles(this.#tls)), signal };
     try {
-      return await this.#once({ ...headers, 'content-length': body.length }, body, { ...tls, signal });
+      return await this.#once(headers, body(), options);
     } catch (error) {
       // A server may end an idle connection while the request is on its way there.
-      if (!(error instanceof ReusedSocketError)) throw error;
-      return await this.#once({ ...headers, 'content-length': body.length }, body, { ...tls, signal });
+      if (!(error instanceof NoResponse && error.wasIdle)) throw error;
+      return { ...(await this.#once(headers, body(), options)), isRepeated: true };
     }
   }
 
   /** Asks with HEAD. Rejects where no answer comes. */
   async head(headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<HttpAnswer> {
-    return await this.#once(headers, Buffer.alloc(0), { ...(await readTlsFiles(this.#tls)), signal, method: 'HEAD' });
+    return await this.#once(headers, [], { ...(await readTlsFiles(this.#tls)), signal, method: 'HEAD' });
   }
 
   close(): void {
     this.#agent.destroy();
   }
 
-  #once(headers: OutgoingHttpHeaders, body: Buffer, more: object): Promise<HttpAnswer> {
+  #once(headers: OutgoingHttpHeaders, body: Iterable<Buffer | string>, more: object): Promise<HttpAnswer> {
     return new Promise((resolve, reject) => {
       const open = this.#url.protocol === 'https:' ? requestHttps : requestHttp;
       const request = open(this.#url, { method: 'POST', ...more, headers, agent: this.#agent });
       request.on('response', (response) => answerOf(response).then(resolve, reject));
       request.on('error', (error: NodeJS.ErrnoException) => {
-        const isStale = request.reusedSocket && error.code === 'ECONNRESET';
-        reject(isStale ? new ReusedSocketError(error.message, { cause: error }) : error);
+        const isCut = error.code === 'ECONNRESET' || error.code === 'EPIPE';
+        reject(isCut ? new NoResponse(error.message, { wasIdle: request.reusedSocket }) : error);
       });
-      request.end(body);
+      this.#write(request, body[Symbol.iterator]());
     });
+  }
+
+  /** One portion in each turn of the event loop, and only as fast as the connection takes them. */
+  #write(request: ClientRequest, body: Iterator<Buffer | string>, portion = body.next()): void {
+    const next = portion.done ? portion : body.next();
+    if (next.done) request.end(portion.value);
+    else
+      request.write(portion.value, (error) => {
+        if (!error) this.#clock.setImmediate(() => this.#write(request, body, next));
+      });
   }
 }
 
-class ReusedSocketError extends Error {}
+/** The server may have received the request. */
+export class NoResponse extends Error {
+  readonly wasIdle: boolean;
+
+  constructor(message: string, { wasIdle }: { readonly wasIdle: boolean }) {
+    super(message);
+    this.wasIdle = wasIdle;
+  }
+}
 
 async function answerOf(response: IncomingMessage): Promise<HttpAnswer> {
   const chunks: Buffer[] = [];

@@ -1,49 +1,95 @@
 // What a web server gets: the payload as it is, or many messages as a JSON array.
+//
+// Large payloads are checked and encoded in portions, so that other clients do not wait. Their encoded form is never
+// held whole: JSON writes a control character with six bytes.
 
 import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
+import { StringDecoder } from 'node:string_decoder';
+import type { Clock } from '@robustmq/stdx/clock';
+import { inPortions } from '@robustmq/stdx/portioned-loop';
 import type { SinkMessage } from '../contract/sink.js';
+import { scanJson } from './large-json.js';
 
 export interface WebhookRequest {
+  /** With Content-Length: many services refuse a chunked body. */
   readonly headers: OutgoingHttpHeaders;
-  readonly body: Buffer;
+  readonly body: () => Iterable<Buffer | string>;
 }
 
+type Format = 'application/json' | 'text/plain' | 'application/octet-stream';
+
+/** A multiple of 3, so that the portions of base64 have no padding. */
+const PORTION_BYTES = 48 * 1024;
+
 /** The body is the payload; what else is known of the message is in the headers. */
-export function singleRequest({ id, topic, payload, publishedAtMs, properties }: SinkMessage): WebhookRequest {
-  const guessed = isJson(payload) ? 'application/json' : isUtf8(payload) ? 'text/plain' : 'application/octet-stream';
+export async function singleRequest(message: SinkMessage, clock: Clock): Promise<WebhookRequest> {
+  const { id, topic, payload, publishedAtMs, properties } = message;
   const headers = {
-    'content-type': headerOf(properties.contentType ?? guessed),
-    'idempotency-key': id,
+    'content-type': headerOf(properties.contentType ?? (await formatsOf([message], clock)).join()),
+    'content-length': payload.length,
+    'idempotency-key': `"${id}"`, // a String of RFC 8941
     'mqtt-topic': headerOf(topic),
     'mqtt-time': new Date(publishedAtMs).toISOString(),
   };
-  return { headers, body: payload };
+  return { headers, body: () => [payload] };
 }
 
 /** An array of `{"id", "topic", "time", "payload"}`. A payload of bytes is there as `base64` in place of `payload`. */
-export function batchRequest(batch: readonly SinkMessage[]): WebhookRequest {
-  const items = batch.map(({ id, topic, payload, publishedAtMs }) => {
-    const known = JSON.stringify({ id, topic, time: new Date(publishedAtMs).toISOString() }).slice(0, -1);
-    return `${known},${payloadField(payload)}}`;
+export async function batchRequest(batch: readonly SinkMessage[], clock: Clock): Promise<WebhookRequest> {
+  const formats = await formatsOf(batch, clock);
+  const portions = () => gathered(arrayOf(batch, formats));
+  let bytes = 0;
+  const firstTwo: string[] = [];
+  await inPortions(clock, portions(), (portion) => {
+    bytes += Buffer.byteLength(portion);
+    if (firstTwo.length < 2) firstTwo.push(portion);
   });
-  return { headers: { 'content-type': 'application/json' }, body: Buffer.from(`[${items.join(',\n')}]`) };
+  const headers = { 'content-type': 'application/json', 'content-length': bytes };
+  return { headers, body: firstTwo.length < 2 ? () => firstTwo : portions };
 }
 
-/** JSON goes into the array as it was written, so that no digit of a number changes. */
-function payloadField(payload: Buffer): string {
-  if (isJson(payload)) return `"payload":${payload}`;
-  return isUtf8(payload) ? `"payload":${JSON.stringify(String(payload))}` : `"base64":"${payload.toString('base64')}"`;
-}
-
-function isJson(payload: Buffer): boolean {
-  if (!isUtf8(payload)) return false;
-  try {
-    JSON.parse(String(payload));
-    return true;
-  } catch {
-    return false;
+function* arrayOf(batch: readonly SinkMessage[], formats: readonly Format[]): Generator<string> {
+  yield '[';
+  for (const [index, { id, topic, payload, publishedAtMs }] of batch.entries()) {
+    const known = JSON.stringify({ id, topic, time: new Date(publishedAtMs).toISOString() }).slice(0, -1);
+    const format = formats[index];
+    const isBytes = format === 'application/octet-stream';
+    const quote = format === 'application/json' ? '' : '"';
+    yield `${index === 0 ? '' : ',\n'}${known},"${isBytes ? 'base64' : 'payload'}":${quote}`;
+    const decoder = new StringDecoder(isBytes ? 'base64' : 'utf8');
+    for (let at = 0; at < payload.length; at += PORTION_BYTES) {
+      const text = decoder.write(payload.subarray(at, at + PORTION_BYTES));
+      // JSON goes into the array as it was written, so that no digit of a number changes.
+      yield format === 'text/plain' ? JSON.stringify(text).slice(1, -1) : text;
+    }
+    yield `${decoder.end()}${quote}}`;
   }
+  yield ']';
+}
+
+function* gathered(parts: Iterable<string>): Generator<string> {
+  let portion = '';
+  for (const part of parts) {
+    portion += part;
+    if (portion.length < PORTION_BYTES) continue;
+    yield portion;
+    portion = '';
+  }
+  if (portion !== '') yield portion;
+}
+
+async function formatsOf(batch: readonly SinkMessage[], clock: Clock): Promise<Format[]> {
+  const formats: Format[] = [];
+  function* steps(): Generator<undefined> {
+    for (const { payload } of batch) {
+      if (!isUtf8(payload)) formats.push('application/octet-stream');
+      else formats.push((yield* scanJson(payload)) ? 'application/json' : 'text/plain');
+      if (batch.length > 1) yield;
+    }
+  }
+  await inPortions(clock, steps(), () => {});
+  return formats;
 }
 
 /** A header takes ASCII without control characters: all others are written as in an URL. */

@@ -1,47 +1,70 @@
 // A web server as a target: each batch is one POST.
 //
-//   2xx                    the server keeps the batch
-//   408, 425, 429, 5xx     later; Retry-After is obeyed
-//   401, 407, 3xx          later: the configuration is wrong, and no message can help it
-//   every other 4xx        the message is refused. A batch is sent in halves until the message is found
+//   2xx                         the server has stored the batch
+//   408, 425, 5xx, no response  the batch is deferred, and other topics go on
+//   409 to a repeated request   deferred for some minutes: the first request may still be in progress
+//   429, or Retry-After         the session ends, so that nothing is sent for that time
+//   401, 407, 3xx               the session ends: the configuration is wrong, and no message can help it
+//   every other 4xx             the message is refused. A batch is sent in halves until the message is found
 //
-// No answer within the time limit counts as none: the server may get the message again, under the same id.
+// A message that is sent again has the same id.
 
+import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Sink, SinkMessage, SinkWork } from '../contract/sink.js';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
-import { type HttpAnswer, HttpPost } from './http-post.js';
+import { type HttpAnswer, HttpPost, NoResponse } from './http-post.js';
 import { batchRequest, singleRequest } from './webhook-body.js';
 
 /** How long a server may take for an answer, in milliseconds. */
 const ANSWER_MS_MAX = 30_000;
 /** A server that wants more time than that is asked again after it. */
 const RETRY_AFTER_MS_MAX = 600_000;
-const LATER = new Set([401, 407, 408, 425, 429]);
+/** How long a request whose response was lost may still be in progress, in milliseconds. */
+const IN_PROGRESS_MS_MAX = 300_000;
+const ABOUT_THE_BRIDGE = new Set([401, 407, 429]);
+const TRANSIENT = new Set([408, 425]);
+const CONFLICT = 409;
 
 export interface WebhookOptions extends TlsFiles {
   /** http or https. A user and a password in it are sent as Basic authentication. */
   readonly url: string;
   /** How many messages go into one request. With 1 the body is the payload, with more a JSON array. */
   readonly batch: number;
+  /** How many requests may be in flight. With 1, messages of all topics arrive in one order. */
+  readonly concurrency: number;
   /** Sent with each request, such as `authorization`. */
   readonly headers: Readonly<Record<string, string>>;
+}
+
+interface Outcomes {
+  readonly refused: Map<number, string>;
+  readonly deferred: Map<number, Deferral>;
 }
 
 export class WebhookSink implements Sink {
   readonly #options: WebhookOptions;
   readonly #clock: Clock;
   readonly #post: HttpPost;
+  readonly #startedAtMs: number;
+  /** When a request that the server may have received last went without a final response. */
+  readonly #inDoubtSinceMs = new WeakMap<SinkMessage, number>();
 
   constructor(options: WebhookOptions, clock: Clock) {
     this.#options = options;
     this.#clock = clock;
-    this.#post = new HttpPost(new URL(options.url), options);
+    this.#post = new HttpPost(new URL(options.url), options, clock);
+    this.#startedAtMs = clock.now();
   }
 
   get batchMax(): number {
     return this.#options.batch;
+  }
+
+  get concurrency(): number | undefined {
+    return this.#options.concurrency > 1 ? this.#options.concurrency : undefined;
   }
 
   /**
@@ -51,6 +74,7 @@ export class WebhookSink implements Sink {
   async check(): Promise<string[]> {
     const never = new AbortController().signal;
     const answer = await this.#inTime(never, (signal) => this.#post.head(this.#options.headers, signal));
+    if (answer instanceof NoResponse) throw new BridgeError('UNREACHED', answer.message);
     const { status } = answer;
     if (status >= 200 && status < 300) return ['the service answers'];
     if (status === 401 || status === 407) throw this.#later(answer);
@@ -58,10 +82,11 @@ export class WebhookSink implements Sink {
   }
 
   /** Errors: UNREACHED. */
-  async write(batch: readonly SinkMessage[], { signal, keepRefused }: SinkWork): Promise<void> {
-    const refused = new Map<number, string>();
-    await this.#send(batch, { from: 0, refused, signal });
-    await keepRefused(refused);
+  async write(batch: readonly SinkMessage[], { signal, keepRefused }: SinkWork): Promise<Deferrals> {
+    const outcomes: Outcomes = { refused: new Map(), deferred: new Map() };
+    await this.#send(batch, { from: 0, outcomes, signal });
+    await keepRefused(outcomes.refused);
+    return outcomes.deferred;
   }
 
   async close(): Promise<void> {
@@ -70,39 +95,71 @@ export class WebhookSink implements Sink {
 
   async #send(
     batch: readonly SinkMessage[],
-    state: { readonly from: number; readonly refused: Map<number, string>; readonly signal: AbortSignal },
+    state: { readonly from: number; readonly outcomes: Outcomes; readonly signal: AbortSignal },
   ): Promise<void> {
-    const { from, refused, signal } = state;
-    const answer = await this.#ask(batch, signal);
-    const { status, text } = answer;
-    if (status >= 200 && status < 300) return;
-    if (status < 400 || status >= 500 || LATER.has(status)) throw this.#later(answer);
-    if (batch.length === 1) {
-      refused.set(from, `status ${status}${text === '' ? '' : `: ${text}`}`);
-      return;
+    const { from, outcomes, signal } = state;
+    const [ofFirstHalf] = outcomes.deferred.values();
+    const answer = ofFirstHalf ? undefined : await this.#ask(batch, signal);
+    const outcome = answer === undefined ? ofFirstHalf : this.#outcomeOf(answer, at(batch, 0));
+    if (outcome === undefined) return;
+    const mayBeOneMessage = typeof outcome === 'string' || (answer && 'status' in answer && outcome.isSuspect);
+    if (mayBeOneMessage && batch.length > 1) {
+      const half = Math.ceil(batch.length / 2);
+      await this.#send(batch.slice(0, half), state);
+      await this.#send(batch.slice(half), { ...state, from: from + half });
+    } else if (typeof outcome === 'string') outcomes.refused.set(from, outcome);
+    else for (const index of batch.keys()) outcomes.deferred.set(from + index, outcome);
+  }
+
+  /** Undefined for success, and the reason of a refusal. Errors: UNREACHED. */
+  #outcomeOf(answer: HttpAnswer | NoResponse, first: SinkMessage): Deferral | string | undefined {
+    if (answer instanceof NoResponse) {
+      this.#doubt(first);
+      return { why: answer.message, isSuspect: true };
     }
-    const half = Math.ceil(batch.length / 2);
-    await this.#send(batch.slice(0, half), state);
-    await this.#send(batch.slice(half), { ...state, from: from + half });
+    const { status, text, retryAfter, isRepeated } = answer;
+    if (status >= 200 && status < 300) return undefined;
+    const isTransient = status >= 500 || TRANSIENT.has(status);
+    if (status < 400 || ABOUT_THE_BRIDGE.has(status) || (isTransient && retryAfter !== undefined))
+      throw this.#later(answer);
+    const why = `status ${status}${text === '' ? '' : `: ${text}`}`;
+    if (isTransient || isRepeated) this.#doubt(first);
+    if (isTransient) return { why, isSuspect: status === 500 };
+    return status === CONFLICT && this.#mayBeInProgress(first) ? { why } : why;
   }
 
-  async #ask(batch: readonly SinkMessage[], signal: AbortSignal): Promise<HttpAnswer> {
-    const [first] = batch;
-    const isSingle = this.#options.batch === 1 && first !== undefined;
-    const { headers, body } = isSingle ? singleRequest(first) : batchRequest(batch);
-    const all = { ...headers, ...this.#options.headers };
-    return await this.#inTime(signal, (either) => this.#post.send(all, body, either));
+  #doubt(message: SinkMessage): void {
+    this.#inDoubtSinceMs.set(message, this.#clock.now());
   }
 
-  async #inTime(signal: AbortSignal, ask: (signal: AbortSignal) => Promise<HttpAnswer>): Promise<HttpAnswer> {
+  /** Only a request with one message has an Idempotency-Key. */
+  #mayBeInProgress(message: SinkMessage): boolean {
+    const sinceMs = this.#inDoubtSinceMs.get(message) ?? (message.isRepeated ? this.#startedAtMs : undefined);
+    return this.#options.batch === 1 && sinceMs !== undefined && this.#clock.now() - sinceMs < IN_PROGRESS_MS_MAX;
+  }
+
+  async #ask(batch: readonly SinkMessage[], signal: AbortSignal): Promise<HttpAnswer | NoResponse> {
+    const { headers, body } = await (this.#options.batch === 1
+      ? singleRequest(at(batch, 0), this.#clock)
+      : batchRequest(batch, this.#clock));
+    const all = { ...headers, ...this.#options.headers, 'content-length': headers['content-length'] };
+    return await this.#inTime(signal, (either) => this.#post.send({ headers: all, body }, either));
+  }
+
+  /** Errors: UNREACHED. */
+  async #inTime(
+    signal: AbortSignal,
+    ask: (signal: AbortSignal) => Promise<HttpAnswer>,
+  ): Promise<HttpAnswer | NoResponse> {
     const isLate = new AbortController();
     const timer = this.#clock.setTimer(ANSWER_MS_MAX, () => isLate.abort());
     try {
       return await ask(AbortSignal.any([signal, isLate.signal]));
     } catch (cause) {
       if (isLate.signal.aborted)
-        throw new BridgeError('UNREACHED', `no answer within ${ANSWER_MS_MAX / 1000} s`, { cause });
-      throw cause;
+        return new NoResponse(`no answer within ${ANSWER_MS_MAX / 1000} s`, { wasIdle: false });
+      if (cause instanceof NoResponse) return cause;
+      throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause });
     } finally {
       timer.cancel();
     }

@@ -79,6 +79,10 @@ const bridge = z.strictObject({
     z.int().min(1).max(1000).prefault(1),
     'For a web server: how many messages go into one request. With 1 the body is the payload, with more a JSON array.',
   ),
+  concurrency: setting(
+    z.int().min(1).max(64).prefault(16),
+    'For a web server: how many requests may be in flight. Messages of one topic always arrive in order; with 1, those of all topics do.',
+  ),
   headers: setting(
     z.record(z.string().regex(/^[!#$%&'*+.^`|~\w-]+$/, 'must be the name of a header'), z.string()).prefault({}),
     {

@@ -1,0 +1,13 @@
+import type { Properties } from '@robustmq/mqtt-broker/client';
+
+export interface StreamEntry {
+  readonly topicName: string;
+  readonly payload: Buffer;
+  readonly properties: Properties | undefined;
+  readonly publishedAtMs: number;
+  /** The offset in the stream. */
+  readonly position: number;
+}
+
+/** Reads the messages that a stream of this broker holds for a filter, up to its current end. */
+export type ReadStream = (filter: string, from: Date | { readonly position: number }) => AsyncIterable<StreamEntry>;

@@ -1,0 +1,52 @@
+// A checkpoint names the last message of a stream that the database has. An offset alone cannot do that: offsets
+// restart in a renamed stream and in one in memory, and are reused after storage has lost its tail.
+
+import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
+import type { SinkMessage } from '../contract/sink.js';
+
+export interface Checkpoint {
+  /** The offset after the last committed message. */
+  readonly next: number;
+  /** Undefined in a checkpoint of a version that stored only the offset. */
+  readonly last?: { readonly shard: number; readonly publishedAtMs: number } | undefined;
+}
+
+/** Storage indexes records by its own clock, which may be behind that of the broker. */
+const CLOCK_SKEW_MS = 10_000;
+
+export const checkpointAfter = ({ offset = 0, shard = 0, publishedAtMs }: SinkMessage): Checkpoint => ({
+  next: offset + 1,
+  last: { shard, publishedAtMs },
+});
+
+/** The checkpoint is that of the message's shard. */
+export function isCommitted({ offset, publishedAtMs }: SinkMessage, { next, last }: Checkpoint): boolean {
+  if (offset === undefined || offset >= next) return false;
+  return last === undefined || publishedAtMs <= last.publishedAtMs;
+}
+
+/**
+ * The offset from which the current stream of a filter has what the database lacks. Undefined if the checkpoint does
+ * not belong to this stream and nothing in the stream is newer: then the cursor of the bridge's session is right.
+ */
+export async function resumeOffset(
+  { next, last }: Checkpoint,
+  { filter, read }: { readonly filter: string; readonly read: ReadStream },
+): Promise<number | undefined> {
+  if (next === 0) return next;
+  const found = await first(read(filter, { position: next - 1 }), () => true);
+  if (last === undefined) return found && next;
+  if (found?.position === next - 1 && found.publishedAtMs === last.publishedAtMs) return next;
+  const recent = read(filter, new Date(Math.max(0, last.publishedAtMs - CLOCK_SKEW_MS)));
+  const newer = await first(recent, ({ publishedAtMs }) => publishedAtMs >= last.publishedAtMs);
+  const mayHaveExpired = found !== undefined && found.position >= next;
+  return mayHaveExpired ? Math.min(next, newer?.position ?? next) : newer?.position;
+}
+
+async function first(
+  entries: AsyncIterable<StreamEntry>,
+  matches: (entry: StreamEntry) => boolean,
+): Promise<StreamEntry | undefined> {
+  for await (const entry of entries) if (matches(entry)) return entry;
+  return undefined;
+}

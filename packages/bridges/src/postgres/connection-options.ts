@@ -1,0 +1,39 @@
+// `pg` discards the option `ssl` when the URL has a TLS parameter. So these parameters are taken out of the URL, and
+// merged with the files of the bridge. They keep the meaning that `pg` 8 gives them.
+
+import type { ClientConfig } from 'pg';
+import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
+
+const TLS_PARAMETERS = ['ssl', 'sslmode', 'sslrootcert', 'sslcert', 'sslkey', 'uselibpqcompat'];
+
+export async function connectionOptions(address: string, settings: TlsFiles): Promise<ClientConfig> {
+  const url = new URL(address);
+  const given = new Map(url.searchParams);
+  const rootCert = given.get('sslrootcert');
+  const files = {
+    ca: settings.ca ?? (rootCert === 'system' ? undefined : rootCert),
+    cert: settings.cert ?? given.get('sslcert'),
+    key: settings.key ?? given.get('sslkey'),
+  };
+  const mode = given.get('sslmode') ?? given.get('ssl');
+  if ([mode, rootCert, ...Object.values(files)].every((value) => value === undefined))
+    return { connectionString: address };
+  for (const name of TLS_PARAMETERS) url.searchParams.delete(name);
+  if (mode === 'disable' || mode === '0' || mode === 'false') return { connectionString: url.href, ssl: false };
+  const asLibpq = given.get('uselibpqcompat') === 'true';
+  const hasCa = files.ca !== undefined;
+  const checksNothing = mode === 'no-verify' || (asLibpq && (mode === 'prefer' || (mode === 'require' && !hasCa)));
+  const checksNoHost = asLibpq && hasCa && (mode === 'require' || mode === 'verify-ca');
+  // With a direct negotiation in the URL, `pg` would replace `ssl` as well.
+  const negotiation = given.get('sslnegotiation');
+  url.searchParams.delete('sslnegotiation');
+  return {
+    connectionString: url.href,
+    ...(negotiation === undefined ? {} : { sslnegotiation: negotiation }),
+    ssl: {
+      ...(await readTlsFiles(files)),
+      ...(checksNothing ? { rejectUnauthorized: false } : {}),
+      ...(checksNoHost ? { checkServerIdentity: () => undefined } : {}),
+    },
+  } as ClientConfig; // the types of `pg` may not know sslnegotiation
+}

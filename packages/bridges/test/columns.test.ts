@@ -1,0 +1,32 @@
+import { expect, it } from '@jest/globals';
+import { Columns, NoRow } from '../src/postgres/columns.js';
+import { sinkMessage } from './sink-message.js';
+
+const valueIn = (payload: string, path: string) =>
+  new Columns({ a: `\${${path}}` }).rowOf(sinkMessage(payload)).slice('{"a":'.length, -1);
+
+it.each([
+  ['json.values[1]', '{"values": [1, 2]}', '2'],
+  ['json.values.1', '{"values": [1, 2]}', '2'],
+  ['json.values.[1]', '{"values": [1, 2]}', '2'],
+  ['json.values[2]', '{"values": [1, 2]}', 'null'],
+  ['json[0][1].b', '[[0, {"b": true}]]', 'true'],
+  ['json["a.b"].c', '{"a.b": {"c": 3}}', '3'],
+  ["json.a['b c']", '{"a": {"b c": 3}}', '3'],
+  ['json.values[0]', '{"values[0]": 5, "values": [1]}', '5'],
+  ['json.heat[C].now[0]', '{"heat[C]": {"now": [5]}}', '5'],
+  [
+    'json.p',
+    '{"p": {"a": 0.30000000000000004, "b": "12345678901234567"}}',
+    '{"a":0.30000000000000004,"b":"12345678901234567"}',
+  ],
+  ['json.p', '{"p": [123456789.123456789, -1e400]}', '[123456789.123456789,-1e400]'],
+  ['json.p', '{"p": 12345678901234567890}', '12345678901234567890'],
+  ['json.p.length', '{"p": 12345678901234567890}', 'null'],
+])('%s of %s is %s', (path, payload, value) => {
+  expect(valueIn(payload, path)).toBe(value);
+});
+
+it('a payload that is nested too deeply is no row', () => {
+  expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(NoRow);
+});
