@@ -1,0 +1,55 @@
+#!/usr/bin/env node
+// Mutation testing with Stryker: changes a file or folder in small ways, and lists the changes that no test notices.
+//
+//   pnpm mutate packages/wal/src/replay.ts            all short tests of the package that import it
+//   pnpm mutate packages/wal/src/replay.ts:40-90      these lines only
+//   pnpm mutate packages/wal/src/disk --tests faults  test files whose path contains this, long ones included
+import { existsSync, statSync } from 'node:fs';
+import { dirname, join, relative, resolve, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { Stryker } from '@stryker-mutator/core';
+import preset from '../jest.preset.mjs';
+import { longTestsIn } from './long-tests.mjs';
+
+const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { tests: { type: 'string', multiple: true } },
+});
+const [, given = '', lines = ''] = /^(.*?)(:\d+-\d+)?$/.exec(positionals[0] ?? '') ?? [];
+const target = resolve(process.env.INIT_CWD ?? '.', given);
+const [kind, name, ...inside] = relative(root, target).split(sep);
+if (positionals.length !== 1 || kind !== 'packages' || inside[0] !== 'src' || !existsSync(target)) {
+  console.error('usage: pnpm mutate packages/NAME/src/FILE_OR_FOLDER[:FROM-TO] [--tests PART_OF_A_PATH]…');
+  process.exit(64);
+}
+
+const folder = `${kind}/${name}`;
+const path = inside.join('/');
+const sources = statSync(target).isDirectory() ? [`${path}/**/*.ts`, '!**/*.test.ts', '!src/gen/**'] : [path + lines];
+const tests = values.tests
+  ? { testMatch: null, testRegex: values.tests.map((part) => `^(?=.*${part}).*\\.test\\.ts$`) }
+  : { testPathIgnorePatterns: longTestsIn(folder).map((long) => `/${long}$`) };
+const output = join(root, 'node_modules/.cache/mutation');
+
+process.chdir(join(root, folder));
+const results = await new Stryker({
+  mutate: sources,
+  // In a copy of one package, the other packages of the workspace could not be resolved. Stryker restores the files.
+  inPlace: true,
+  disableTypeChecks: false,
+  tempDirName: join(output, 'backup'),
+  plugins: [import.meta.resolve('@stryker-mutator/jest-runner')],
+  testRunner: 'jest',
+  testRunnerNodeArgs: ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'],
+  jest: { config: { ...preset, ...tests, testSequencer: undefined } },
+  // Mutated texts are mostly messages, and code that runs on import would need every test for each mutant.
+  mutator: { excludedMutations: ['StringLiteral'] },
+  ignoreStatic: true,
+  dryRunTimeoutMinutes: 30,
+  reporters: ['progress-append-only', 'clear-text', 'html'],
+  clearTextReporter: { reportTests: false, logTests: false },
+  htmlReporter: { fileName: join(output, 'report.html') },
+}).runMutationTest();
+process.exit(results.some(({ status }) => status === 'Survived' || status === 'NoCoverage') ? 1 : 0);
