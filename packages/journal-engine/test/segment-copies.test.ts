@@ -29,7 +29,7 @@ async function closedSegment({ bytes = 4096, ...options }: Partial<JournalOption
   const other = cluster.nodes.find(({ id }) => !record.replicas.some(({ node }) => node === id)) ?? cluster.nodes[2];
   const { copier, state, files } = lifeOf(other).engine.disks.all[0] as JournalDisk; // of its one directory
   const fetch = () => cluster.pass(5_000, () => copier.fetch({ shardUid: uid, record, sources: record.replicas }));
-  return { cluster, record, fetch, copier, state, files, other };
+  return { cluster, record, uid, fetch, copier, state, files, other };
 }
 
 it('a disk that is to take no records takes no copies, until there is space', async () => {
@@ -39,6 +39,25 @@ it('a disk that is to take no records takes no copies, until there is space', as
   expect(copier.copiedBytes).toBe(0);
   state.becomeWritable();
   expect(await fetch()).toEqual({ kind: 'done' });
+});
+
+it('a replica whose digest differs from the metadata is discarded', async () => {
+  const { cluster, record, uid, copier, files } = await closedSegment();
+  const request = { shardUid: uid, record: { ...record, digest: (record.digest ?? 0) ^ 1 }, sources: record.replicas };
+  expect(await cluster.pass(5_000, () => copier.fetch(request))).toEqual({ kind: 'corrupt' });
+  expect(await files.list()).toEqual([]);
+});
+
+it('a replica that was reported complete is not removed while the metadata may still come to name it', async () => {
+  const { cluster, record, uid, copier } = await closedSegment();
+  const name = { ...record, shardUid: uid };
+  const outcomes = await cluster.pass(5_000, async () => {
+    await copier.fetch({ shardUid: uid, record, sources: record.replicas });
+    const whileReported = await copier.remove(name, async () => {});
+    copier.takeBack(name);
+    return [whileReported, await copier.remove(name, async () => {})];
+  });
+  expect(outcomes).toEqual([false, true]);
 });
 
 it('nothing is left of a copy for which there was no room', async () => {

@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { startJournal } from '@robustmq/journal-engine';
+import { FencedMetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { startBroker } from '@robustmq/mqtt-broker';
+import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
 import { type NodeRegistration, type PeerState, registerNode } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
@@ -37,6 +39,8 @@ class Cluster {
   /** Of the metadata, the journal, and every node that does not stand still. */
   readonly clock = new ManualClock({ wallTimeMs: WALL_TIME_MS });
   readonly meta = createMemoryMeta({ clock: this.clock });
+  /** Where the sessions are stored. */
+  sessions = this.meta;
   readonly #nodes = new Map<string, TestNode>();
 
   /** A node that wants to be the broker; it has another clock where it is to stand still. */
@@ -56,7 +60,7 @@ class Cluster {
     const at = { grpc: `node-${node}:1228`, process: dataDirectoryId };
     const claiming = BrokerClaim.take(
       { node, dataDirectoryId, disk, at },
-      { meta, sessions: meta, clock, log, ask },
+      { meta, sessions: this.sessions === this.meta ? meta : this.sessions, clock, log, ask },
       stop.signal,
     );
     opened.push(async () => {
@@ -261,5 +265,29 @@ describe('the claim', () => {
     ]);
     await (await cluster.node(1, { disk: 'shared' })).claiming; // they lie elsewhere from now on
     expect(await cluster.meta.get('mqtt/broker-disk')).toBeUndefined();
+  });
+});
+
+describe('a takeover', () => {
+  it('fences the sessions, also where they have a metadata group of their own', async () => {
+    const cluster = new Cluster();
+    cluster.sessions = createMemoryMeta({ clock: cluster.clock });
+    const stalled = new ManualClock({ wallTimeMs: WALL_TIME_MS });
+    const first = await (await cluster.node(1, { clock: stalled })).claiming;
+    await cluster.clock.advanceAndSettle(LONG_MS);
+    const second = await (await cluster.node(2)).claiming;
+    const sessionsOf = ({ epoch }: BrokerClaim) =>
+      new FencedMetaClient(cluster.sessions, { key: BROKER_KEYS.newest, epoch });
+    await sessionsOf(second).put('session', Buffer.from('new'));
+    await expect(sessionsOf(first).put('session', Buffer.from('stale'))).rejects.toMatchObject({ code: 'FENCED' });
+  });
+
+  it('gets a higher epoch, also on a node whose clock is behind', async () => {
+    const cluster = new Cluster();
+    const ahead = new ManualClock({ wallTimeMs: 2 * WALL_TIME_MS });
+    const first = await (await cluster.node(1, { clock: ahead })).claiming;
+    await cluster.clock.advanceAndSettle(LONG_MS);
+    const second = await (await cluster.node(2)).claiming;
+    expect(second.epoch).toBeGreaterThan(first.epoch);
   });
 });

@@ -9,6 +9,7 @@
 //   - The end that is told is that of the moment of the answer: what was replaced meanwhile may be missing, and what
 //     replaced it lies before that end.
 
+import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { firstWhere } from '@robustmq/stdx/first-where';
@@ -56,7 +57,8 @@ export class ShardReader {
   async read(log: ShardLog, options: ReadOptions, { wanted, to }: ReadWithin = {}): Promise<ReadResult> {
     const { committedEnd } = log;
     assertInRange(log, options.from, committedEnd);
-    const end = to === undefined ? committedEnd : Math.min(to, committedEnd);
+    const end = to ?? committedEnd;
+    assert(end <= committedEnd, 'callers ask for committed records only');
     const page = new Page(options, end, wanted);
     let stalls = 0;
     while (!page.full && page.next < end) {

@@ -82,3 +82,12 @@ it('expires a thousand leases that end together one after the other', async () =
   expect([expired, openMax]).toEqual([1_000, 64]);
   deadlines.follow();
 });
+
+it('does not renew a lease whose expiry has been proposed: its holder would rely on a lease that is about to end', async () => {
+  const clock = new ManualClock();
+  const deadlines = new LeaseDeadlines({ clock, expire: () => new Promise(() => {}) });
+  deadlines.lead(1, [lease('late', 2_000)]);
+  await clock.advanceAndSettle(2_500);
+  expect(deadlines.keepAlive('late')).toEqual({ outcome: 'not-found' });
+  deadlines.follow();
+});

@@ -308,3 +308,14 @@ describe('RaftLogStore', () => {
     ]);
   });
 });
+
+it('a log that was closed on a full disk refuses writes, instead of queueing them for ever', async () => {
+  const disk = new SimDisk(createPrng('closed while full'));
+  const store = await open(disk);
+  disk.capacityBytes = disk.usedBytes;
+  const queued = written(store, [part(1, [entry(1, 1, 20_000)])]).catch((error: unknown) => error);
+  while (!store.isFull) await new Promise((resolve) => setImmediate(resolve));
+  await store.close();
+  expect(await queued).toMatchObject({ code: 'CLOSED' });
+  expect(() => store.write([part(1, [entry(2, 1)])], () => {})).toThrow('closed while its disk was full');
+});

@@ -58,3 +58,22 @@ it('A session that another broker has ended began below the next one of its clie
   await asked;
   expect(tickets.highest).toBe(highest);
 });
+
+it('A late request for a session does not take it from a connection that came later', () => {
+  const given: string[] = [];
+  const holder = new SessionQuestions({
+    ...{ clock: new ManualClock(), epoch: 1, peers: () => [], tickets: { highest: 0 }, ends: () => [] },
+    give: async ({ clientId }) => void given.push(clientId),
+    ticketOf: () => ({ number: 20, sinceMs: 0 }),
+  });
+  const asker = peer(2);
+  const request = (ticket: number) => {
+    const content = Buffer.from(JSON.stringify({ id: ticket, clientId: 'dev', ticket, clean: false }));
+    holder.onFrame({ type: FrameType.question, content } as BrokerFrame, asker as never);
+  };
+  request(10);
+  expect([given, asker.heard]).toMatchObject([[], [{ is: 'later', ticket: 20 }]]);
+  request(30);
+  expect(given).toEqual(['dev']);
+  holder.close();
+});

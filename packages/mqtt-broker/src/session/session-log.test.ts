@@ -36,3 +36,16 @@ it('Sessions that are too many for a snapshot are counted once a minute, and no 
   expect(await entries()).toBe(3);
   await storage.close();
 });
+
+it('An entry that is pending when a snapshot is taken is stored before it: a restart would apply it on top', async () => {
+  const clock = new ManualClock();
+  const storage = new MemoryShardStorage({ clock });
+  const id = await storage.createShard('log', { cleanup: 'keep' });
+  const { end } = await storage.describeShard(id);
+  const deps = { storage, clock, logger: nullLogger, entriesMax: 0 };
+  const log = new SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0 });
+  const superseded = log.noteState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
+  await Promise.all([log.snapshot({ ends: [0], delayedEnd: 0 }, []), superseded]);
+  expect(await storage.describeShard(id)).toMatchObject({ logStart: 1, end: 2 });
+  await storage.close();
+});

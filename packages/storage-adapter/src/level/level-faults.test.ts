@@ -13,6 +13,9 @@ let faults: { call: 'batch' | 'open' | 'clear'; message: string; written?: 'whol
 /** Awaited by each batch after LevelDB has taken it. */
 let hold: Promise<void> | undefined;
 
+/** The options of each batch. */
+const batchOptions: unknown[] = [];
+
 function fault(call: 'batch' | 'open' | 'clear') {
   const at = faults.findIndex((one) => one.call === call);
   const found = faults[at];
@@ -35,6 +38,7 @@ const LooseLevel = Level as unknown as new (...args: unknown[]) => LooseLevel;
 /** LevelDB that fails when told to. */
 class FailingLevel extends LooseLevel {
   override async batch(...args: unknown[]): Promise<void> {
+    batchOptions.push(args[1]);
     const met = fault('batch');
     if (!met || met.written === 'whole') await super.batch(...args);
     await hold;
@@ -59,6 +63,13 @@ it('the messages are closed to other accounts of the machine', async () => {
   const storage = await LevelShardStorage.open({ directory: within }, { clock: new ManualClock() });
   await storage.close();
   expect((await fs.stat(within)).mode & 0o777).toBe(0o750);
+});
+
+it('an append is synced before it is acknowledged', async () => {
+  const shard = await storage.createShard('synced', { cleanup: 'keep' });
+  batchOptions.length = 0;
+  await storage.append(shard, [record('a')]);
+  expect(batchOptions).toEqual([expect.objectContaining({ sync: true })]);
 });
 
 function levelError(message: string): Error {

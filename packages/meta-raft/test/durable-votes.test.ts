@@ -1,0 +1,20 @@
+import { expect, it } from '@jest/globals';
+import { RaftNetwork } from '../src/testing/raft-network.js';
+
+it('a vote in a term that the voter already knows is durable before it is sent', () => {
+  const network = new RaftNetwork({ voters: [1, 2, 3] });
+  network.campaign(1).settle();
+  const voter = network.peer(2);
+  const ask = (from: number, term: number, lastLog: { readonly index: number; readonly term: number }) => {
+    voter.receive({
+      message: { type: 'vote-request', from, to: 2, term, lastLog, reason: 'transfer' },
+      state: undefined,
+    });
+    network.settle();
+  };
+  ask(3, 3, { index: 1, term: 1 }); // its log is behind: the voter learns the term, and votes for nobody
+  expect(voter.diskHardState).toMatchObject({ term: 3, votedFor: undefined });
+  ask(1, 3, { index: 9, term: 2 });
+  expect(network.said()).toContain('2>1 vote-response t3 granted');
+  expect(voter.diskHardState).toMatchObject({ term: 3, votedFor: 1 });
+});

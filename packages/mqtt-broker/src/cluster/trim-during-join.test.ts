@@ -1,0 +1,20 @@
+import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { ManualClock } from '@robustmq/stdx/clock';
+import type { ListedBroker } from './broker-list.js';
+import { LogFloors } from './log-floors.js';
+
+const listed = (...states: readonly (readonly [number, ListedBroker['state']])[]) =>
+  states.map(([epoch, state]) => ({ epoch, state }) as ListedBroker); // nothing else is asked
+
+it.each([
+  ['is joining', listed([7, 'serving'], [8, 'joining']), [30], []],
+  ['has published no low watermark', listed([7, 'serving'], [8, 'serving']), undefined, []],
+  ['has a lower watermark', listed([7, 'serving'], [8, 'serving']), [30], [30]],
+])('the log is not trimmed beyond another broker that %s', async (_, brokers, floor, expected) => {
+  const meta = createMemoryMeta({ clock: new ManualClock() });
+  const others = { behindFence: () => meta, epoch: 7, listed: brokers, isSettled: true };
+  if (floor) await meta.put('mqtt/default/floors/8', Buffer.from(JSON.stringify(floor)));
+  const floors = new LogFloors({ meta, tenant: 'default', others });
+  expect(await floors.agree([90], () => true)).toEqual(expected);
+});
