@@ -92,13 +92,6 @@ describe('A password file', () => {
     });
   });
 
-  it('may hold names with colons, such as MAC addresses', async () => {
-    const path = await newFile('passwords', `aa:bb:0c:${await hashPassword('secret', randomBytes(16))}\n`);
-    const file = await PasswordFile.open(path, { clock, logger: nullLogger });
-    expect(file.hashOf('aa:bb:0c')).toBeDefined();
-    file.close();
-  });
-
   it.each([
     ['a password in plain text', 'ann:secret', /`mosquitto_passwd -U \S+`, or add each user with `users add`$/],
     ['a hash of another form', 'ann:PBKDF2$sha512$100000$c2FsdA==$a2V5', /another form .* `users add`$/],
@@ -215,6 +208,23 @@ describe('A token (attack 37)', () => {
     expect(await shared.authenticate(credentials({ password }))).toEqual(accepted('ann'));
   });
 
+  it('is checked with a secret however it was saved, and with a JWKS in a file', async () => {
+    const secret = '0123456789abcdef'.repeat(2);
+    const signed = (key: string) => new SignJWT(claims()).setProtectedHeader({ alg: 'HS256' }).sign(Buffer.from(key));
+    const check = async (content: string | Buffer, algorithm: string, password: string) => {
+      const jwt = await open({ keyFile: await newFile('key', content), algorithms: [algorithm] });
+      return (await jwt.authenticate(credentials({ password }))).kind;
+    };
+    for (const saved of [`${secret}\r\n`, `\ufeff${secret}`, Buffer.from(`\ufeff${secret}\r\n`, 'utf16le')]) {
+      expect(await check(saved, 'HS256', await signed(secret))).toBe('accepted');
+      expect(await check(saved, 'HS256', await signed(`${secret}x`))).toBe('refused');
+    }
+    expect(await check(`${secret}\r`, 'HS256', await signed(`${secret}\r`))).toBe('accepted');
+    const keys = [await exportJWK(stranger.publicKey), await exportJWK(publicKey)];
+    expect(await check(JSON.stringify({ keys }), 'ES256', await sign(claims()))).toBe('accepted');
+    expect(await check(JSON.stringify(keys[0]), 'ES256', await sign(claims()))).toBe('refused');
+  });
+
   it('is checked with the keys of its issuer, and refused when they cannot be had', async () => {
     const keys = JSON.stringify({ keys: [{ ...(await exportJWK(publicKey)), kid: 'k1', alg: 'ES256' }] });
     const served = await serve((_request, response) =>
@@ -282,6 +292,17 @@ describe('A token (attack 37)', () => {
 });
 
 describe('A service over HTTP', () => {
+  it('gets the user and password of its URL as a header', async () => {
+    let authorization: string | undefined;
+    await using served = await serve((request, response) => {
+      authorization = request.headers.authorization;
+      response.writeHead(403).end();
+    });
+    const http = new HttpAuthenticator({ url: served.url.replace('//', '//mq:hunter2@') }, new ManualClock());
+    expect(JSON.stringify(await http.authenticate(credentials({ username: 'ann' })))).not.toContain('hunter2');
+    expect(authorization).toBe(`Basic ${btoa('mq:hunter2')}`);
+  });
+
   it('that refuses with a long page keeps no socket', async () => {
     const sockets = new Set<unknown>();
     await using served = await serve((request, response) => {

@@ -166,6 +166,11 @@ describe('A replay', () => {
       '$replay/-1/logs/1',
       '$replay/2026-13-40T00:00:00Z/logs/1',
     ];
+    const inSeconds = await reader.subscribe('$replay/1764000000/logs/1');
+    expect(inSeconds).toMatchObject({
+      reasonCodes: [0x8f],
+      properties: { reasonString: expect.stringContaining('1764000000000') },
+    });
     const nested = ['$share/g/$replay/earliest/logs/1', '$replay/earliest/$share/g/logs/1'];
     expect((await reader.subscribe(wrong)).reasonCodes.every((code) => code === 0x8f || code === 0x87)).toBe(true);
     expect((await reader.subscribe(nested)).reasonCodes.every((code) => code === 0x8f || code === 0x87)).toBe(true);

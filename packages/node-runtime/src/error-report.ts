@@ -2,6 +2,7 @@
 
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RUNTIME_ERRORS, RuntimeError } from './errors.js';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
 
@@ -30,7 +31,7 @@ export function reportError(thrown: unknown, options: { readonly debug: boolean 
     lines.push('  This is a fault of the program. Please report it with the output of a run with ROBUSTMQ_DEBUG=1.');
   }
   if (options.debug) lines.push(...stacksOf(error));
-  return { exitCode, lines };
+  return { exitCode, lines: lines.map(maskUrlsIn) };
 }
 
 /**

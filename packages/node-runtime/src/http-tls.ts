@@ -4,11 +4,7 @@
 import { createServer as createPlainServer, type RequestListener, type Server } from 'node:http';
 import { createServer, type ServerOptions } from 'node:https';
 import type { Socket } from 'node:net';
-import { createSecureContext } from 'node:tls';
-import { errorMessage } from '@robustmq/stdx/coded-error';
-import { mistakeInPair } from '@robustmq/stdx/pem-mistakes';
-import { readPemFile } from '@robustmq/stdx/text-file';
-import { RuntimeError } from './errors.js';
+import { loadTlsFiles } from './tls-files.js';
 
 export interface HttpTlsFiles {
   readonly cert?: string | undefined;
@@ -21,20 +17,9 @@ export interface HttpPem {
 }
 
 /** Loads the certificate and its key. Undefined without files. Rejects with CONFIG_UNREADABLE or CONFIG_INVALID. */
-export async function loadHttpTls({ cert: certFile, key: keyFile }: HttpTlsFiles): Promise<HttpPem | undefined> {
-  if (certFile === undefined || keyFile === undefined) return undefined;
-  const read = (setting: string, path: string) =>
-    readPemFile(path).catch((error: unknown) => {
-      throw new RuntimeError('CONFIG_UNREADABLE', `http.tls.${setting}: ${errorMessage(error)}`, { cause: error });
-    });
-  const [cert, key] = await Promise.all([read('cert', certFile), read('key', keyFile)]);
-  try {
-    createSecureContext({ cert, key });
-  } catch (error) {
-    const mistake = mistakeInPair({ file: certFile, pem: cert }, { file: keyFile, pem: key });
-    throw new RuntimeError('CONFIG_INVALID', `http.tls: ${mistake ?? errorMessage(error)}`, { cause: error });
-  }
-  return { cert, key };
+export async function loadHttpTls(files: HttpTlsFiles): Promise<HttpPem | undefined> {
+  const { cert, key } = await loadTlsFiles(files, 'http.tls');
+  return cert && key && { cert, key };
 }
 
 /** The first byte of a TLS connection: a record of the handshake (RFC 8446, 5.1). No HTTP request begins with it. */

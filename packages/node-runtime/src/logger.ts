@@ -3,9 +3,10 @@
 // A line of the log is a line of ours: control characters and marks that turn the direction of text, whoever sent them,
 // are written as visible escapes, so that no client can forge a line, drive the reader's terminal, or read as another
 // name. A line is bounded, too: of a long text, such as a client id of 60,000 bytes, the beginning and the length are
-// written.
+// written. Passwords in URLs are masked.
 
 import type { Logger } from '@robustmq/stdx/logger';
+import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import pino, { type DestinationStream } from 'pino';
 import pretty from 'pino-pretty';
 import type { AddedMember } from './added-member.js';
@@ -129,15 +130,16 @@ function besides(ofEveryLine: LoggerOptions['fields'] = {}, fields: object): obj
 function withShortTexts(fields: object): Record<string, unknown> {
   const short: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    const isTexts = Array.isArray(value) && value.some((one) => typeof one === 'string' && one.length > TEXT_MAX);
-    if (typeof value === 'string') short[name] = shortened(value, TEXT_MAX);
-    else short[name] = isTexts ? value.map((one) => (typeof one === 'string' ? shortened(one, TEXT_MAX) : one)) : value;
+    const shorten = (one: unknown): unknown => (typeof one === 'string' ? shortened(one, TEXT_MAX) : one);
+    short[name] = Array.isArray(value) ? value.map(shorten) : shorten(value);
   }
   return short;
 }
 
 const shortened = (text: string, charactersMax: number): string =>
-  text.length <= charactersMax ? text : `${text.slice(0, charactersMax)}… (${text.length} characters)`;
+  text.length <= charactersMax
+    ? maskUrlsIn(text)
+    : `${maskUrlsIn(text.slice(0, 2 * charactersMax)).slice(0, charactersMax)}… (${text.length} characters)`;
 
 /**
  * Escapes that stand for control characters are doubled, so that the pretty printer, which decodes the JSON,

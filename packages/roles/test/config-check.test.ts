@@ -56,6 +56,22 @@ it.each([
   expect(await check(setting)).toMatch(message);
 });
 
+it('reads the TLS files of HTTP, of PostgreSQL and of bridges', async () => {
+  const empty = join(directory, 'empty.pem');
+  await writeFile(empty, '');
+  expect(await check(`http.tls.cert=${empty}`, `http.tls.key=${empty}`)).toMatch(
+    /^http.tls: .*empty.pem is no PEM file/,
+  );
+  expect(await check('storage.postgres.url=postgres://a/b?sslrootcert=/nowhere')).toMatch(/postgres.url.* '\/nowhere'/);
+  const lines: string[] = [];
+  const bridge = ['url=mqtts://a', 'out=\u2013a', 'ca=/nowhere/ca.pem'].map((one) => `bridges.cloud.${one}`);
+  await checkConfig({ app, loaded: load(bridge) }, (line) => lines.push(line));
+  expect(lines).toEqual([
+    expect.stringMatching(/^warning: bridges.cloud.out: the route .* a typographic dash/),
+    expect.stringMatching(/^warning: bridges.cloud.ca: .*\/nowhere\/ca.pem/),
+  ]);
+});
+
 it('warns of a node that the machines of its cluster do not reach, and so does the hint of a start', async () => {
   const peers = (other: string) => [`meta.peers.1=127.0.0.1:1228`, `meta.peers.2=${other}:1228`];
   const warnings = async (...set: readonly string[]) => {

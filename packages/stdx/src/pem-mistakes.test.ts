@@ -16,6 +16,7 @@ it.each([
   ['a key store of Java', Buffer.from('feedfeed00000002', 'hex'), /^a is a key store of Java: `keytool .* openssl|`/],
   ['a request', '-----BEGIN CERTIFICATE REQUEST-----\n', /^a has no certificate, but a CERTIFICATE REQUEST$/],
   ['the key', KEY, /^a has no certificate, but a PRIVATE KEY$/],
+  ['damaged', CERTIFICATE, /^the certificate in a is incomplete or damaged/],
   ['no file of certificates', 'hello', /^a is no PEM file/],
 ])('The mistake is named where the certificate is %s', (_name, content, message) => {
   expect(mistakeInCertificates(named('a', content))).toMatch(message);

@@ -12,11 +12,17 @@ export interface NamedPem {
 
 /** Returns why a certificate and a key cannot be used together, and what to do; undefined where nothing is known. */
 export function mistakeInPair(cert: NamedPem, key: NamedPem): string | undefined {
-  return mistakeInCertificates(cert) ?? mistakeInKey(key) ?? mismatch(cert, key);
+  return otherThanCertificates(cert) ?? mistakeInKey(key) ?? mistakeInCertificates(cert) ?? mismatch(cert, key);
 }
 
 /** Returns what a file is that has no certificate, and what to do; undefined for a file with a certificate. */
 export function mistakeInCertificates(given: NamedPem): string | undefined {
+  const isReadable = partsOfPem(given.pem).some(({ kind }) => kind === 'certificate');
+  if (isReadable) return undefined;
+  return otherThanCertificates(given) ?? `the certificate in ${given.file} is incomplete or damaged: copy it again`;
+}
+
+function otherThanCertificates(given: NamedPem): string | undefined {
   const labels = labelsIn(given.pem);
   if (labels.some((label) => /^(?:X509 |TRUSTED )?CERTIFICATE$/.test(label))) return undefined;
   const { file } = given;

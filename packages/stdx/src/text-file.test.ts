@@ -62,6 +62,15 @@ describe('A PEM file', () => {
     expect(decodePem(commented)).toEqual(commented);
   });
 
+  it.each([
+    ['indented', PEM.replace(/^(?=.)/gm, '  ')],
+    ['on one line', PEM.replaceAll('\n', ' ')],
+    ['copied from JSON', JSON.stringify(PEM)],
+    ['after the mark of a second file', `# first\n\ufeff${PEM}`],
+  ])('has its block on lines of its own when it is %s', (_name, text) => {
+    expect(decodePem(Buffer.from(text)).toString()).toContain(`${text.startsWith('-') ? '' : '\n'}${PEM}`);
+  });
+
   it('is read where `cat` put two blocks into one line', () => {
     expect(decodePem(Buffer.from(PEM.trimEnd() + PEM)).toString()).toBe(PEM + PEM);
   });

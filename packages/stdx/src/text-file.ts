@@ -10,9 +10,9 @@ import { pemOfDer } from './pem-validity.js';
 
 const UTF8_MARK = Buffer.from([0xef, 0xbb, 0xbf]);
 const NEWLINE = 0x0a;
-/** What `cat` makes of two files where the first has no line end behind its last line. */
-const GLUED_BLOCKS = '----------BEGIN ';
-const PARTED_BLOCKS = '-----\n-----BEGIN ';
+/** A block without headers. Its lines may be indented, or joined by spaces or by a literal `\n`. */
+const PEM_BLOCK = /-----BEGIN ([A-Z\d ]+)-----([A-Za-z\d+/=\s\\]*)-----END \1-----/g;
+const REGULAR_BODY = /^\r?\n(?:[A-Za-z\d+/=]+\r?\n)+$/;
 const REMEDY = 'save it as UTF-8';
 
 /** Bytes that are no text; the message has file, line and what to do. */
@@ -42,10 +42,16 @@ export function decodePem(bytes: Buffer): Buffer {
   const encoding = markOf(bytes);
   const ofDer = encoding === undefined ? pemOfDer(bytes) : undefined;
   if (ofDer !== undefined) return ofDer;
-  if (encoding === undefined && bytes.includes(NEWLINE) && !bytes.includes(GLUED_BLOCKS)) return bytes;
-  const text = encoding === undefined ? bytes.toString('latin1') : new TextDecoder(encoding).decode(bytes);
-  const lines = withLines(text).replaceAll(GLUED_BLOCKS, PARTED_BLOCKS);
-  return Buffer.from(lines, encoding === undefined ? 'latin1' : 'utf8');
+  const text = withLines(encoding === undefined ? bytes.toString('latin1') : new TextDecoder(encoding).decode(bytes));
+  // OpenSSL silently skips a block whose markers are not on lines of their own, as after `cat` or an indented paste.
+  const repaired = text.replace(PEM_BLOCK, (block: string, label: string, body: string, at: number) => {
+    const base64 = body.replace(/\\[rn]|\s/g, '').replace(/.{64}(?=.)/g, '$&\n');
+    const regular = REGULAR_BODY.test(body) ? block : `-----BEGIN ${label}-----\n${base64}\n-----END ${label}-----`;
+    const startsLine = at === 0 || text[at - 1] === '\n';
+    const endsLine = /^(?:[\r\n]|-----BEGIN|$)/.test(text.slice(at + block.length, at + block.length + 10));
+    return `${startsLine ? '' : '\n'}${regular}${endsLine ? '' : '\n'}`;
+  });
+  return Buffer.from(repaired, encoding === undefined ? 'latin1' : 'utf8');
 }
 
 /**

@@ -7,6 +7,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { maskUrl, withBasicAuth } from '@robustmq/stdx/url-secrets';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 
@@ -22,7 +23,7 @@ export class DeniedByStatus extends MqttError {
 }
 
 export class HttpQuestions {
-  readonly #url: string;
+  readonly #service: ReturnType<typeof withBasicAuth>;
   readonly #timeoutMs: number;
   readonly #clock: Clock;
 
@@ -34,12 +35,12 @@ export class HttpQuestions {
     const { setting, url, timeoutMs } = options;
     const { protocol } = URL.canParse(url) ? new URL(url) : { protocol: '' };
     if (protocol !== 'http:' && protocol !== 'https:') {
-      throw new MqttError('INVALID_OPTION', `${setting}.url must be an URL with http or https, not "${url}"`);
+      throw new MqttError('INVALID_OPTION', `${setting}.url must be an URL with http or https, not "${maskUrl(url)}"`);
     }
     if (!(timeoutMs >= 1 && timeoutMs <= TIMEOUT_MS_MAX)) {
       throw new MqttError('INVALID_OPTION', `${setting}: 1 to 60,000 ms are legal for an answer, not ${timeoutMs}`);
     }
-    this.#url = url;
+    this.#service = withBasicAuth(new URL(url));
     this.#timeoutMs = timeoutMs;
     this.#clock = clock;
   }
@@ -52,9 +53,9 @@ export class HttpQuestions {
     const abort = new AbortController();
     const timer = this.#clock.setTimer(this.#timeoutMs, () => abort.abort());
     try {
-      const response = await fetch(this.#url, {
+      const response = await fetch(this.#service.url, {
         method: 'POST',
-        headers: { 'content-type': 'application/json', accept: 'application/json' },
+        headers: { 'content-type': 'application/json', accept: 'application/json', ...this.#service.headers },
         body: question,
         redirect: 'manual',
         signal: abort.signal,
@@ -108,5 +109,5 @@ async function textOf(response: Response): Promise<string> {
     if (bytes > ANSWER_BYTES_MAX) throw new MqttError('NOT_AUTHORIZED', `more than ${ANSWER_BYTES_MAX} bytes`);
     chunks.push(chunk);
   }
-  return Buffer.concat(chunks).toString('utf8');
+  return new TextDecoder().decode(Buffer.concat(chunks)); // without a byte-order mark
 }

@@ -8,12 +8,10 @@
 //   - Who cannot be judged because the keys are out of reach, or may be newer than what we have, hears that the server
 //     is unavailable, and comes again; "not authorized" is for good.
 
-import { createPublicKey, type KeyObject } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { decodePem } from '@robustmq/stdx/text-file';
+import { maskUrl, withBasicAuth } from '@robustmq/stdx/url-secrets';
 import {
   createRemoteJWKSet,
   customFetch,
@@ -28,11 +26,12 @@ import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
+import { readKeyFile } from './jwt-key-file.js';
 
 export interface JwtOptions {
   /** The address of the issuer's keys; https, or http on this machine. Either this or `keyFile`. */
   readonly jwksUrl?: string | undefined;
-  /** A PEM file with a public key, or the bytes of a secret for HS256, HS384 and HS512. */
+  /** A file with a public key in PEM, with a JWKS, or with a secret for HS256, HS384 and HS512. */
   readonly keyFile?: string | undefined;
   /** Algorithms by which tokens may be signed, such as RS256 or ES256. Required: a token must not choose. */
   readonly algorithms: readonly string[];
@@ -63,12 +62,12 @@ const CLOCK_TOLERANCE_SECONDS = 5;
 export class JwtAuthenticator implements Authenticator {
   readonly #options: JwtOptions;
   readonly #clock: Clock;
-  readonly #key: JWTVerifyGetKey;
+  readonly #keys: readonly JWTVerifyGetKey[];
 
-  private constructor(options: JwtOptions, clock: Clock, key: JWTVerifyGetKey) {
+  private constructor(options: JwtOptions, clock: Clock, keys: readonly JWTVerifyGetKey[]) {
     this.#options = options;
     this.#clock = clock;
-    this.#key = key;
+    this.#keys = keys;
   }
 
   /** Errors: INVALID_OPTION for algorithms and keys that do not fit each other. */
@@ -82,12 +81,9 @@ export class JwtAuthenticator implements Authenticator {
     }
     if ((jwksUrl === undefined) === (keyFile === undefined)) throw invalid('jwt needs either a jwks_url or a key_file');
     const symmetric = algorithms.filter((one) => one.startsWith('HS'));
-    if (keyFile !== undefined) {
-      const key = await keyOf(keyFile, { symmetric: symmetric.length, all: algorithms.length });
-      return new JwtAuthenticator(options, clock, async () => key);
-    }
+    if (keyFile !== undefined) return new JwtAuthenticator(options, clock, await readKeyFile(keyFile, algorithms));
     if (symmetric.length > 0) throw invalid(`jwt: ${symmetric[0]} needs a secret, and jwks_url serves public keys`);
-    return new JwtAuthenticator(options, clock, remoteKeys(jwksUrl ?? ''));
+    return new JwtAuthenticator(options, clock, [remoteKeys(jwksUrl ?? '')]);
   }
 
   async authenticate({ username: claimed, password }: Credentials): Promise<Authentication> {
@@ -99,7 +95,7 @@ export class JwtAuthenticator implements Authenticator {
     const { algorithms, issuer, audience, usernameClaim = 'sub' } = this.#options;
     let payload: JWTPayload;
     try {
-      payload = await verify(token, this.#key, {
+      payload = await verify(token, this.#keys, {
         algorithms: [...algorithms],
         requiredClaims: ['exp'], // a token has an end
         clockTolerance: CLOCK_TOLERANCE_SECONDS,
@@ -132,10 +128,14 @@ function remoteKeys(text: string): JWTVerifyGetKey {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const isLocal = url?.hostname === 'localhost' || url?.hostname === '127.0.0.1' || url?.hostname === '[::1]';
   if (url === undefined || !(url.protocol === 'https:' || (url.protocol === 'http:' && isLocal))) {
-    throw invalid(`jwt.jwks_url must begin with https://, not "${text}": who can change the keys can be anybody`);
+    throw invalid(
+      `jwt.jwks_url must begin with https://, not "${maskUrl(text)}": who can change the keys can be anybody`,
+    );
   }
   let answers = 0;
-  const keys = createRemoteJWKSet(url, {
+  const { url: address, headers } = withBasicAuth(url);
+  const keys = createRemoteJWKSet(address, {
+    headers,
     timeoutDuration: JWKS_TIMEOUT_MS,
     cacheMaxAge: JWKS_AGE_MS_MAX,
     cooldownDuration: JWKS_PAUSE_MS,
@@ -167,45 +167,17 @@ function remoteKeys(text: string): JWTVerifyGetKey {
  * Verifies a token. If it names no key and several fit, each is tried. Rejects with a JOSEError when the token is to
  * blame.
  */
-async function verify(token: string, key: JWTVerifyGetKey, options: JWTVerifyOptions): Promise<JWTPayload> {
-  try {
-    return (await jwtVerify(token, key, options)).payload;
-  } catch (several) {
-    if (!(several instanceof errors.JWKSMultipleMatchingKeys)) throw several;
-    for await (const one of several) {
-      try {
-        return (await jwtVerify(token, one, options)).payload;
-      } catch (error) {
-        if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
-      }
+async function verify(token: string, keys: readonly JWTVerifyGetKey[], options: JWTVerifyOptions): Promise<JWTPayload> {
+  const candidates = [...keys];
+  for (const key of candidates) {
+    try {
+      return (await jwtVerify(token, key, options)).payload;
+    } catch (error) {
+      if (error instanceof errors.JWKSMultipleMatchingKeys) for await (const one of error) candidates.push(() => one);
+      else if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
     }
-    throw new errors.JWSSignatureVerificationFailed();
   }
-}
-
-async function keyOf(
-  file: string,
-  count: { readonly symmetric: number; readonly all: number },
-): Promise<KeyObject | Uint8Array> {
-  const bytes = await readFile(file).catch((error: unknown) => {
-    throw invalid(`cannot read jwt.key_file ${file}: ${errorMessage(error)}`);
-  });
-  const pem = decodePem(bytes);
-  const isPem = pem.includes('-----BEGIN');
-  // A public key is no secret: everybody who knows it could sign with it as if it were one.
-  if (isPem ? count.symmetric > 0 : count.symmetric < count.all) {
-    throw invalid(`jwt.key_file ${file} is ${isPem ? 'a public key' : 'a secret'}, which jwt.algorithms do not fit`);
-  }
-  if (!isPem) {
-    const secret = bytes.at(-1) === 0x0a ? bytes.subarray(0, -1) : bytes; // editors end files with a line
-    if (secret.length < 32) throw invalid(`jwt.key_file ${file} has ${secret.length} bytes: a secret has at least 32`);
-    return secret;
-  }
-  try {
-    return createPublicKey(pem);
-  } catch (error) {
-    throw invalid(`jwt.key_file ${file} is no public key: ${errorMessage(error)}`);
-  }
+  throw new errors.JWSSignatureVerificationFailed();
 }
 
 function invalid(message: string): MqttError {

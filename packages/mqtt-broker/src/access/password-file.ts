@@ -106,27 +106,37 @@ export async function readPasswordFile(path: string): Promise<ReadonlyMap<string
   return parsePasswordFile(path, await read(path));
 }
 
-function remedyFor(path: string, line: string): string {
-  const [, secret = ''] = line.split(':', 2);
-  if (/^(?:PBKDF2|\$|\{|scrypt\$)/.test(secret))
+const HAS_HASH = /:\s*(?:PBKDF2|\$|\{|scrypt\$)/;
+/** The end of a hash that the next line follows at once, as `cat` joins files without a final line end. */
+const JOINED_LINES = /(:\$[67]\$[^:\s=]+(?:=+\$[^:\s=]+)?==)(?=[^\s=$])/g;
+
+function remedyFor(path: string, line: string, text: string): string {
+  if (HAS_HASH.test(line))
     return 'a hash of another form cannot be used: give the user the password anew, with `mosquitto_passwd` or `users add`';
+  // -U hashes every line, also those that are hashed already.
+  if (HAS_HASH.test(text))
+    return `remove the line, and add the user with \`mosquitto_passwd ${path} NAME\` or \`users add\``;
   return `passwords in plain text become hashes with \`mosquitto_passwd -U ${path}\`, or add each user with \`users add\``;
 }
 
 /** Errors: INVALID_OPTION, with the number of the line, and never with what stands in it. */
 export function parsePasswordFile(path: string, text: string): ReadonlyMap<string, PasswordHash> {
   const hashes = new Map<string, PasswordHash>();
-  for (const [index, line] of text.split(/\r?\n/).entries()) {
-    if (line.trim() === '' || line.startsWith('#')) continue;
-    const colon = line.lastIndexOf(':'); // a name may be a MAC address, and no hash holds a colon
-    const hash = colon < 1 ? undefined : parsePasswordHash(line.slice(colon + 1).trimEnd());
-    if (hash === undefined) {
-      throw new MqttError(
-        'INVALID_OPTION',
-        `${path}:${index + 1}: not name:hash, with a hash as mosquitto_passwd or hashPassword() makes it; ${remedyFor(path, line)}`,
-      );
+  for (const [index, written] of text.split('\n').entries()) {
+    if (written.startsWith('#')) continue;
+    for (const part of written.replace(JOINED_LINES, '$1\ufeff').split('\ufeff')) {
+      const line = part.trim(); // Mosquitto ignores white space around the name and the hash
+      if (line === '' || line.startsWith('#')) continue;
+      const colon = line.lastIndexOf(':'); // a name may be a MAC address, and no hash holds a colon
+      const hash = colon < 1 ? undefined : parsePasswordHash(line.slice(colon + 1).trimStart());
+      if (hash === undefined) {
+        throw new MqttError(
+          'INVALID_OPTION',
+          `${path}:${index + 1}: not name:hash, with a hash as mosquitto_passwd or hashPassword() makes it; ${remedyFor(path, line, text)}`,
+        );
+      }
+      hashes.set(line.slice(0, colon).trimEnd(), hash);
     }
-    hashes.set(line.slice(0, colon), hash);
   }
   return hashes;
 }

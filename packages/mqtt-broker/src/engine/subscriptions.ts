@@ -23,6 +23,7 @@ import { encodeSuback } from '../protocol/encode.js';
 import type { SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
+import { whyImplausible } from '../protocol/replay-start.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
 import type { RetainedReader } from '../publish/retained-reader.js';
 import type { RetainedStore } from '../publish/retained-store.js';
@@ -372,6 +373,8 @@ export class Subscriptions {
   }
 
   #refusalOf(session: Session, target: SubscriptionTarget, before: HeldSubscription | undefined): Refused | undefined {
+    const why = target.kind === 'replay' && before === undefined ? whyImplausible(target.start) : undefined;
+    if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
     if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no stream keeps all of it' };
     if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);

@@ -38,6 +38,19 @@ export function parseReplayStart(text: string): ReplayStart | undefined {
   return place && { ...place, isAcknowledged: true };
 }
 
+/** March 1973 in milliseconds, and the year 5138 in seconds. */
+const TIME_MS_MIN = 1e11;
+
+/**
+ * Says why a new subscription may not begin there. Not part of parsing, because stored subscriptions are parsed as
+ * well.
+ */
+export function whyImplausible(start: ReplayStart): string | undefined {
+  if (start.kind !== 'time' || start.timestampMs <= 0 || start.timestampMs >= TIME_MS_MIN) return undefined;
+  const { timestampMs: number } = start;
+  return `a replay begins at a time in milliseconds: write ${number}000 for seconds, or offset-${number} for an offset`;
+}
+
 const ACKNOWLEDGED = ',acknowledged';
 
 function parsePlace(text: string): ReplayPlace | undefined {

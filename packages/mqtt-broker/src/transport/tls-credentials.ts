@@ -191,17 +191,18 @@ const filesOf = ({ certificates, ca, crl, pskFile }: TlsOptions): readonly strin
 ];
 
 async function readAll(options: TlsOptions): Promise<readonly Buffer[]> {
-  return await Promise.all(
-    filesOf(options).map((file) =>
-      (file === options.pskFile ? readTextFile(file).then((text) => Buffer.from(text)) : readPemFile(file)).catch(
-        (error: unknown) => {
-          throw new MqttError('INVALID_OPTION', `cannot read the TLS file ${file}: ${errorMessage(error)}`, {
-            cause: error,
-          });
-        },
-      ),
-    ),
-  );
+  const contents: Buffer[] = [];
+  // One at a time, so that the error names the first file that is missing.
+  for (const file of filesOf(options)) {
+    try {
+      contents.push(file === options.pskFile ? Buffer.from(await readTextFile(file)) : await readPemFile(file));
+    } catch (error) {
+      throw new MqttError('INVALID_OPTION', `cannot read the TLS file ${file}: ${errorMessage(error)}`, {
+        cause: error,
+      });
+    }
+  }
+  return contents;
 }
 
 function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer | undefined): Loaded {

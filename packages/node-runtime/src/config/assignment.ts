@@ -1,6 +1,9 @@
 import { parse as parseToml, TomlError } from 'smol-toml';
 import type { Setting } from './setting-tree.js';
 
+/** Receives a sentence about a setting that does not stop a start, and is probably a mistake. */
+export type Warn = (warning: string) => void;
+
 /** One setting given by one source. */
 export interface Assignment {
   readonly path: readonly string[];

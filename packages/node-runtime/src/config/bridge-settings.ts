@@ -1,5 +1,6 @@
 // The tables `bridges.NAME`: connections to other systems. The operator chooses the names.
 
+import { DURATION } from '@robustmq/stdx/duration';
 import * as z from 'zod';
 import { setting } from './setting.js';
 
@@ -17,7 +18,7 @@ const texts = () =>
 const nodes = () =>
   z.preprocess((given) => (Array.isArray(given) ? given.map(Number) : given), z.array(z.int().min(1)).optional());
 
-const duration = z.string().regex(/^\d+(\.\d+)?(ms|s|m|h|d)$/, 'must be a duration such as 90s, 10m, 24h or 7d');
+const duration = z.string().regex(DURATION, 'must be a duration such as 90s, 10m, 24h or 7d');
 
 const text = () => z.string().min(1, 'must not be empty').optional();
 

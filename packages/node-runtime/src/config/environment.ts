@@ -4,6 +4,8 @@
 export interface Environment {
   /** The variables that begin with ROBUSTMQ_ and are settings: all but those named in NOT_SETTINGS. */
   readonly settings: Readonly<Record<string, string>>;
+  /** Variables that end with PORT as those of Kubernetes do, and were set by a person: no setting has such a name. */
+  readonly ignored?: readonly string[];
   /** NO_COLOR is set and not empty (https://no-color.org), or TERM is dumb. */
   readonly noColor: boolean;
   /** ROBUSTMQ_DEBUG is set, not empty and not 0: errors are printed with their stack. */
@@ -23,14 +25,17 @@ const OF_SERVICES =
 
 export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Environment {
   const settings: Record<string, string> = {};
+  const ignored: string[] = [];
   for (const [name, value] of Object.entries(variables)) {
     if (value === undefined || !name.startsWith(ENVIRONMENT_PREFIX)) continue;
-    if (NOT_SETTINGS.has(name) || OF_SERVICES.test(name)) continue;
-    settings[name] = value;
+    if (NOT_SETTINGS.has(name)) continue;
+    if (!OF_SERVICES.test(name)) settings[name] = value;
+    else if (!/SERVICE_|PORT_\d/.test(name) && !/^(tcp|udp|sctp):\/\//.test(value)) ignored.push(name);
   }
   const debug = variables['ROBUSTMQ_DEBUG'] ?? '';
   return {
     settings,
+    ...(ignored.length > 0 && { ignored }),
     noColor: (variables['NO_COLOR'] ?? '') !== '' || variables['TERM'] === 'dumb',
     debug: debug !== '' && debug !== '0',
     path: variables['PATH'] ?? '',

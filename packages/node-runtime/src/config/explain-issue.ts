@@ -1,3 +1,4 @@
+import { maskUrl } from '@robustmq/stdx/url-secrets';
 import type { z } from 'zod';
 import { plainNumber } from './plain-number.js';
 import { settingAt } from './setting-tree.js';
@@ -16,6 +17,8 @@ function whatIsWrong(issue: Issue, path: readonly string[]): string {
   const given = shown(issue.input, path) + inPlainNumbers(issue.input, path);
   switch (issue.code) {
     case 'invalid_type':
+      if (issue.expected === 'string' && typeof issue.input === 'number')
+        return `must be text${given}: put it in quotes`;
       return issue.expected === 'int'
         ? `must be a whole number${given}`
         : `must be ${KINDS[issue.expected] ?? issue.expected}${given}`;
@@ -26,6 +29,7 @@ function whatIsWrong(issue: Issue, path: readonly string[]): string {
     case 'too_big':
       return `must be at most ${issue.maximum}${given}`;
     case 'invalid_value':
+      if (issue.values.includes(String(issue.input))) return `must be text in quotes: write "${issue.input}"`;
       return `must be one of ${issue.values.map(String).join(', ')}${given}`;
     case 'invalid_format':
       return `${issue.message}${given}`;
@@ -53,7 +57,8 @@ const KINDS: Readonly<Record<string, string>> = {
 
 /** The value as it was given, unless it is a secret or too large to help. */
 function shown(input: unknown, path: readonly string[]): string {
-  if (input === undefined || settingAt(path)?.secret) return '';
-  const text = JSON.stringify(input);
+  const isTable = typeof input === 'object' && JSON.stringify(input).includes('{'); // it may hold any setting
+  if (input === undefined || isTable || settingAt(path)?.secret) return '';
+  const text = JSON.stringify(input, (_key, value) => (typeof value === 'string' ? maskUrl(value) : value));
   return text === undefined || text.length > 80 ? '' : `, not ${text}`;
 }

@@ -1,16 +1,18 @@
 // Configuration: defaults < TOML file < environment < flags < what the program itself fixes.
 //
-// Everything wrong is found in one pass and told in one error, each with the place it was written. Nothing is
-// opened or created here.
+// Everything wrong is found in one pass and told in one error, each with the place it was written. No file but
+// the configuration is opened, and nothing is created.
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { nearestKey } from '@robustmq/stdx/nearest-key';
+import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
 import type { Assignment } from './assignment.js';
-import { type Environment, readEnvironment } from './environment.js';
+import { type Environment, readEnvironment, settingOfVariable } from './environment.js';
 import { explainIssue } from './explain-issue.js';
+import { withIntendedPaths } from './paths.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
 import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './setting-tree.js';
 import { environmentAssignments, fileAssignments, flagAssignments, programAssignments } from './sources.js';
@@ -51,16 +53,25 @@ export interface LoadedConfig {
   readonly oneBrokerBecause?: string | undefined;
   /** The name of this machine, where other machines are to reach this node by it for want of a setting. */
   readonly assumedHost?: string | undefined;
+  /** A sentence for each value or variable that does not stop a start, and is probably a mistake. */
+  readonly warnings?: readonly string[];
 }
 
 /** Throws CONFIG_UNREADABLE, CONFIG_INVALID or USAGE. */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
+  const { settings: variables, ignored = [] } = sources.environment ?? readEnvironment();
+  const warnings = [
+    ...unknownKeys(
+      ignored.map((name) => ({ path: settingOfVariable(name), origin: `environment ${name} is ignored` })),
+    ),
+  ];
+  const warn = (warning: string): void => void warnings.push(warning);
   const assignments = [
-    ...(sources.file === undefined ? [] : fileAssignments(sources.file)),
-    ...environmentAssignments((sources.environment ?? readEnvironment()).settings),
+    ...(sources.file === undefined ? [] : fileAssignments(sources.file, warn)),
+    ...environmentAssignments(variables, warn),
     ...flagAssignments(sources.set ?? [], sources.dataPath),
     ...programAssignments(sources.program ?? {}),
-  ];
+  ].map((assignment) => withIntendedPaths(assignment, warn));
   refuse(unknownKeys(assignments));
 
   const { tree, given, origins } = merge(assignments);
@@ -82,7 +93,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   };
   const file = sources.file === undefined ? undefined : resolve(sources.file);
   const assumedHost = configuredHost === undefined && hasOtherMachines(settings) ? hostName : undefined;
-  return { config, given, origins, file, oneBrokerBecause: oneBrokerBecause(config), assumedHost };
+  return { config, given, origins, file, oneBrokerBecause: oneBrokerBecause(config), assumedHost, warnings };
 }
 
 /** The place where the setting, or the nearest one above it, was given. */
@@ -94,7 +105,7 @@ export function originOf(origins: ReadonlyMap<string, string>, path: readonly st
   return undefined;
 }
 
-function unknownKeys(assignments: readonly Assignment[]): readonly string[] {
+function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonly string[] {
   return assignments.flatMap(({ path, origin }) => {
     if (settingAt(path)) return [];
     const key = path.join('.');
@@ -137,7 +148,7 @@ function refuse(problems: readonly string[]): void {
     problems.length === 1
       ? `${only}`
       : `${problems.length} settings are wrong:\n${problems.map((p) => `  ${p}`).join('\n')}`;
-  throw new RuntimeError('CONFIG_INVALID', text);
+  throw new RuntimeError('CONFIG_INVALID', maskUrlsIn(text));
 }
 
 interface MergedSettings {

@@ -15,7 +15,7 @@ const jwt = z
     jwks_url: setting(text, 'Where the public keys of the issuer of tokens are; https, or http on this machine.'),
     key_file: setting(
       text,
-      'A PEM file with the public key that tokens are signed with, or a file with the secret of HS256, HS384 and HS512.',
+      'A file with the public key that tokens are signed with, in PEM or as a JWKS, or with the secret of HS256, HS384 and HS512.',
     ),
     algorithms: setting(
       z.array(z.string()).prefault([]),
@@ -94,7 +94,7 @@ export const acl = z
   .strictObject({
     rules: setting(
       z.array(z.string()).prefault([]),
-      'Access rules: allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>. A name with a blank stands in quotes. The first that concerns a request decides. Those in the metadata follow.',
+      'Access rules: allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>. A name or a filter with a space is quoted. The first that concerns a request decides. Those in the metadata follow.',
     ),
     default: setting(
       z.enum(['deny-with-rules', 'allow', 'deny']).prefault('deny-with-rules'),

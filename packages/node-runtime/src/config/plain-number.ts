@@ -1,42 +1,29 @@
 // Settings are plain numbers, and their names say of what. People write `5m` and `10MB`: the messages name the number.
 
-import { GiB, KiB, MiB } from '@robustmq/stdx/byte-size';
+import { parseByteSize } from '@robustmq/stdx/byte-size';
+import { parseDuration } from '@robustmq/stdx/duration';
 
-const SECOND_MS = 1000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
+const msOf = (amount: string, unit: string) => parseDuration(amount + unit.replace(/^(s)ec$|^(m)in$/, '$1$2'));
 
-const MILLISECONDS = new Map([
-  ['ms', 1],
-  ['s', SECOND_MS],
-  ['sec', SECOND_MS],
-  ['m', MINUTE_MS],
-  ['min', MINUTE_MS],
-  ['h', HOUR_MS],
-  ['d', 24 * HOUR_MS],
-]);
-const BYTES = new Map([
-  ['b', 1],
-  ...[KiB, MiB, GiB, 1024 * GiB].flatMap((size, at) => {
-    const letter = 'kmgt'.charAt(at);
-    return [letter, `${letter}b`, `${letter}ib`].map((unit) => [unit, size] as const);
-  }),
-]);
+function bytesOf(amount: string, unit: string): number | undefined {
+  const [, letter] = /^([kmgt])(?:i?b)?$/.exec(unit) ?? [];
+  if (letter !== undefined) return parseByteSize(`${amount}${letter.toUpperCase()}iB`);
+  return unit === 'b' ? parseByteSize(amount) : undefined;
+}
 
-/** Kinds of settings by the end of their name: the values of the units, the size of the setting's own, and its name. */
+/** Kinds of settings by the end of their name: the parser, the size of the setting's own unit, and its name. */
 const KINDS = [
-  { end: /_ms$/, units: MILLISECONDS, one: 1, name: 'milliseconds' },
-  { end: /_seconds$/, units: MILLISECONDS, one: SECOND_MS, name: 'seconds' },
-  { end: /_bytes$|^bytes_/, units: BYTES, one: 1, name: 'bytes' },
+  { end: /_ms$/, parse: msOf, one: 1, name: 'milliseconds' },
+  { end: /_seconds$/, parse: msOf, one: 1000, name: 'seconds' },
+  { end: /_bytes$|^bytes_/, parse: bytesOf, one: 1, name: 'bytes' },
 ] as const;
 
 /**
  * `300000 (milliseconds)` for `5m` of a setting such as `retention_ms`; undefined for what is no number with a unit.
  */
 export function plainNumber(text: string, setting: string): string | undefined {
-  const [, amount, unit = ''] = /^(\d+(?:\.\d+)?) *([a-zA-Z]+)$/.exec(text.trim()) ?? [];
+  const [, amount = '', unit = ''] = /^([\d.]+) *([a-zA-Z]+)$/.exec(text.trim()) ?? [];
   const kind = KINDS.find(({ end }) => end.test(setting));
-  const size = kind?.units.get(unit.toLowerCase());
-  if (kind === undefined || size === undefined) return undefined;
-  return `${Math.round((Number(amount) * size) / kind.one)} (${kind.name})`;
+  const size = kind?.parse(amount, unit.toLowerCase());
+  return kind === undefined || size === undefined ? undefined : `${Math.round(size / kind.one)} (${kind.name})`;
 }

@@ -1,3 +1,4 @@
+import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { formatAddress } from './address.js';
 import { type LoadedConfig, originOf } from './load-config.js';
 import { type Setting, settingsIn } from './setting-tree.js';
@@ -35,7 +36,7 @@ function printSetting(setting: Setting, loaded: LoadedConfig, defaults: 'setting
   if (value === undefined) return `# ${name} is not set`;
   const line = `${name} = ${value}  # ${origin}`;
   const isLeftOut = origin === 'default' && (defaults === 'comments' || WORKED_OUT.has(setting.path.join('.')));
-  return isLeftOut || setting.secret ? `# ${line}` : line;
+  return isLeftOut || setting.secret || value.includes(MASK) ? `# ${line}` : line;
 }
 
 export interface GivenSetting {
@@ -61,9 +62,14 @@ function shown(
 ): { readonly value: string | undefined; readonly origin: string | undefined } {
   const value = valueInForce(setting, loaded);
   return {
-    value: value === undefined ? undefined : printToml(setting.secret ? masked(value) : value),
+    value: value === undefined ? undefined : printToml(setting.secret ? masked(value) : withMaskedUrls(setting, value)),
     origin: originOf(loaded.origins, setting.path) ?? originBelow(setting, loaded),
   };
+}
+
+function withMaskedUrls({ path }: Setting, value: unknown): unknown {
+  if (!/(?:url|endpoint)s?$/.test(path.at(-1) ?? '')) return value;
+  return Array.isArray(value) ? value.map((url) => maskUrl(String(url))) : maskUrl(String(value));
 }
 
 function masked(value: unknown): unknown {

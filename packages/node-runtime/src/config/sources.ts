@@ -2,16 +2,22 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTextFileSync, TextError } from '@robustmq/stdx/text-file';
+import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { parse as parseToml, TomlError } from 'smol-toml';
 import { RuntimeError } from '../errors.js';
-import { type Assignment, readText } from './assignment.js';
+import { type Assignment, readText, type Warn } from './assignment.js';
 import { settingOfVariable } from './environment.js';
+import { isPathSetting } from './paths.js';
 import { settingAt } from './setting-tree.js';
 import { findTomlLines, lineOf } from './toml-lines.js';
 import { explainTomlMistake } from './toml-mistakes.js';
 
+const THOUSANDS = /^[^#]*=\s*(\d+)\.000\b/;
+/** Settings that are part of the keys in a storage: without its line end, a value would name other data. */
+const NAMES_DATA = new Set(['prefix', 'namespace']);
+
 /** Throws CONFIG_UNREADABLE when the file cannot be read or is not TOML. */
-export function fileAssignments(file: string): readonly Assignment[] {
+export function fileAssignments(file: string, warn: Warn): readonly Assignment[] {
   const text = readConfigFile(file);
   let tables: Record<string, unknown>;
   try {
@@ -21,12 +27,19 @@ export function fileAssignments(file: string): readonly Assignment[] {
     const { line, column } = error;
     const [reason = ''] = error.message.replace(/^Invalid TOML document: /, '').split('\n');
     const advice = explainTomlMistake(text, { line, column, reason });
-    throw new RuntimeError('CONFIG_UNREADABLE', `${file}:${line}:${column}: not TOML: ${advice}`);
+    throw new RuntimeError('CONFIG_UNREADABLE', `${file}:${line}:${column}: not TOML: ${maskUrlsIn(advice)}`);
   }
   const lines = findTomlLines(text);
+  const written = text.split('\n');
   return [...leaves(tables, [])].map(({ path, value }) => {
     const line = lineOf(lines, path);
-    return { path, value, origin: line === undefined ? file : `${file}:${line}` };
+    const origin = line === undefined ? file : `${file}:${line}`;
+    // TOML reads 10.000 as a float, which passes for the whole number 10.
+    if (Number.isInteger(value) && value !== 0 && written[(line ?? 0) - 1]?.match(THOUSANDS)?.[1] === String(value))
+      warn(
+        `${origin}: ${path.join('.')} = ${value}.000 means ${value}. Write ${value}000 or ${value}_000 for thousands`,
+      );
+    return { path, value, origin };
   });
 }
 
@@ -56,10 +69,22 @@ function* leaves(table: Record<string, unknown>, above: readonly string[]): Iter
   }
 }
 
-export function environmentAssignments(variables: Readonly<Record<string, string>>): readonly Assignment[] {
-  return Object.entries(variables).map(([name, text]) =>
-    textAssignment(settingOfVariable(name), text, `environment ${name}`),
-  );
+/** Removes the line end that a variable gets from an env file with CRLF, or from a secret that `echo` wrote. */
+export function environmentAssignments(variables: Readonly<Record<string, string>>, warn: Warn): readonly Assignment[] {
+  return Object.entries(variables).map(([name, text]) => {
+    const [path, origin] = [settingOfVariable(name), `environment ${name}`];
+    const line = text.replace(/[\r\n]+$/, '');
+    if (line === text) return textAssignment(path, text, origin);
+    if (NAMES_DATA.has(path.at(-1) ?? '')) {
+      warn(
+        `${origin} ends with a line end, which is part of the keys of all data. Without it they would be other keys`,
+      );
+      return textAssignment(path, text, origin);
+    }
+    const assignment = textAssignment(path, line, origin);
+    // withIntendedPaths() decides about the line end of a path
+    return isPathSetting(path) && assignment.value === line ? { ...assignment, value: text } : assignment;
+  });
 }
 
 /** Throws USAGE when a `--set` is not `key.path=value`. */
@@ -67,7 +92,10 @@ export function flagAssignments(set: readonly string[], dataPath: string | undef
   const assignments = set.map((flag) => {
     const equals = flag.indexOf('=');
     if (equals < 1) {
-      throw new RuntimeError('USAGE', `--set ${flag}: must be key.path=value, such as --set grpc.bind=127.0.0.1:1228`);
+      throw new RuntimeError(
+        'USAGE',
+        `--set ${flag.replace(/([^\w.-]).*/s, '$1…')}: must be key.path=value, such as --set grpc.bind=127.0.0.1:1228`,
+      );
     }
     const key = flag.slice(0, equals).trim();
     return textAssignment(key.split('.'), flag.slice(equals + 1).trim(), `flag --set ${key}`);

@@ -2,6 +2,7 @@
 // meant there is seen in the line, better than in the parser's words about it. Each mistake takes one line, because a
 // log has it as well.
 
+import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
 import { plainNumber } from './plain-number.js';
 import { settingAt } from './setting-tree.js';
 import { findTomlLines, pathAtLine, type TomlLines } from './toml-lines.js';
@@ -14,6 +15,9 @@ export interface TomlMistake {
   readonly reason: string;
 }
 
+/** A secret under a misspelled key, in an inline table, or in a URL. */
+const MAY_HOLD_SECRET = /(?:pas+(?!s?word_file)|pwd?|secret|token|authorization)\w*"?\s*=|:[^=]*@/i;
+
 export function explainTomlMistake(text: string, mistake: TomlMistake): string {
   const lines = text.split(/\r?\n/);
   const written = lines[mistake.line - 1] ?? '';
@@ -21,8 +25,10 @@ export function explainTomlMistake(text: string, mistake: TomlMistake): string {
   const path = pathAtLine(text, mistake.line);
   if (/redefine/.test(mistake.reason)) return twice(path, before) ?? mistake.reason;
   const [, key = '', value] = /^\s*([^=]*?)\s*=\s*(.*?)\s*$/.exec(written) ?? [];
+  const odd = CURLY.test(value ?? '') ? undefined : oddCharacterIn(written.replace(/"[^"]*"|'[^']*'|#.*|\t/g, ''));
+  const isSecret = settingAt(path)?.secret === true || MAY_HOLD_SECRET.test(written);
+  if (odd !== undefined) return `the line contains ${odd}: type it again`;
   if (value === undefined) return noAssignment(written) ?? mistake.reason;
-  const isSecret = settingAt(path)?.secret === true;
   const meant = (better: string) => `write ${key} = ${isSecret ? '…' : better}`;
   const name = path.at(-1) ?? '';
   return valueMistake(value, { name, meant }) ?? `${mistake.reason}${isSecret ? '' : ` in ${written.trim()}`}`;
@@ -42,7 +48,8 @@ function twice(path: readonly string[], before: TomlLines): string | undefined {
 
 function noAssignment(written: string): string | undefined {
   const line = written.trim();
-  if (line.startsWith('[')) return `a table is written [name], alone in its line, and not ${line}`;
+  if (line.startsWith('['))
+    return `a table is written [name], alone in its line, and not ${line.replace(/=.*/, '= …')}`;
   const [, key, colon, value] = /^([\w.-]+)\s*(:?)\s*(.*)$/.exec(line) ?? [];
   if (key === undefined) return undefined;
   if (colon === ':') return `write ${key} = …, with = in the place of the colon`;

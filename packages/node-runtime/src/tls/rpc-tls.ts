@@ -1,15 +1,11 @@
 // TLS between nodes, with certificates on both sides: who shows none that the cluster's authority has signed is refused
 // in the handshake, before a byte of a call is read.
 
-import { createSecureContext } from 'node:tls';
 import { type ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { tlsCredentials } from '@robustmq/meta-raft/client';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { FileInForce } from '@robustmq/stdx/expiry-report';
-import { mistakeInPair } from '@robustmq/stdx/pem-mistakes';
-import { readPemFile } from '@robustmq/stdx/text-file';
 import type { AddedMember } from '../added-member.js';
-import { RuntimeError } from '../errors.js';
+import { loadTlsFiles } from '../tls-files.js';
 
 /** Paths of PEM files: all three, or none. */
 export interface RpcTlsFiles {
@@ -37,17 +33,8 @@ export interface LoadedRpcTls extends RpcTls {
 
 /** Undefined without files: plain text. Rejects with CONFIG_UNREADABLE or CONFIG_INVALID. */
 export async function loadRpcTls(files: RpcTlsFiles): Promise<LoadedRpcTls | undefined> {
-  const [cert, key, ca] = await Promise.all([pem('cert', files.cert), pem('key', files.key), pem('ca', files.ca)]);
+  const { cert, key, ca } = await loadTlsFiles(files, 'grpc.tls');
   if (!cert || !key || !ca) return undefined;
-  try {
-    createSecureContext({ cert, key, ca });
-  } catch (error) {
-    const mistake = mistakeInPair({ file: files.cert ?? '', pem: cert }, { file: files.key ?? '', pem: key });
-    const why =
-      mistake ??
-      `the certificate (${files.cert}), its key (${files.key}) and the authority (${files.ca}) cannot be used together: ${errorMessage(error)}`;
-    throw new RuntimeError('CONFIG_INVALID', `grpc.tls: ${why}`, { cause: error });
-  }
   // A boolean of grpc-js: the client must show a certificate.
   const server = ServerCredentials.createSsl(ca, [{ cert_chain: cert, private_key: key }], true);
   const inForce = [
@@ -55,11 +42,4 @@ export async function loadRpcTls(files: RpcTlsFiles): Promise<LoadedRpcTls | und
     { file: files.ca ?? '', pem: ca },
   ];
   return { server, client: tlsCredentials({ ca, key, cert }), pem: { cert, key, ca }, files: inForce };
-}
-
-async function pem(setting: string, path: string | undefined): Promise<Buffer | undefined> {
-  if (path === undefined) return undefined;
-  return readPemFile(path).catch((error: unknown) => {
-    throw new RuntimeError('CONFIG_UNREADABLE', `grpc.tls.${setting}: ${errorMessage(error)}`, { cause: error });
-  });
 }

@@ -3,13 +3,27 @@
 import * as z from 'zod';
 import { missing, qos } from './fields.js';
 
+/** Either alphabet, with or without padding, and wrapped in lines as the `base64` command does. */
+function isBase64(text: string): boolean {
+  const [, digits] = /^([\w+/-]*)={0,2}$/.exec(text.replace(/[\r\n]/g, '')) ?? [];
+  return digits !== undefined && digits.length % 4 !== 1;
+}
+
+const isWellFormed = (text: string): boolean => !/\p{Cs}/u.test(text);
+const HALF_CHARACTER = 'contains half of a surrogate pair, which UTF-8 cannot encode';
+
 export const PublishRequest = z.strictObject({
   topic: z
     .string()
     .regex(/^[^+#\0]+$/, 'a message needs a topic without + and #, which are for subscriptions')
+    .refine(isWellFormed, HALF_CHARACTER)
     .describe('Without + and #.'),
-  text: z.string().default('').describe('The payload as text.'),
-  base64: z.string().optional().describe('The payload in Base64, in place of `text`.'),
+  text: z.string().refine(isWellFormed, HALF_CHARACTER).default('').describe('The payload as text.'),
+  base64: z
+    .string()
+    .refine(isBase64, 'is not Base64: send plain text as `text`')
+    .optional()
+    .describe('The payload in Base64, in place of `text`.'),
   qos: qos.default(1),
   retain: z
     .boolean()

@@ -3,6 +3,7 @@
 import { type Ban, type BanKind, BanStore } from '@robustmq/mqtt-broker/access';
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
+import { parseDuration } from '@robustmq/stdx/duration';
 import { banAdded, banLifted } from '../node/change-words.js';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
 import { askMetadata, changeMetadata } from './ask-metadata.js';
@@ -60,14 +61,13 @@ function describe({ kind, value, untilMs }: Omit<Ban, 'reason'>): string {
   return `${kind} ${value} is banned ${end}`;
 }
 
-const UNIT_MS = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+/** A million days. */
+const BAN_MS_MAX = 86_400_000_000_000;
 
 function untilOf(duration: string | undefined): number | undefined {
   if (duration === undefined) return undefined;
-  const [, amount = '', unit = ''] = /^(\d{1,6})([smhd])$/.exec(duration) ?? [];
-  if (unit === '' || Number(amount) === 0) {
+  const ms = parseDuration(duration) ?? 0;
+  if (ms === 0 || ms > BAN_MS_MAX)
     throw new RuntimeError('USAGE', `"${duration}" is no duration: write 90s, 10m, 12h or 30d`);
-  }
-  // the expression names no other
-  return systemClock.wallTime() + Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
+  return systemClock.wallTime() + Math.ceil(ms);
 }

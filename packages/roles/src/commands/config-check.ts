@@ -8,10 +8,11 @@ import {
   checkDataDirectory,
   collidingListeners,
   type LoadedConfig,
+  loadHttpTls,
   otherStorages,
   RuntimeError,
 } from '@robustmq/node-runtime';
-import { loadRpcTls } from '@robustmq/node-runtime/tls';
+import { loadRpcTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -24,7 +25,7 @@ import type { AppIdentity } from '../node/node.js';
 import { serverOn } from '../node/running-server.js';
 import { checkBridges } from '../start/bridge-role.js';
 import { brokerOptions } from '../start/broker-role.js';
-import { bridgeWarnings } from '../start/configuration-warnings.js';
+import { bridgeWarnings, filesInUrl } from '../start/configuration-warnings.js';
 import { whyUnreached } from '../start/meta-role.js';
 import { withSetting } from '../start/storage-role.js';
 import { askMetadata } from './ask-metadata.js';
@@ -48,9 +49,11 @@ export async function checkConfig(
       problems.push(`journal.data_dirs: ${directory} does not exist: mount its disk, or create it for a new one`);
     }
   }
+  for (const warning of loaded.warnings ?? []) print(`warning: ${warning}`);
   const unreached = whyUnreached(config);
   if (unreached !== undefined) print(`warning: ${unreached}`);
   await check(() => loadRpcTls(config.grpc.tls));
+  if (config.http.bind !== 'off') await check(() => loadHttpTls(config.http.tls));
   if (meta.backend === 'etcd') {
     const deps = { clock: systemClock, prng: createPrng('check'), logger: nullLogger };
     await check(async () => (await metaClientFor(config, deps)).close());
@@ -66,6 +69,7 @@ export async function checkConfig(
       }
     });
   }
+  await check(() => loadTlsFiles(filesInUrl(config.storage.postgres.url), 'storage.postgres.url'));
   if (roles.includes('broker')) {
     const options = brokerOptions({ app, config, loaded, log: nullLogger });
     const deps = { clock: systemClock, logger: warningsTo(print), storages: [...otherStorages(config)] };

@@ -1,8 +1,10 @@
 // Checks a request before its content is looked at.
 
+import { isUtf8 } from 'node:buffer';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { MiB } from '@robustmq/stdx/byte-size';
+import { decodeText } from '@robustmq/stdx/text-file';
 import { ApiFailure } from './api-error.js';
 
 const BODY_BYTES_MAX = MiB;
@@ -61,12 +63,28 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
     throw new ApiFailure('WRONG_INPUT', 'The body broke off.'); // its client has gone, or took too long
   }
   if (bytes > BODY_BYTES_MAX) throw tooLarge();
-  const text = Buffer.concat(chunks).toString('utf8');
+  const text = decodeBody(Buffer.concat(chunks), headers['content-type']);
   checkStructure(text);
   try {
     return JSON.parse(text);
   } catch {
     throw new ApiFailure('WRONG_INPUT', 'The body is no JSON.');
+  }
+}
+
+/** The charset of the header counts only for a body that is not UTF-8: libraries often name a wrong one. */
+function decodeBody(body: Buffer, contentType = ''): string {
+  try {
+    return decodeText(body, 'body');
+  } catch {
+    const [, charset = ''] = /;\s*charset="?([\w-]+)/i.exec(contentType) ?? [];
+    try {
+      return new TextDecoder(charset, { fatal: true }).decode(body);
+    } catch {
+      throw new ApiFailure('WRONG_INPUT', 'The body is not UTF-8.', {
+        todo: 'Send UTF-8, or name its encoding: content-type: application/json; charset=windows-1252.',
+      });
+    }
   }
 }
 
@@ -87,10 +105,12 @@ function checkStructure(text: string): void {
   }
 }
 
-/** A field that is given several times is a list. Errors: TOO_LARGE. */
+/** A field that is given several times is a list. Errors: TOO_LARGE, WRONG_INPUT. */
 export function queryOf({ url = '' }: IncomingMessage): Readonly<Record<string, string | string[]>> {
   const query = new URLSearchParams(url.split('?').slice(1).join('?'));
   if (query.size > FIELDS_MAX) throw new ApiFailure('TOO_LARGE', `A query may have ${FIELDS_MAX} fields.`);
+  if (!/%EF%BF%BD/i.test(url) && [...query.values()].some((value) => value.includes('\ufffd')))
+    throw new ApiFailure('WRONG_INPUT', 'The query is not percent-encoded UTF-8.');
   const fields = [...new Set(query.keys())].map((name) => {
     const values = query.getAll(name);
     return [name, values.length === 1 ? (values[0] ?? '') : values] as const;
@@ -112,6 +132,7 @@ export function basicLogin({
 }: IncomingHttpHeaders): { name: string; password: string } | undefined {
   const [, encoded] = /^basic +([\w+/]+=*)$/i.exec(authorization) ?? [];
   if (encoded === undefined) return undefined;
-  const [name = '', ...rest] = Buffer.from(encoded, 'base64').toString('utf8').split(':');
+  const login = Buffer.from(encoded, 'base64');
+  const [name = '', ...rest] = login.toString(isUtf8(login) ? 'utf8' : 'latin1').split(':'); // as Python's requests sends it
   return { name, password: rest.join(':') };
 }

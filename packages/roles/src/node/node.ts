@@ -174,6 +174,7 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
     { version: app.version, pid: process.pid, roles: config.roles },
     `${app.name} ${app.version} starts node ${config.node_id} of ${config.cluster_name}`,
   );
+  for (const warning of loaded.warnings ?? []) log.warn(warning);
   if (loaded.assumedHost !== undefined)
     log.warn(
       `other nodes are to reach this one as ${loaded.assumedHost}, the name of this machine: if they do not know that, set advertise_host to a name or an address that they know`,

@@ -121,8 +121,7 @@ export async function startBrokerRole(
   const isOneOfSeveral = claim.serves === 'beside others' || (await hasOthers(config, meta.client).catch(() => true));
   const records = new BridgeRecords(meta.client);
   const deps = {
-    ...{ steps: node.steps, onProgress: node.steps.progress },
-    onWarnings: await reportWarnings(node),
+    ...{ steps: node.steps, onProgress: node.steps.progress, onWarnings: await reportWarnings(node) },
     datedBy: isOneOfSeveral ? 'several machines' : 'this machine',
     storage: storages.storage,
     storages: storages.others,

@@ -3,7 +3,7 @@
 
 import type { CheckResult, Config } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { readTlsFiles } from '@robustmq/stdx/tls-files';
+import { readTlsFiles, type TlsFiles } from '@robustmq/stdx/tls-files';
 import type { Node } from '../node/node.js';
 
 /**
@@ -19,24 +19,34 @@ export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Prom
         Routes.of(settings[direction], (warning) => warnings.push(`bridges.${name}.${direction}: ${warning}`));
       } catch {}
     }
-    await readTlsFiles(settings, `bridges.${name}`).catch((error: unknown) => warnings.push(errorMessage(error)));
+    for (const files of [settings, filesInUrl(settings.url[0])])
+      await readTlsFiles(files, `bridges.${name}`).catch((error: unknown) => warnings.push(errorMessage(error)));
   }
   return warnings;
+}
+
+/** The TLS files that the URL of a PostgreSQL server names. */
+export function filesInUrl(url = ''): TlsFiles {
+  const query = new URLSearchParams(url.startsWith('postgres') ? url.split('?')[1] : '');
+  const [ca, cert, key] = ['sslrootcert', 'sslcert', 'sslkey'].map((name) => query.get(name) ?? undefined);
+  return { ca, cert, key };
 }
 
 /** Logs the warnings of bridges, and reports them in `status`. Returns the receiver for those of the broker. */
 export async function reportWarnings({
   app,
   config,
+  loaded,
   log,
   health,
-}: Pick<Node, 'app' | 'config' | 'log' | 'health'>): Promise<(ofBroker: readonly string[]) => void> {
+}: Pick<Node, 'app' | 'config' | 'loaded' | 'log' | 'health'>): Promise<(ofBroker: readonly string[]) => void> {
   const ofBridges = await bridgeWarnings(config);
   for (const warning of ofBridges) log.warn(warning);
-  let count = ofBridges.length;
+  const ofNode = ofBridges.length + (loaded.warnings?.length ?? 0);
+  let count = ofNode;
   health.bind('configuration', () => warningsCheck(count, app.name));
   return (ofBroker) => {
-    count = ofBridges.length + ofBroker.length;
+    count = ofNode + ofBroker.length;
   };
 }
 

@@ -1,0 +1,59 @@
+// The file of `jwt.key_file`: a public key or a certificate in PEM, a JSON Web Key Set, or a shared secret.
+
+import { createPublicKey } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { decodePem, decodeText } from '@robustmq/stdx/text-file';
+import { createLocalJWKSet, type JWTVerifyGetKey } from 'jose';
+import { MqttError } from '../protocol/errors.js';
+
+const SECRET_BYTES_MIN = 32;
+
+/** Returns the keys to try, in order. Errors: INVALID_OPTION. */
+export async function readKeyFile(file: string, algorithms: readonly string[]): Promise<readonly JWTVerifyGetKey[]> {
+  const invalid = (why: string) => new MqttError('INVALID_OPTION', `jwt.key_file ${file} ${why}`);
+  const bytes = await readFile(file).catch((error: unknown) => {
+    throw new MqttError('INVALID_OPTION', `cannot read jwt.key_file ${file}: ${errorMessage(error)}`);
+  });
+  const pem = decodePem(bytes);
+  const isPem = pem.includes('-----BEGIN');
+  const text = textOf(bytes);
+  const symmetric = algorithms.filter((one) => one.startsWith('HS'));
+  if (!isPem && symmetric.length === algorithms.length) {
+    // A secret is text as an editor saved it, or raw bytes. Only the issuer knows which, so both are tried.
+    const raw = bytes.at(-1) === 0x0a ? bytes.subarray(0, -1) : bytes;
+    const secret = text === undefined ? raw : Buffer.from(text.replace(/[\r\n]+$/, ''));
+    if (secret.length < SECRET_BYTES_MIN)
+      throw invalid(`has ${secret.length} bytes: a secret has at least ${SECRET_BYTES_MIN}`);
+    return (secret.equals(raw) ? [secret] : [secret, raw]).map((key) => async () => key);
+  }
+  const isJson = !isPem && text?.trimStart().startsWith('{') === true;
+  if (!isPem && !isJson)
+    throw invalid('is a secret, which jwt.algorithms do not fit: they need a public key in PEM, or a JWKS in JSON');
+  // A public key is no secret: everybody who knows it could sign with it as if it were one.
+  if (symmetric.length > 0) throw invalid('is a public key, which jwt.algorithms do not fit');
+  try {
+    if (isJson) return [keySetOf(text)];
+    const key = createPublicKey(pem);
+    return [async () => key];
+  } catch (error) {
+    // The message of a JSON error quotes the file.
+    throw invalid(`is no public key: ${error instanceof SyntaxError ? 'its JSON is invalid' : errorMessage(error)}`);
+  }
+}
+
+function keySetOf(text: string): JWTVerifyGetKey {
+  const json = JSON.parse(text);
+  const keys = json.keys ?? [json];
+  const isUsable = Array.isArray(keys) && keys.some((key) => /^(RSA|EC|OKP)$/.test(key?.kty) && key.d === undefined);
+  if (!isUsable) throw new MqttError('INVALID_OPTION', 'its JSON is no JWKS with a public key');
+  return createLocalJWKSet({ keys });
+}
+
+function textOf(bytes: Buffer): string | undefined {
+  try {
+    return decodeText(bytes, 'the key');
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,28 @@
+// Paths as people write them. No shell expands `~` in a file or after `--set key=`, and a variable from a file with
+// CRLF ends with a carriage return.
+
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import type { Assignment, Warn } from './assignment.js';
+import { settingAt } from './setting-tree.js';
+
+const PATH_SETTINGS = new Set(['data_path', 'data_dirs', 'cert', 'key', 'ca', 'crl', 'password_file', 'key_file']);
+
+export const isPathSetting = (path: readonly string[]): boolean =>
+  PATH_SETTINGS.has(settingAt(path)?.path.at(-1) ?? '');
+
+/** Expands `~` and removes a line end. A path that exists as it is written stays, because it may hold data. */
+export function withIntendedPaths(assignment: Assignment, warn: Warn): Assignment {
+  const { path, value, origin } = assignment;
+  if (!isPathSetting(path)) return assignment;
+  const intendedOf = (written: unknown): unknown => {
+    if (typeof written !== 'string') return written;
+    const intended = written.replace(/[\r\n]+$/, '').replace(/^~(?=\/|$)/, () => homedir());
+    if (intended === written || !existsSync(written)) return intended;
+    warn(
+      `${origin}: ${path.join('.')} is taken literally as ${JSON.stringify(written)}, because that exists. If ${intended} is meant, stop the server and move it there`,
+    );
+    return written;
+  };
+  return { ...assignment, value: Array.isArray(value) ? value.map(intendedOf) : intendedOf(value) };
+}

@@ -1,0 +1,41 @@
+import type { IncomingMessage } from 'node:http';
+import { Readable } from 'node:stream';
+import { expect, it } from '@jest/globals';
+import { PublishRequest } from '../src/api/index.js';
+import { basicLogin, jsonBody, queryOf } from '../src/dashboard/request-checks.js';
+
+const BODY = '{"topic":"home/k\u00fcche"}';
+
+function read(body: Buffer, parameters = ''): Promise<unknown> {
+  const headers = { 'content-length': String(body.length), 'content-type': `application/json${parameters}` };
+  return jsonBody(Object.assign(Readable.from([body]), { headers }) as IncomingMessage); // all that it reads
+}
+
+it.each([
+  ['UTF-8 with a byte-order mark', Buffer.from(`\ufeff${BODY}`), ''],
+  ['UTF-16 with a byte-order mark', Buffer.from(`\ufeff${BODY}`, 'utf16le'), ''],
+  ['the charset of its header', Buffer.from(BODY, 'latin1'), '; charset=ISO-8859-1'],
+  ['UTF-8 under another label', Buffer.from(BODY), '; charset=ISO-8859-1'],
+])('reads a body in %s', async (_name, body, parameters) => {
+  expect(await read(body, parameters)).toEqual({ topic: 'home/k\u00fcche' });
+});
+
+it.each(['', '; charset=utf-8', '; charset=unknown'])(
+  'refuses a body in Latin-1 with the parameters %j',
+  async (given) => {
+    await expect(read(Buffer.from(BODY, 'latin1'), given)).rejects.toThrow('not UTF-8');
+  },
+);
+
+it('refuses a query in Latin-1, and reads a login in it', () => {
+  expect(() => queryOf({ url: '/retained?topic=k%FCche' } as IncomingMessage)).toThrow('UTF-8'); // all that it reads
+  const authorization = `Basic ${Buffer.from('ann:gr\u00fcn', 'latin1').toString('base64')}`;
+  expect(basicLogin({ authorization })).toEqual({ name: 'ann', password: 'gr\u00fcn' });
+});
+
+it('publishes only what can be decoded without loss', () => {
+  const isValid = (fields: object) => PublishRequest.safeParse({ topic: 'a', ...fields }).success;
+  for (const base64 of ['', 'aGk=', 'aGk', 'aGVs\r\nbG8=\n', '-_-_']) expect(isValid({ base64 })).toBe(true);
+  for (const base64 of ['hello world!', 'hello', 'aGk=aGk=', '{"a":1}']) expect(isValid({ base64 })).toBe(false);
+  expect(['\ud83d\udeaa', '\ud83d'].map((text) => isValid({ text }))).toEqual([true, false]);
+});

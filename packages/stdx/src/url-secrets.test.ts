@@ -1,0 +1,26 @@
+import { expect, it } from '@jest/globals';
+import { maskUrl, maskUrlsIn, withBasicAuth } from './url-secrets.js';
+
+it.each([
+  ['postgres://ann:se#c/r@et@db:5432/plant', 'postgres://ann:********@db:5432/plant'],
+  ['redis://:secret@db', 'redis://:********@db'],
+  ['https://example.com/in?a=1&access_token=secret&b=2', 'https://example.com/in?a=1&access_token=********&b=2'],
+  ['mqtt://[::1]:1883/path', 'mqtt://[::1]:1883/path'],
+  ['mqtt://ann@broker:1883', 'mqtt://ann@broker:1883'],
+])('%s is shown as %s', (url, masked) => {
+  expect(maskUrl(url)).toBe(masked);
+  expect(maskUrlsIn(`cannot reach ${url}: ask ann@example.com`)).toBe(`cannot reach ${masked}: ask ann@example.com`);
+});
+
+it('masks a malformed URL', () => {
+  expect(['ann:secret@db', 'http:/ann:two words@db'].map(maskUrl)).toEqual([
+    'ann:********@db',
+    'http:/ann:********@db',
+  ]);
+});
+
+it('moves the login of a URL into a header', () => {
+  const { url, headers } = withBasicAuth(new URL('https://ann:gr\u00fcn%23100%@example.com/a'));
+  expect(url.href).toBe('https://example.com/a');
+  expect(headers).toEqual({ authorization: `Basic ${Buffer.from('ann:gr\u00fcn#100%').toString('base64')}` });
+});

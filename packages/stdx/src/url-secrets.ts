@@ -1,0 +1,29 @@
+// URLs can hold a password or a token. Messages, logs and printed settings show them masked.
+
+const MASK = '********';
+const SECRET_PARAMETER = /([?&][\w-]{0,32}(?:pass|password|pwd|secret|token|key|sig|signature)=)[^&\s"']+/gi;
+
+/** Masks a value that is meant as a URL. It may be malformed, for example by `#`, `/` or a space in its password. */
+export function maskUrl(url: string): string {
+  const start = /^\s*[a-z][\w+.-]*:\/+/i.exec(url)?.[0].length ?? 0;
+  const [colon, at] = [url.indexOf(':', start), url.lastIndexOf('@')];
+  const masked = colon >= 0 && colon < at ? `${url.slice(0, colon)}:${MASK}${url.slice(at)}` : url;
+  return masked.replace(SECRET_PARAMETER, `$1${MASK}`);
+}
+
+/** Masks the URLs within any text, such as the message of a library. */
+export function maskUrlsIn(text: string): string {
+  return text.replace(/(:\/\/[^\s:/"']{0,256}:)[^\s"]{0,512}@/g, `$1${MASK}@`).replace(SECRET_PARAMETER, `$1${MASK}`);
+}
+
+/** Moves the user and password of a URL into a header: fetch() refuses such a URL, and quotes it in its error. */
+export function withBasicAuth(given: URL): { readonly url: URL; readonly headers: Readonly<Record<string, string>> } {
+  if (given.username === '' && given.password === '') return { url: given, headers: {} };
+  const url = new URL(given);
+  url.username = '';
+  url.password = '';
+  const login = `${given.username}:${given.password}`.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  return { url, headers: { authorization: `Basic ${Buffer.from(login, 'latin1').toString('base64')}` } };
+}
