@@ -54,6 +54,25 @@ it('is read past what is missing between two segments', async () => {
   await journal.close();
 });
 
+it.each([0, 1])(
+  'reports no loss for the offsets that an earlier restore skipped, with %d newer records',
+  async (newer) => {
+    const { world, shard } = await writeSome(64 * 1024);
+    const { disk, clock, meta } = world;
+    const restore = async (nodeId: number, source: string) => {
+      const options = { directory: `/node${nodeId}`, clusterName: 'robustmq', nodeId, replicationFactor: 1 };
+      const from = [{ segments: `${source}/segments`, wal: `${source}/wal` }];
+      return { options, ...(await restoreJournal(meta.connect(), { ...options, from }, { disk, clock })) };
+    };
+    const { options } = await restore(2, '/data');
+    const journal = await startJournal({ ...options, diskReserveBytes: 0 }, { disk, clock, meta: meta.connect() });
+    if (newer > 0) await journal.storage.append(shard, texts('newer'));
+    await journal.close();
+    expect(await restore(3, '/node2')).toMatchObject({ records: 60 + newer, lost: [] });
+    expect(await restore(4, '/node3')).toMatchObject({ records: 60 + newer, lost: [] });
+  },
+);
+
 describe('a journal that is restored from two damaged copies', () => {
   /** A directory with the same segments is beside the old one. */
   async function copied() {

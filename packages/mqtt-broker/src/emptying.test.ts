@@ -133,7 +133,10 @@ it('A broker that has more clients than others sends so many of them away, evenl
   expect(left.length).toBe(250);
   await pass(2_550);
   await sent;
-  expect([connections.size, new Set(left.map(({ told }) => told))]).toEqual([500, new Set([ReasonCode.serverBusy])]);
+  expect([connections.size, new Set(left.map(({ told }) => told))]).toEqual([
+    500,
+    new Set([ReasonCode.useAnotherServer]),
+  ]);
   expect([...connections][0]?.clientId).toBe('$bridge/cloud');
   expect(left[0]?.why).toBe('other nodes have fewer clients');
 });

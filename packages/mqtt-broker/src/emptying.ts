@@ -87,7 +87,7 @@ export async function sendSomeAway(
     .slice(0, count);
   const reference = inTurn(serverReference);
   const leave = (connection: Connection) =>
-    send(connection, reference(), ReasonCode.serverBusy, 'other nodes have fewer clients');
+    send(connection, reference(), ReasonCode.useAnotherServer, 'other nodes have fewer clients');
   await evenly(chosen, { clock, overMs, next: stepsWhile(othersTake) }, leave);
 }
 

@@ -1,21 +1,48 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { findEvents } from '../src/dashboard/client-routes.js';
 import { Cluster } from '../src/dashboard/cluster.js';
 import type { AllNodes, AskedNodes } from '../src/node/all-nodes.js';
 
-it('a node that takes long over a list of clients is asked everything else, and a silent one nothing', async () => {
+/** Node 2 times out on the questions for which `isSlow` holds. Its answers are not validated. */
+function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
   const clock = new ManualClock();
   const asked: string[] = [];
   const ask = async (question: string, _input: unknown, { without }: AskedNodes) => {
-    asked.push(`${question} without ${without}`);
+    if (without.includes(2)) return { answers: [], missing: [] };
+    asked.push(question);
+    if (!isSlow(question)) return { answers: [{ ...answer, node: 2 }], missing: [] };
     clock.advance('2s');
-    return { answers: [], missing: without.includes(2) ? [] : [{ node: 2, reason: 'no answer within 2000 ms' }] };
+    return { answers: [], missing: [{ node: 2, reason: 'no answer within 2000 ms' }] };
   };
-  const cluster = new Cluster(clock, () => ({ ask }) as unknown as AllNodes); // a cluster does nothing else with it
+  const cluster = new Cluster(clock, () => ({ ask, here: 2 }) as unknown as AllNodes); // a cluster needs no more of it
+  return { clock, asked, cluster };
+}
+
+it('a node that takes long over a list of clients is asked everything else', async () => {
+  const { clock, asked, cluster } = clusterWith((question) => question === 'clients');
   const clients = () => cluster.ask('clients', { matching: '', limit: 1 });
   expect((await clients()).missing).toHaveLength(1);
+  await clock.advanceAndSettle(1);
   expect((await clients()).missing).toHaveLength(1);
-  expect((await cluster.ask('node', {})).missing).toHaveLength(1);
+  expect((await cluster.ask('events', { limit: 1 })).missing).toEqual([]);
+  expect(asked).toEqual(['clients', 'node', 'events']);
+});
+
+it('a request of several questions waits for a silent node once, and names it in each answer', async () => {
+  const { asked, cluster } = clusterWith(() => true);
+  expect((await cluster.ask('client', { id: 'a' })).missing).toHaveLength(1);
+  expect((await cluster.ask('judge', { client: 'a', topic: 't' })).missing).toHaveLength(1);
   expect((await cluster.ask('events', { limit: 1 })).missing).toHaveLength(1);
-  expect(asked).toEqual(['clients without ', 'clients without 2', 'node without ', 'events without 2']);
+  expect(asked).toEqual(['client', 'node']); // nobody waits for the second
+});
+
+it('events name the nodes that are offline, and those that started after the oldest event', async () => {
+  const event = { id: 1, kind: 'connected', client: 'a', reason: '', atMs: 1_000, lastMs: 1_000, count: 1 };
+  const { cluster } = clusterWith(() => false, { events: [event], sinceMs: 2_000 });
+  const offline = [2, 3].map((node) => ({ node, since: '2026-12-23T09:54:00.000Z', roles: ['broker'] }));
+  expect(await findEvents(cluster, { limit: 10 }, offline)).toMatchObject({
+    begins: [{ node: 2, atMs: 2_000 }],
+    missing: [{ node: 3, reason: expect.stringContaining('offline since 2026-12-23T09:54') }],
+  });
 });

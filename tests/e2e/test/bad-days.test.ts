@@ -112,6 +112,9 @@ it('a clock that is an hour ahead', async () => {
   await said(cluster, [1, 2], new RegExp(`"otherNode":3,"secondsAhead":3[56]\\d\\d,.*${differs}`));
   for (const other of [1, 2])
     await said(cluster, [3], new RegExp(`"otherNode":${other},"secondsAhead":-3[56]\\d\\d,.*${differs}`));
+  expect(await (await fetch(`http://${cluster.http.get(1)}/health/ready`)).text()).toMatch(
+    /clock of node 3 is 3[56]\d\d s ahead/,
+  );
   await feed.goesOn();
   await feed.endsWhole();
 }, 180_000);

@@ -53,6 +53,16 @@ export function Events(): JSX.Element {
       <Picks label="Kind" choices={KINDS} chosen={kind} onPick={setKind} />
       {error && <p class="lost-t">{error}</p>}
       {answer && (answer.items.length > 0 ? <EventTable events={answer.items} /> : <Nothing kind={kind} />)}
+      {answer?.missing.map(({ node }) => (
+        <p key={node} class="row after">
+          Node {node} does not respond: its events are missing here.
+        </p>
+      ))}
+      {answer?.begins?.map(({ node, atMs }) => (
+        <p key={node} class="row after">
+          Node {node} started at {clockSeconds(atMs)}: its earlier events are not known.
+        </p>
+      ))}
       <p class="row after">
         {answer?.next && (
           <button type="button" onClick={more}>

@@ -139,6 +139,25 @@ interface CopiedSegment {
   readonly gaps: readonly Pick<LostRange, 'from' | 'to'>[];
 }
 
+type OffsetRange = Pick<LostRange, 'from' | 'to'>;
+
+/**
+ * The parts of a range that may have held records. `recover` and `restore` skip offsets with holes; a loss that came
+ * with one was reported then. `known` is in order of offsets.
+ */
+function withoutHoles({ from, to }: OffsetRange, known: readonly SegmentRecord[]): OffsetRange[] {
+  const parts: OffsetRange[] = [];
+  let next = from;
+  for (const { base, end = base, replicas, tier } of known) {
+    if (replicas.length > 0 || tier || end <= next || base >= to) continue;
+    if (base > next) parts.push({ from: next, to: base });
+    next = end;
+  }
+  if (next < to) parts.push({ from: next, to });
+  // No segment is that long: this is a hole that is newer than the snapshot of the metadata.
+  return parts.filter((part) => part.to - part.from !== OFFSETS_OF_SEGMENT_MAX);
+}
+
 class ShardRestorer {
   readonly #files: DirectoryFiles;
   readonly #home: Replica;
@@ -164,12 +183,16 @@ class ShardRestorer {
     chain: readonly ChainSegment[],
   ): Promise<RestoredShard> {
     const segments: SegmentRecord[] = [];
+    const noteLost = (from: number, to: number) => {
+      for (const range of withoutHoles({ from, to }, known))
+        this.lost.push({ shard: name, ...range, end: 'known', atMs: this.#atMs });
+    };
     let end: number | undefined;
     for (const part of chain) {
       const { record: copied, gaps } = await this.#copy(part);
       if (!copied || (copied.end ?? 0) <= old.logStart) continue; // retention had passed it
       if (end !== undefined && copied.base > end) {
-        this.lost.push({ shard: name, from: end, to: copied.base, end: 'known', atMs: this.#atMs });
+        noteLost(end, copied.base);
         const before = segments.at(-1);
         if (before && copied.epoch > before.epoch + 1)
           segments.push(holeOf({ ...copied, epoch: before.epoch + 1, generation: 0 }, { base: end, end: copied.base }));
@@ -181,8 +204,7 @@ class ShardRestorer {
     }
     const foundEnd = end ?? old.logStart;
     const knownEnd = Math.max(foundEnd, ...known.map((segment) => segment.end ?? segment.base));
-    if (knownEnd > foundEnd)
-      this.lost.push({ shard: name, from: foundEnd, to: knownEnd, end: 'known', atMs: this.#atMs });
+    noteLost(foundEnd, knownEnd);
     const base = knownEnd + OFFSETS_OF_SEGMENT_MAX;
     const holeEpoch = Math.max(old.epoch, ...chain.map(({ segment }) => segment.name.epoch)) + 1;
     const epoch = holeEpoch + 1;

@@ -282,7 +282,7 @@ export class OtherBrokers {
   }
 
   /** The other brokers on the list. */
-  get peers(): readonly Pick<PeerBroker, 'node' | 'isHeard' | 'isImpaired' | 'unconfirmedBytes'>[] {
+  get peers(): readonly Pick<PeerBroker, 'node' | 'isHeard' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes'>[] {
     return [...(this.#peers?.values() ?? [])];
   }
 

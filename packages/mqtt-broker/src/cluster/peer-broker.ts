@@ -142,7 +142,8 @@ export class PeerBroker {
   isImpaired = false;
   /** Whether the other broker pauses its publishers on request. Earlier versions do not understand that. */
   #holdsPublishers: 'yes' | 'no' = 'no';
-  #clocks: 'agree' | 'differ' = 'agree';
+  /** How far its clock is ahead of ours; undefined while the difference is harmless. */
+  clockSkewMs: number | undefined;
   #port: 'open' | 'refuses' = 'open';
   /** The IP address that took the last connection of this broker. */
   #takenAt: string | undefined;
@@ -414,12 +415,13 @@ export class PeerBroker {
   /** Earlier versions do not say what time it is. */
   #compareClocks(theirsMs: number): void {
     const aheadMs = theirsMs - this.#deps.clock.wallTime();
-    const clocks = Math.abs(aheadMs) > CLOCKS_MS_MAX ? 'differ' : 'agree';
-    if (clocks === this.#clocks) return;
-    this.#clocks = clocks;
+    const wasSkewed = this.clockSkewMs !== undefined;
+    const isSkewed = Math.abs(aheadMs) > CLOCKS_MS_MAX;
+    this.clockSkewMs = isSkewed ? aheadMs : undefined;
+    if (isSkewed === wasSkewed) return;
     const { logger } = this.#deps;
     const { node } = this.#place;
-    if (clocks === 'agree') logger.info({ node }, 'the clocks of this node and another one agree again');
+    if (!isSkewed) logger.info({ node }, 'the clocks of this node and another one agree again');
     else
       logger.warn(
         { node, secondsAhead: Math.round(aheadMs / 1000) },

@@ -55,7 +55,10 @@ export class AmongOthers {
   }
 
   get together(): ServingTogether {
-    const { node: here, listed, silent } = this.#parts.cluster.others;
+    const { node: here, listed, silent, peers } = this.#parts.cluster.others;
+    const skewed = peers.flatMap(({ node, isHeard, clockSkewMs: aheadMs }) =>
+      isHeard && aheadMs ? [{ node, aheadMs }] : [],
+    );
     const nodesOf = (brokers: readonly ListedBroker[]) =>
       brokers.map(({ node }) => node).sort((one, other) => one - other);
     return {
@@ -63,6 +66,7 @@ export class AmongOthers {
       nodes: nodesOf(listed),
       silent,
       drained: nodesOf(listed.filter(({ state }) => state === 'drained')),
+      ...(skewed.length === 0 ? {} : { skewed }),
     };
   }
 

@@ -172,6 +172,8 @@ export interface ServingTogether {
   readonly silent: readonly number[];
   /** Brokers of `nodes` that take no clients. */
   readonly drained: readonly number[];
+  /** Brokers whose clocks differ from this one's by more than 10 seconds; absent if there is none. */
+  readonly skewed?: readonly { readonly node: number; readonly aheadMs: number }[];
 }
 
 /** Numbers of a broker that serves beside others. */

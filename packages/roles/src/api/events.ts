@@ -31,5 +31,13 @@ export const EventsQuery = z.strictObject({
 });
 export type EventsQuery = z.input<typeof EventsQuery>;
 
-export const Events = z.object({ items: z.array(ApiEvent).describe('The newest first.'), next, missing });
+export const Events = z.object({
+  items: z.array(ApiEvent).describe('The newest first.'),
+  begins: z
+    .array(z.object({ node: z.number(), atMs }))
+    .optional()
+    .describe('Nodes that started after the oldest of the items: their earlier events are not known.'),
+  next,
+  missing,
+});
 export type Events = z.infer<typeof Events>;

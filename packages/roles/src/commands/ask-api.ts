@@ -90,7 +90,8 @@ async function send(address: Address, { method, path, body }: Asked, cookie?: st
     return { answer, cookie: setCookie };
   } catch (error) {
     if (error instanceof RuntimeError) throw error;
-    throw new RuntimeError('NO_ANSWER', `the server does not answer: ${errorMessage(error)}`, { cause: error });
+    const why = limit.signal.aborted ? `no response within ${ANSWER_OF_ALL_MS_MAX} ms` : errorMessage(error);
+    throw new RuntimeError('NO_ANSWER', `the server does not answer: ${why}`, { cause: error });
   } finally {
     limit.end();
   }

@@ -135,9 +135,12 @@ const balance: BrokerWork = async (loaded, _flags, { print, remark }) => {
 
 const forget: BrokerWork = async (loaded, { node = 0 }, { print }) => {
   const forgotten = () => `took the silent node ${node} off the list`;
-  await changeMetadata(await asRunning(loaded), forgotten, async (meta) => {
-    const isThere = (await listNodes(meta)).some(({ nodeId }) => nodeId === node);
-    if (isThere) throw new RuntimeError('USAGE', `node ${node} is there: it leaves the list when it is stopped`);
+  const config = await asRunning(loaded);
+  const { awaitOffline, respondsWith } = await import('./await-offline.js');
+  await changeMetadata(config, forgotten, async (meta) => {
+    const state = await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) });
+    if (state === 'online')
+      throw new RuntimeError('USAGE', `node ${node} is there: it leaves the list when it is stopped`);
     if (!(await forgetNode(meta, node)))
       throw new RuntimeError('USAGE', `no node ${node} is silent; \`brokers list\` names those that are`);
   });

@@ -24,6 +24,7 @@ import { changeCommands } from './change-commands.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
 import { dashboardCommand, printLink } from './dashboard-command.js';
+import { loadWithIdentity } from './directory-identity.js';
 import { insightCommands } from './insight-commands.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
 import { localNode } from './local-node.js';
@@ -45,6 +46,8 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
   /** Loads the configuration for commands that speak with a running cluster. */
   const running = (flags: ConfigFlags) => asRunning(load(flags));
   const server = async (flags: ConfigFlags) => ({ loaded: load(flags), config: await running(flags) });
+  /** Loads the configuration for commands that work on the existing data directory of a node. */
+  const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
   const remark = (text: string) => process.stderr.write(`${text}\n`);
   const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
   return {
@@ -91,11 +94,13 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...recoveryCommands({
         repair: async (flags) => {
           const isRead = process.stdout.isTTY === true;
-          return (await import('./repair-command.js')).repairNode(load(flags), flags, { ...terminal, isRead });
+          return (await import('./repair-command.js')).repairNode(existing(flags), flags, { ...terminal, isRead });
         },
-        recover: async (flags) => (await import('./recover-command.js')).recoverCluster(load(flags), flags, terminal),
+        recover: async (flags) =>
+          (await import('./recover-command.js')).recoverCluster(existing(flags), flags, terminal),
         restore: async (flags) => (await import('./restore-command.js')).restoreCluster(load(flags), flags, print),
-        repairMeta: async (flags) => (await import('./meta-repair.js')).repairMeta(load(flags).config, flags, print),
+        repairMeta: async (flags) =>
+          (await import('./meta-repair.js')).repairMeta(existing(flags).config, flags, print),
         restoreMeta: async (flags) => (await import('./meta-restore.js')).restoreMeta(load(flags).config, flags, print),
       }),
     ],

@@ -12,6 +12,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { forgetNode } from '../claim/silent-nodes.js';
 import { type Command, command } from '../program/program.js';
 import { askMetadata } from './ask-metadata.js';
+import { awaitOffline, respondsWith } from './await-offline.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { printList } from './print-list.js';
 
@@ -104,6 +105,7 @@ const serve: JournalWork = async (config, { node = 0 }, print) => {
 
 const forget: JournalWork = async (config, { node = 0 }, print) => {
   const { outcome, alone } = await askMetadata(config, async (meta) => {
+    await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) });
     const found = await forgetJournalNode(meta, node);
     const nodes = found === 'has something' ? await listJournalNodes(meta) : [];
     const holdings = nodes.find((one) => one.node === node);

@@ -3,13 +3,14 @@
 
 import { forgetJournalNode, listJournalNodes, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import { type MetaClient, removeMember } from '@robustmq/meta-raft/client';
-import { type Config, EXIT_CODES, type ExitCode, formatAddress, listNodes, RuntimeError } from '@robustmq/node-runtime';
+import { type Config, EXIT_CODES, type ExitCode, formatAddress, RuntimeError } from '@robustmq/node-runtime';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { forgetNode } from '../claim/silent-nodes.js';
 import { reachable } from '../node/from-here.js';
 import { changeMetadata } from './ask-metadata.js';
+import { awaitOffline, respondsWith } from './await-offline.js';
 
 /** The command gives up when no further copy was made for this long. */
 const STUCK_MS = 120_000;
@@ -23,7 +24,7 @@ export async function removeNode(config: Config, node: number, print: Print): Pr
     config,
     () => `removed node ${node}`,
     async (meta) => {
-      if ((await listNodes(meta)).some(({ nodeId }) => nodeId === node))
+      if ((await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) })) === 'online')
         throw new RuntimeError('USAGE', `node ${node} is there: stop it first, and then remove it`);
       const isMember = config.meta.backend === 'embedded' && (await removeFromMetadata(config, node)) === 'removed';
       if (isMember) print(`node ${node} is no member of the metadata any more`);

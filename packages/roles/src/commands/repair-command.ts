@@ -4,8 +4,8 @@ import { createInterface } from 'node:readline/promises';
 import type { Readable } from 'node:stream';
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import { nodeDisk } from '@robustmq/wal';
-import { damageInWords } from '../node/damage-words.js';
-import { repairDirectory } from '../node/repair-directory.js';
+import { damageInWords, losesData } from '../node/damage-words.js';
+import { type DirectoryDamage, repairDirectory } from '../node/repair-directory.js';
 import { metaRefusal } from './meta-refusal.js';
 import type { RepairDirectoryFlags } from './recovery-flags.js';
 
@@ -28,7 +28,7 @@ export async function repairNode(
     const damage = await repairDirectory(config, disk, 'look');
     const canRepair = damage.needsRepair && damage.refusal === undefined;
     if (!asJson) for (const line of damageInWords(damage)) print(line);
-    const isRepaired = canRepair && (yes || (!asJson && (await isConfirmed(input))));
+    const isRepaired = canRepair && (yes || (!asJson && (await isConfirmed(damage, input))));
     if (isRepaired) await repairDirectory(config, disk, 'repair');
     if (asJson) print(JSON.stringify({ ...damage, isRepaired }, null, 2));
     else if (isRepaired)
@@ -40,11 +40,12 @@ export async function repairNode(
   }
 }
 
-async function isConfirmed(input: RepairTerminal['input']): Promise<boolean> {
+async function isConfirmed(damage: DirectoryDamage, input: RepairTerminal['input']): Promise<boolean> {
   if (input.isTTY !== true) return false;
   const lines = createInterface({ input, output: process.stderr });
   try {
-    return (await lines.question('type yes to give up what is lost, and keep the rest: ')).trim() === 'yes';
+    const action = losesData(damage) ? 'discard what is lost, and keep the rest' : 'repair';
+    return (await lines.question(`type yes to ${action}: `)).trim() === 'yes';
   } finally {
     lines.close();
   }

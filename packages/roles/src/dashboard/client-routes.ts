@@ -14,6 +14,7 @@ import {
   Events,
   EventsQuery,
 } from '../api/index.js';
+import type { SilentNode } from '../claim/silent-nodes.js';
 import type { MissingNode } from '../node/all-nodes.js';
 import { clientEnded } from '../node/change-words.js';
 import { banShortly, KICK_MS } from '../node/short-ban.js';
@@ -89,8 +90,12 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
     route({
       ...{ method: 'GET', path: '/events', role: 'view', about: 'Lists what happened, the newest first' },
       ...{ input: EventsQuery, output: Events },
-      answer: ({ after, ...query }) =>
-        findEvents(cluster, { ...query, ...(after === undefined ? {} : { beforeMs: after }) }),
+      answer: async ({ after, ...query }) =>
+        findEvents(
+          cluster,
+          { ...query, ...(after === undefined ? {} : { beforeMs: after }) },
+          await cluster.offlineBrokers(),
+        ),
     }),
   ];
 }
@@ -110,13 +115,28 @@ export async function findClient(
   return { ...(found.find(({ client }) => client.state !== 'away') ?? found[0]), missing };
 }
 
-/** The newest first. `next` is the time before which the older ones lie. */
-export async function findEvents(cluster: Cluster, query: Input<'events'>): Promise<Events> {
+/** The newest first. `next` is the time before which the older ones lie. `offline` nodes count as missing. */
+export async function findEvents(
+  cluster: Cluster,
+  query: Input<'events'>,
+  offline: readonly SilentNode[] = [],
+): Promise<Events> {
   const { answers, missing } = await cluster.ask('events', query);
   const all = answers.flatMap(({ node, events }) => events.map((event) => eventOf(event, node)));
   const items: ApiEvent[] = all.sort((one, other) => other.lastMs - one.lastMs).slice(0, query.limit);
   const next = items.length === query.limit ? items.at(-1)?.lastMs : undefined;
-  return { items, ...(next === undefined ? {} : { next: String(next) }), missing: [...missing] };
+  const asked = new Set([...answers, ...missing].map(({ node }) => node));
+  const gone = offline.flatMap(({ node, since }) =>
+    asked.has(node) ? [] : [{ node, reason: `it has been offline since ${since}, so its events are not known` }],
+  );
+  const oldestMs = Math.min(...items.map(({ atMs }) => atMs));
+  const begins = answers.flatMap(({ node, sinceMs = 0 }) => (sinceMs > oldestMs ? [{ node, atMs: sinceMs }] : []));
+  return {
+    items,
+    ...(next === undefined ? {} : { next: String(next) }),
+    ...(begins.length === 0 ? {} : { begins }),
+    missing: [...missing, ...gone],
+  };
 }
 
 function rowOf(client: Answer<'clients'>['clients'][number], node: number): ClientRow {

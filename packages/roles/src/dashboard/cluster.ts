@@ -2,11 +2,13 @@
 //
 // A page wants new numbers several times a second, also while a node is silent: a node that has not answered is waited
 // for again only after a while, and named until then. A node that does not say how it is, is passed over for all
-// questions. After any other question it is passed over for that one only: a list of many clients may take long on a
-// busy node that is well.
+// questions. So is a node that misses any other question, so that a request of several questions waits for it once. But
+// a list of many clients may take long on a busy node that is well: it is asked at once how it is, and if it answers,
+// it is passed over for the slow question only.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
+import type { SilentNode } from '../claim/silent-nodes.js';
 import type { AllNodes, MissingNode, OfAllNodes } from '../node/all-nodes.js';
 import { type Answer, type Input, QUESTIONS, type QuestionName } from './questions.js';
 
@@ -20,10 +22,13 @@ type SilentNodes = Map<number, { readonly missing: MissingNode; readonly untilMs
 export class Cluster {
   readonly #clock: Clock;
   readonly #nodes: () => AllNodes;
-  readonly #silent = new Map<QuestionName, SilentNodes>();
+  /** `any`: nodes that have missed a question, and have not said since how they are. */
+  readonly #silent = new Map<QuestionName | 'any', SilentNodes>();
+  readonly #offline: () => Promise<readonly SilentNode[]>;
 
-  constructor(clock: Clock, nodes: () => AllNodes) {
+  constructor(clock: Clock, nodes: () => AllNodes, offline: () => Promise<readonly SilentNode[]> = async () => []) {
     this.#clock = clock;
+    this.#offline = offline;
     this.#nodes = nodes;
   }
 
@@ -34,7 +39,8 @@ export class Cluster {
     whom: 'brokers' | 'everybody' = 'brokers',
   ): Promise<OfAllNodes<Answer<Name>>> {
     const nowMs = this.#clock.now();
-    const silent = new Map([...this.#silentFor(name, nowMs), ...this.#silentFor('node', nowMs)]);
+    const suspected = name === 'node' ? [] : this.#silentFor('any', nowMs);
+    const silent = new Map([...suspected, ...this.#silentFor(name, nowMs), ...this.#silentFor('node', nowMs)]);
     const passed = [...silent.keys()];
     const given = typeof input === 'function' ? input : () => input;
     const nodes = this.#nodes();
@@ -42,8 +48,8 @@ export class Cluster {
     const { answers, missing } = await nodes.ask(name, given, { whom, without: passed });
     const isSoon = this.#clock.now() - nowMs < SOON_MS;
     await nextTurn(this.#clock); // this node may have answered in the present turn, which then was long enough
-    for (const one of isSoon ? [] : missing)
-      this.#silentFor(name, nowMs).set(one.node, { missing: one, untilMs: this.#clock.now() + SILENT_MS });
+    if (name === 'node') for (const { node } of answers) this.#silentFor('any', nowMs).delete(node);
+    if (!isSoon && missing.length > 0) this.#passOver(name, missing);
     const { answer } = QUESTIONS[name];
     return {
       answers: answers.map(({ node, ...fields }) => {
@@ -57,7 +63,20 @@ export class Cluster {
     };
   }
 
-  #silentFor(name: QuestionName, nowMs: number): SilentNodes {
+  /** The brokers that have died or are cut off. Once their registration has expired, ask() does not name them. */
+  async offlineBrokers(): Promise<readonly SilentNode[]> {
+    return (await this.#offline()).filter(({ roles }) => roles.includes('broker'));
+  }
+
+  #passOver(name: QuestionName, missing: readonly MissingNode[]): void {
+    const nowMs = this.#clock.now();
+    for (const one of missing)
+      for (const question of [name, 'any'] as const)
+        this.#silentFor(question, nowMs).set(one.node, { missing: one, untilMs: nowMs + SILENT_MS });
+    if (name !== 'node') this.ask('node', {}, 'everybody').catch(() => {}); // without an answer they stay passed over
+  }
+
+  #silentFor(name: QuestionName | 'any', nowMs: number): SilentNodes {
     const silent: SilentNodes = this.#silent.get(name) ?? new Map();
     this.#silent.set(name, silent);
     for (const [node, { untilMs }] of silent) if (untilMs <= nowMs) silent.delete(node);

@@ -41,7 +41,8 @@ const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async ()
 export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard {
   const { app, config, clock, facts, context, recalled, addresses, log } = node;
   if (config.http.login === 'off') return NO_DASHBOARD;
-  const cluster = new Cluster(clock, allNodes);
+  const silentNodes = async () => (await facts.silentNodes?.list()) ?? [];
+  const cluster = new Cluster(clock, allNodes, silentNodes);
   let known: Logins | undefined;
   const meta = () => {
     if (facts.meta === undefined) throw notReady('The metadata was not heard yet.');
@@ -55,7 +56,7 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
   const { routes: loginRoutes, identify } = openLogins({ config, version: app.version, clock, logins });
   const ofCluster = {
     ...{ program: app.name, config, addresses, cluster, wallTime: () => clock.wallTime() },
-    silentNodes: async () => (await facts.silentNodes?.list()) ?? [],
+    silentNodes,
   };
   const stopping = AbortSignal.any([context.stopSignal, recalled]);
   const streams = new LiveStreams(clock, {

@@ -123,6 +123,8 @@ export class Logins {
 
   /** Reads the key that signs cookies. The first node that needs the key makes it. */
   async #readKey(): Promise<Buffer> {
+    const existing = await this.#meta.get(KEY); // full metadata refuses any transaction that contains a put
+    if (existing !== undefined) return existing.value;
     const { results } = await this.#meta.transact({
       when: [{ key: KEY, target: 'version', is: 'equal', than: 0 }],
       then: [{ put: { key: KEY, value: randomBytes(32) } }, { get: { key: KEY } }],

@@ -105,7 +105,7 @@ const aboutClients = (node: NodeWithHistory): Pick<Answerers, 'clients' | 'clien
 const aboutEvents = (
   node: NodeWithHistory,
 ): Pick<Answerers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
-  events: (query) => ({ events: [...brokerOf(node).insight.events(query)] }),
+  events: (query) => ({ events: [...brokerOf(node).insight.events(query)], sinceMs: node.facts.brokerStartedMs }),
   'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),
   'end trace': ({ id }) => {
     brokerOf(node).insight.traces.end(id);

@@ -236,7 +236,8 @@ export const QUESTIONS = {
       beforeMs: z.number().optional(),
       sinceMs: z.number().optional(),
     }),
-    answer: z.object({ events: z.array(brokerEvent) }),
+    /** `sinceMs`: when the broker of the node started. */
+    answer: z.object({ events: z.array(brokerEvent), sinceMs: z.number().optional() }),
   },
   'begin trace': {
     input: z.object({ id: z.string(), of: TraceOf, value: z.string(), payloads: z.boolean(), forMs: z.number() }),

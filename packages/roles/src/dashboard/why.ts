@@ -52,6 +52,7 @@ export async function why(
   if (does !== 'connect' && !topic) throw wrong('topic', 'name the topic');
   if (does !== 'get' && !client) throw wrong('client', 'name the client');
   const asked = { client, user, topic: topic ?? '' };
+  const offline = cluster.offlineBrokers();
   const found = client === undefined ? { missing: [] } : await findClient(cluster, client);
   const known = { ...asked, user: user ?? found.client?.user };
   const verdict = await {
@@ -61,8 +62,10 @@ export async function why(
     get: () => whyNothing(known, found.client, { cluster, clock }),
   }[does]();
   const recent = { limit: EVENTS_MAX, sinceMs: clock.wallTime() - HOUR_MS };
-  const ofTopic = topic ? await findEvents(cluster, { ...recent, ...(client ? { client } : {}), topic }) : NOTHING;
-  const ofClient = client ? await findEvents(cluster, { ...recent, client }) : NOTHING;
+  const [ofTopic, ofClient] = await Promise.all([
+    topic ? findEvents(cluster, { ...recent, ...(client ? { client } : {}), topic }, await offline) : NOTHING,
+    client ? findEvents(cluster, { ...recent, client }, await offline) : NOTHING,
+  ]);
   const others = ofClient.items.filter(
     ({ topic: of, kind }) => (topic ? of === undefined : true) && kind !== 'connected',
   );

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
@@ -59,4 +59,17 @@ it('a node that has fallen silent is named while it may still have clients, and 
   end.abort();
   await following;
   mute.close();
+});
+
+it('waits for unavailable metadata in the first question only', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const range = jest.spyOn(meta, 'range').mockRejectedValueOnce(new Error('no leader'));
+  const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // what is read of it
+  const unasked = () => Promise.reject(new Error('nobody asks'));
+  const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked };
+  const all = new AllNodes({ config, tls: undefined, clock }, own, meta);
+  expect((await all.clients('')).total).toBe(7);
+  range.mockReturnValue(new Promise(() => {}));
+  expect((await all.clients('')).total).toBe(7);
 });

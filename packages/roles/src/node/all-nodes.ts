@@ -81,6 +81,9 @@ export class AllNodes {
   /** Nodes that were registered a moment ago, by node id. */
   readonly #seen = new Map<number, { readonly node: KnownNode; readonly atMs: number }>();
 
+  /** When the metadata last failed to list the nodes, unless it has succeeded since. */
+  #unavailableMs = Number.NEGATIVE_INFINITY;
+
   constructor({ config, tls, clock }: AskingNode, own: OwnAnswers, meta?: MetaClient) {
     this.here = config.node_id;
     this.#own = own;
@@ -168,9 +171,18 @@ export class AllNodes {
   async #list(): Promise<readonly KnownNode[]> {
     const { meta, clock } = this.#deps;
     if (meta === undefined) return this.#registered;
+    const listed = this.#read(meta);
+    // While the metadata is unavailable, a request of several questions would wait for it in each of them.
+    return clock.now() - this.#unavailableMs < LOOK_EVERY_MS ? this.#registered : await listed;
+  }
+
+  /** Never rejects. */
+  async #read(meta: MetaClient): Promise<readonly KnownNode[]> {
+    const { clock } = this.#deps;
     const limit = limitedSignal({ afterMs: LIST_MS_MAX, clock });
     const nodes = await listNodes(meta, { signal: limit.signal }).catch(() => undefined);
     limit.end();
+    this.#unavailableMs = nodes === undefined ? clock.now() : Number.NEGATIVE_INFINITY;
     if (nodes === undefined) return this.#registered;
     this.#registered = nodes;
     const nowMs = clock.now();

@@ -35,7 +35,7 @@ const ANSWER_MS_MAX = 3000;
 /**
  * Time limit for the answer of a server for all nodes, in milliseconds: it waits for the metadata and for silent nodes.
  */
-export const ANSWER_OF_ALL_MS_MAX = 5000;
+export const ANSWER_OF_ALL_MS_MAX = 15_000;
 
 /** How often to look whether a process is gone, in milliseconds. */
 const LOOK_EVERY_MS = 50;

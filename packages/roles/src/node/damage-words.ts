@@ -20,10 +20,13 @@ export function damageInWords(damage: DirectoryDamage): string[] {
     lines.push('PERHAPS LOST: changes of users, rules and sessions in the last second before this node stopped');
   for (const directory of refilled)
     lines.push(`${directory} begins anew: other nodes have what was there, and copy it back`);
-  if (lostMessages.length + lostChanges === 0 && !mayLackChanges) lines.push('nothing is lost');
+  if (!losesData(damage)) lines.push('nothing is lost');
   if (!needsRepair) lines.push('nothing is to be repaired: the server starts, and reads around what is damaged');
   return lines;
 }
+
+export const losesData = ({ lostMessages, lostChanges, mayLackChanges }: DirectoryDamage): boolean =>
+  lostMessages.length + lostChanges > 0 || mayLackChanges;
 
 const replaceIt = [
   'remove it from the members on another node, and start it with an empty data_path, meta.join = true and a node_id that was never used',

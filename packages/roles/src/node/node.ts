@@ -100,6 +100,8 @@ export interface NodeFacts {
   meta?: MetaClient;
   /** The broker, while one runs here. */
   broker?: RunningBroker;
+  /** The wall time at which it started. */
+  brokerStartedMs?: number;
   /** Answers the questions of the dashboard of any node. */
   ask?: (question: string, input: unknown) => Promise<object>;
   /** How the bridges are that this node has now; undefined where none is configured. */

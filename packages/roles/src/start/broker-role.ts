@@ -36,6 +36,7 @@ import { typedCommand } from '../node/typed-command.js';
 import { whenThere } from '../node/when-there.js';
 import { prepareBridges, startBridgeRole, streamsOfBridges } from './bridge-role.js';
 import { type ClaimedBrokerDeps, claimMessages, startBesideOthers, startClaimedBroker } from './claimed-broker.js';
+import { checkClocks } from './clock-health.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { connectedClients } from './connected-clients.js';
 import { firstSteps } from './first-steps.js';
@@ -176,6 +177,7 @@ export async function startBrokerRole(
     return silent.length < nodes.length - 1;
   });
   node.health.spare(IMPAIRING_CHECKS, () => !broker.othersServeWell);
+  node.health.bind('clock', () => checkClocks(broker.cluster?.skewed ?? []));
   node.facts.order = (order) => shared.follow(order);
   node.facts.isDrained = () => shared.isDrained;
   return endingFirst(bridges, shared);
@@ -208,8 +210,9 @@ function healthOf(
 }
 
 /** What people may ask this node, until this life of its broker ends. */
-function noteBroker({ facts }: Node, broker: RunningBroker): void {
+function noteBroker({ facts, clock }: Node, broker: RunningBroker): void {
   facts.broker = broker;
+  facts.brokerStartedMs = clock.wallTime();
   facts.connections = () => broker.connectionCount;
   facts.sessions = () => broker.stats.sessions;
   facts.brokers = () => broker.cluster;

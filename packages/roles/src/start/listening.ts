@@ -100,10 +100,13 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     status: () => statusOf(node),
     clients: (matching: string) => allNodes().clients(matching),
     brokers: async () => {
-      const [all, silent] = await Promise.all([allNodes().brokers(), node.facts.silentNodes?.list() ?? []]);
-      const hasAnswered = new Set(all.answers.map((answer) => answer.node)); // it is cut off from the metadata only
       const isBridging = node.facts.orphanedQueues !== undefined;
-      const asked = isBridging && (await allNodes().ask('bridges', () => ({}), { whom: 'brokers', without: [] }));
+      const [all, silent, asked] = await Promise.all([
+        allNodes().brokers(),
+        node.facts.silentNodes?.list() ?? [],
+        isBridging && allNodes().ask('bridges', () => ({}), { whom: 'brokers', without: [] }),
+      ]);
+      const hasAnswered = new Set(all.answers.map((answer) => answer.node)); // it is cut off from the metadata only
       const silentNodes = silent.filter((one) => !hasAnswered.has(one.node));
       return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
     },

@@ -1,0 +1,14 @@
+import type { CheckResult } from '@robustmq/node-runtime';
+
+/** A wrong clock leaves the node ready: it cannot tell which of the two is wrong. */
+export function checkClocks(skewed: readonly { readonly node: number; readonly aheadMs: number }[]): CheckResult {
+  if (skewed.length === 0) return { ok: true };
+  const clocks = skewed.map(({ node, aheadMs }) => {
+    const seconds = Math.round(Math.abs(aheadMs) / 1000);
+    return `the clock of node ${node} is ${seconds} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this one`;
+  });
+  return {
+    ok: true,
+    detail: `${clocks.join(', ')}, so messages and sessions may expire early. Synchronize all clocks with NTP`,
+  };
+}
