@@ -7,6 +7,7 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type BridgeNumbers, newBridgeNumbers } from './contract/bridge-numbers.js';
 import { BridgeError } from './errors.js';
+import type { Resend, ResendCount } from './link/resend.js';
 
 /** An open connection to the other side, whatever that is. */
 export interface OpenSession {
@@ -29,6 +30,7 @@ export interface BridgeDeps {
   readonly open: (bridge: Bridge, signal: AbortSignal) => Promise<OpenSession>;
   /** Whether the session that was opened last is to be replaced: it has sent a backlog, or another one is due. */
   readonly isOutdated: () => Promise<boolean>;
+  readonly resend: Pick<Resend, 'request'>;
 }
 
 export type BridgeState =
@@ -82,6 +84,11 @@ export class Bridge {
     this.#retried.abort();
   }
 
+  /** Has the next session send the dead letters that were not resent before. Errors: MetaError, StorageError. */
+  resendDeadLetters(): Promise<ResendCount> {
+    return this.#deps.resend.request();
+  }
+
   /** Messages that were not acknowledged stay with the broker. */
   async close(): Promise<void> {
     this.#ended.abort();
@@ -103,6 +110,7 @@ export class Bridge {
   async #connect(signal: AbortSignal): Promise<void> {
     const { clock, open } = this.#deps;
     this.#state = { kind: 'connecting' };
+    this.#retried = new AbortController();
     let end: unknown;
     try {
       const session = await open(this, signal);
@@ -162,7 +170,6 @@ export class Bridge {
     const waitMs = isHeld ? HELD_MS : Math.max(this.#waitMs, askedMs);
     this.#state = { kind: isHeld ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
     this.#onFailure(why, waitMs);
-    this.#retried = new AbortController();
     await pause(clock, waitMs, AbortSignal.any([signal, this.#retried.signal]));
   }
 

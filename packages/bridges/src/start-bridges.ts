@@ -22,6 +22,7 @@ import {
   type QueueOptions,
   routesOf,
 } from './link/bridge-queue.js';
+import { Resend } from './link/resend.js';
 import { checkLine } from './mqtt/check-line.js';
 import { ClosingMessages } from './mqtt/closing-messages.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial.js';
@@ -175,11 +176,14 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const onStalled = (why: string) => stalled.say({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
   const session = { clock, onRefused, broker };
   const makeSink = deps.sinkOf ?? sinkOf;
+  const resend = new Resend(name, options.out, deps);
   let current: Queue | undefined;
   return new Bridge(name, {
     ...{ clock, logger, prng: prng.fork(name), isOwner: () => isOwner(name) },
-    isOutdated: async () => current !== undefined && (await isOutdated(name, current, deps)),
+    resend,
+    isOutdated: async () => resend.isRequested || (current !== undefined && (await isOutdated(name, current, deps))),
     open: async ({ numbers }, signal) => {
+      if (resend.isRequested) await resend.begin();
       const queue = await nextQueue(queueOptionsOf(name, settings), deps);
       // it is kept by packet id, and those of another session are others
       if (queue.name !== current?.name) history = newHistory();

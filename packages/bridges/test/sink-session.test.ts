@@ -93,7 +93,14 @@ describe('messages for a target that is no broker', () => {
     await publish('1', 'hot', '2');
     const letters = reader.take().flatMap((packet) => (packet.type === 'publish' ? [packet] : []));
     expect(letters.map((letter) => [letter.topicName, text(letter), letter.properties?.userProperties])).toEqual([
-      ['$refused/cloud/alarms/a', 'hot', [['reason', 'too hot']]],
+      [
+        '$refused/cloud/alarms/a',
+        'hot',
+        [
+          ['accepted-at', String(two.clock.wallTime())],
+          ['reason', 'too hot'],
+        ],
+      ],
     ]);
     expect(two.bridge.numbers).toMatchObject({ sent: 2, refused: 1 });
     expect(two.logged.at(-1)).toBe('a message is refused: too hot');

@@ -14,3 +14,13 @@ it('bridges of all nodes are one list, each with what is wrong', async () => {
     missing: [],
   });
 });
+
+it('a retry or resend for a bridge that no node runs is refused', async () => {
+  await using api = await DashboardFixture.start({ nodes: 2 });
+  await api.logIn();
+  for (const path of ['/bridge/retry', '/bridge/resend'])
+    expect(await api.ask(path, { method: 'POST', body: { name: 'erp' } })).toMatchObject({
+      status: 400,
+      body: { detail: 'No bridge called "erp" runs; running: none.' },
+    });
+});

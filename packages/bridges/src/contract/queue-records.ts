@@ -1,5 +1,7 @@
 // What the nodes of a cluster store about the queues of bridges, beside their sessions.
 
+import type { Checkpoint } from './checkpoint.js';
+
 export interface QueueRecord {
   /** The routes of `out` that the session was last subscribed for. */
   readonly out: readonly string[];
@@ -7,6 +9,8 @@ export interface QueueRecord {
   readonly previous: readonly string[];
   /** The oldest first. */
   readonly filters: readonly QueuedFilter[];
+  /** The last dead letter that was resent. */
+  readonly resent?: Checkpoint | undefined;
 }
 
 export interface QueuedFilter {

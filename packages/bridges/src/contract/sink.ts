@@ -25,6 +25,8 @@ export interface SinkMessage {
   readonly offset: number | undefined;
   /** The shard that `offset` counts in: each stream has its own. */
   readonly shard?: number | undefined;
+  /** When the stream got it, if that is not `publishedAtMs`: a dead letter is being resent. */
+  readonly storedAtMs?: number | undefined;
   /** Whether the target may have been sent this message before. */
   readonly isRepeated?: boolean;
 }

@@ -66,7 +66,12 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const retired = all.filter(({ state }) => state !== 'active');
   const earlier = isDeepStrictEqual(before?.out, out) ? [] : (before?.out ?? []);
   const previous = retired.length === 0 ? [] : [...new Set([...earlier, ...(before?.previous ?? [])])];
-  const record: QueueRecord = { out, previous: previous.slice(0, ROUTES_MAX), filters: [...older, ...newer] };
+  const record: QueueRecord = {
+    out,
+    previous: previous.slice(0, ROUTES_MAX),
+    filters: [...older, ...newer],
+    resent: before?.resent,
+  };
   if (JSON.stringify(record) !== JSON.stringify(before)) await records.put(name, record);
   const active = record.filters.map((one) => ({ ...one, topicFilter: activeFor(all, one)?.topicFilter ?? one.filter }));
   return { name, active, retired, previous: record.previous };

@@ -7,9 +7,10 @@
 //   $bridge/in/<filter>                     was subscribed to at the other side: matches nothing here
 
 import type { Duplex } from 'node:stream';
-import { type BridgeSessions, ReasonCode } from '@robustmq/mqtt-broker/client';
+import { type BridgeSessions, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
+import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter.js';
 import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
 import { BridgeError } from '../errors.js';
 import { ClientConnection, type ConnectionEvents } from './client-connection.js';
@@ -75,7 +76,15 @@ export async function connectToOwnSession(
 ): Promise<ClientConnection> {
   const stream = deps.broker.openLink({ publishedAt });
   if (stream === undefined) throw new BridgeError('UNREACHED', 'this broker takes no clients now');
-  const connection = new ClientConnection(stream, 5, deps);
+  const { clock, events } = deps;
+  // The subscriptions have No Local, so the bridge's own dead letters come only when they are resent.
+  const prefix = deadLetterPrefix(name);
+  const onPublish = (packet: PublishPacket): void => {
+    if (!packet.topicName.startsWith(prefix)) events.onPublish(packet);
+    else if (isInbound(packet)) connection.acknowledge(packet.packetId);
+    else events.onPublish(fromDeadLetter(name, packet));
+  };
+  const connection = new ClientConnection(stream, 5, { clock, events: { ...events, onPublish } });
   const { reasonCode } = await connection.connect({
     protocolVersion: 5,
     clientId: clientIdOf(name),

@@ -12,6 +12,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { BridgeNumbers } from '../contract/bridge-numbers.js';
+import { type DeadLetter, REFUSED_HERE, refusedAtMsOf, toDeadLetter } from '../contract/dead-letter.js';
 import type { Preset } from '../contract/presets.js';
 import type { Routes } from '../contract/routes.js';
 import type { ClientConnection } from '../link/client-connection.js';
@@ -318,7 +319,7 @@ export class Relay {
         if (refusal === undefined) {
           numbers.received++;
           answer();
-        } else this.#keepRefused(packet, refusal, answer);
+        } else this.#keepRefused({ packet, why: refusal, publishedAtMs: Number.NaN }, answer);
       });
     }
     if (this.#link.isFull) this.#line.pause();
@@ -343,7 +344,7 @@ export class Relay {
     const packetId = this.#newId();
     this.#toKeep.set(packetId, (reasonCode) => {
       if (reasonCode < ReasonCode.unspecifiedError) then(undefined);
-      else if (REFUSALS.has(reasonCode)) then('this broker does not take it');
+      else if (REFUSALS.has(reasonCode)) then(REFUSED_HERE);
       else this.#link.close(`this broker could not keep a message (0x${reasonCode.toString(16)}): it comes again`);
     });
     this.#link.publish({ ...message, qos: 1, packetId });
@@ -359,21 +360,22 @@ export class Relay {
   /** Calls `then` when the message is kept as a dead letter. */
   #refuse(packet: PublishPacket, why: string, then: () => void = () => {}): void {
     const { history, onHeld } = this.#deps;
-    if (++history.refusedInARow > REFUSED_MAX) {
+    if (refusedAtMsOf(packet) === undefined && ++history.refusedInARow > REFUSED_MAX) {
       onHeld(`the other side refuses all it is sent: ${why}`);
       return;
     }
-    this.#keepRefused(this.#withoutTime(packet).message, why, () => {
+    const { message, publishedAtMs } = this.#withoutTime(packet);
+    this.#keepRefused({ packet: message, why, publishedAtMs }, () => {
       this.#done(packet);
       then();
     });
   }
 
   /** Keeps the message as a dead letter, and only then calls `done`. */
-  #keepRefused(packet: PublishPacket, why: string, done: () => void): void {
+  #keepRefused(letter: DeadLetter, done: () => void): void {
     const { numbers, onRefused } = this.#deps;
-    const topicName = `$refused/${this.#options.name}/${packet.topicName}`;
-    this.#keep({ ...withProperty(packet, 'reason', why), topicName, qos: 1, retain: false }, (refusal) => {
+    const { packet, why } = letter;
+    this.#keep(toDeadLetter(this.#options.name, letter), (refusal) => {
       numbers.refused++;
       onRefused(packet.topicName, refusal === undefined ? why : `${why}; and ${refusal} as a dead letter: it is lost`);
       done();

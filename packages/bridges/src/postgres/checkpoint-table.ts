@@ -9,8 +9,8 @@
 //   <reader>:time      when the last message was published
 
 import type { Client } from 'pg';
+import type { Checkpoint } from '../contract/checkpoint.js';
 import { BridgeError } from '../errors.js';
-import type { Checkpoint } from './checkpoint.js';
 
 const COLUMNS = '(reader text, filter text, next bigint NOT NULL, PRIMARY KEY (reader, filter))';
 const SUFFIXES = ['', ':offset', ':shard', ':time'] as const;

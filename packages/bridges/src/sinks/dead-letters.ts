@@ -1,12 +1,7 @@
-import { type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
+import { ReasonCode } from '@robustmq/mqtt-broker/client';
+import { type DeadLetter, toDeadLetter } from '../contract/dead-letter.js';
 import { BridgeError } from '../errors.js';
 import type { ClientConnection } from '../link/client-connection.js';
-import { withProperty } from '../mqtt/properties.js';
-
-export interface DeadLetter {
-  readonly packet: PublishPacket;
-  readonly why: string;
-}
 
 interface Answer {
   readonly resolve: (reasonCode: ReasonCode) => void;
@@ -61,20 +56,12 @@ export class DeadLetters {
     this.#underWay.clear();
   }
 
-  #publish({ packet, why }: DeadLetter): Promise<ReasonCode> {
+  #publish(letter: DeadLetter): Promise<ReasonCode> {
     if (this.#closedBecause !== undefined) return Promise.reject(this.#closedBecause);
     do this.#lastId = (this.#lastId % PACKET_IDS) + 1;
     while (this.#underWay.has(this.#lastId));
     const packetId = this.#lastId;
-    const topicName = `$refused/${this.#bridge}/${packet.topicName}`;
-    this.#link.publish({
-      ...withProperty(packet, 'reason', why),
-      topicName,
-      qos: 1,
-      retain: false,
-      dup: false,
-      packetId,
-    });
+    this.#link.publish({ ...toDeadLetter(this.#bridge, letter), packetId });
     return new Promise((resolve, reject) => this.#underWay.set(packetId, { resolve, reject }));
   }
 }

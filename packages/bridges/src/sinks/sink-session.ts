@@ -11,12 +11,13 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeNumbers } from '../contract/bridge-numbers.js';
+import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter.js';
 import type { Routed, Routes } from '../contract/routes.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
 import type { Queue } from '../link/bridge-queue.js';
 import type { OwnBroker } from '../link/own-session.js';
-import { type DeadLetter, DeadLetters } from './dead-letters.js';
+import { DeadLetters } from './dead-letters.js';
 import { type Queued, SendQueue } from './send-queue.js';
 import { type SourceMessage, StreamSource } from './stream-source.js';
 
@@ -279,9 +280,11 @@ export class SinkSession {
     if (reasons.size === 0) return;
     const letters = batch.flatMap(({ source }, index): DeadLetter[] => {
       const why = reasons.get(index);
-      return why === undefined ? [] : [{ packet: source.message, why }];
+      return why === undefined ? [] : [{ packet: source.message, why, publishedAtMs: source.publishedAtMs }];
     });
-    if (letters.length === batch.length) this.#refusedInARow += letters.length;
+    // Resent letters that are refused again say nothing of the configuration.
+    if (letters.length === batch.length)
+      this.#refusedInARow += letters.filter(({ packet }) => refusedAtMsOf(packet) === undefined).length;
     if (this.#refusedInARow >= REFUSED_MAX)
       throw new BridgeError('REFUSED', `the other side refuses all it is sent: ${letters.at(-1)?.why}`);
     this.#source?.connection.resume(); // the answers come there
@@ -312,6 +315,7 @@ class RoutedMessage implements SinkMessage {
   readonly publishedAtMs: number;
   readonly offset: number | undefined;
   readonly shard: number | undefined;
+  readonly storedAtMs: number | undefined;
   readonly isRepeated: boolean;
   readonly #from: SourceMessage;
   readonly #clusterId: string;
@@ -328,6 +332,7 @@ class RoutedMessage implements SinkMessage {
     this.publishedAtMs = publishedAtMs;
     this.offset = offset;
     this.shard = from.place === undefined ? undefined : Number.parseInt(from.place, 10);
+    this.storedAtMs = refusedAtMsOf(message);
     this.isRepeated = message.dup;
     this.#from = from;
     this.#clusterId = clusterId;

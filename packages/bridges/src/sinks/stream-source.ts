@@ -110,8 +110,8 @@ export class StreamSource {
 }
 
 /**
- * The same subscription would go on where the session is, which is past the offset after a restore. Leading zeros make
- * it another one, with another identifier, so that messages of the one before are recognized.
+ * An unchanged subscription would go on where the session is, which is past the offset after a restore. Leading zeros
+ * make it another one, with another identifier, so that messages of the one before are recognized.
  */
 function startAfter(before: string, offset: number): string {
   const [, digits = ''] = /^\$replay\/offset-(\d+)/.exec(before) ?? [];

@@ -30,6 +30,7 @@ import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
 import { localNode } from './local-node.js';
 import { META_GROUP, recoveryCommands } from './recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
+import { retryCommands } from './retry-commands.js';
 import { sessionCommands } from './session-commands.js';
 import { tryRules, tryRulesCommand } from './try-rules.js';
 import { watchCommands } from './watch-commands.js';
@@ -88,6 +89,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
           (await import('./orphan-commands.js')).discardQueue(await server(flags), name, terminal),
         import: async (file) => (await import('./import-bridges.js')).importBridges(file, terminal),
       }),
+      ...retryCommands(load, terminal),
       ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
       tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
       ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),

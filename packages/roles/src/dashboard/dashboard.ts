@@ -10,6 +10,7 @@ import type { Node } from '../node/node.js';
 import { accessRoutes } from './access-routes.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route, serveApi } from './api-server.js';
+import { bridgeRetryRoutes } from './bridge-retry-routes.js';
 import { bridgeRoute } from './bridge-route.js';
 import { clientRoutes } from './client-routes.js';
 import { Cluster } from './cluster.js';
@@ -76,6 +77,7 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
     ...accessRoutes({ clock, cluster, config: () => node.reread.config ?? config, meta, changes }),
     ...nodeRoutes({ node: config.node_id, loaded: node.loaded, allNodes, reload: () => facts.reload }),
     bridgeRoute(cluster),
+    ...bridgeRetryRoutes(cluster),
     ...topicRoutes({ cluster, broker }),
     ...retainedRoutes(broker),
     ...traceRoutes(cluster, clock),

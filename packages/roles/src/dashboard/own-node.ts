@@ -3,6 +3,7 @@
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { nextTurn } from '@robustmq/stdx/pause';
+import { retryBridge } from '../node/retry-bridge.js';
 import { messageOf, payloadOf } from './as-json.js';
 import { firstLevel } from './flow.js';
 import { nearestText } from './nearest-text.js';
@@ -29,6 +30,7 @@ export function ownNode(node: NodeWithHistory): (question: string, input: unknow
       bridges: [...((await node.facts.bridges?.()) ?? [])],
       orphaned: await node.facts.orphanedQueues?.(),
     }),
+    'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
     history: ({ span }) => node.history.of(span),
     numbers: (input) => {
       const { sinceMs, nowMs, steps } = node.history.topics.of(brokerOf(node), input);

@@ -143,6 +143,16 @@ export const QUESTIONS = {
       orphaned: z.array(OrphanedQueue.omit({ node: true, say: true })).optional(),
     }),
   },
+  /** Has the node that runs the bridge retry at once, and perhaps resend its dead letters. */
+  'retry bridge': {
+    input: z.object({ name: z.string(), resend: z.boolean() }),
+    answer: z.object({
+      running: z.array(z.string()),
+      letters: z.number().optional(),
+      unrouted: z.number().optional(),
+      hasMore: z.boolean().optional(),
+    }),
+  },
   /** Rows of the tree of topics. */
   topics: {
     input: z.object({

@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import type { Bridge } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
@@ -106,6 +107,8 @@ export interface NodeFacts {
   ask?: (question: string, input: unknown) => Promise<object>;
   /** How the bridges are that this node has now; undefined where none is configured. */
   bridges?: () => Promise<readonly BridgeReport[]>;
+  /** All configured bridges, whichever node runs them now. */
+  startedBridges?: readonly Bridge[];
   /** The queues on this node that no bridge reads. */
   orphanedQueues?: () => Promise<OrphanReport[]>;
   /** The node for which this one stands by, and where clients connect there. */

@@ -92,6 +92,7 @@ export async function startBridgeRole(
     ...{ broker, records },
   };
   const bridges = startBridges(config.bridges, deps);
+  facts.startedBridges = bridges;
   facts.bridges = () => bridgeReports(bridges, { broker, clock });
   const behindMs = new Map<string, number>();
   registerBridgeMetrics(metrics, bridges, ({ name }) => {

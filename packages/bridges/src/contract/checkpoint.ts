@@ -1,8 +1,8 @@
-// A checkpoint names the last message of a stream that the database has. An offset alone cannot do that: offsets
+// A checkpoint names the last message of a stream that a reader has processed. An offset alone cannot do that: offsets
 // restart in a renamed stream and in one in memory, and are reused after storage has lost its tail.
 
-import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
-import type { SinkMessage } from '../contract/sink.js';
+import type { ReadStream, StreamEntry } from './read-stream.js';
+import type { SinkMessage } from './sink.js';
 
 export interface Checkpoint {
   /** The offset after the last committed message. */
@@ -14,19 +14,22 @@ export interface Checkpoint {
 /** Storage indexes records by its own clock, which may be behind that of the broker. */
 const CLOCK_SKEW_MS = 10_000;
 
-export const checkpointAfter = ({ offset = 0, shard = 0, publishedAtMs }: SinkMessage): Checkpoint => ({
+export const checkpointAfter = ({ offset = 0, shard = 0, ...message }: SinkMessage): Checkpoint => ({
   next: offset + 1,
-  last: { shard, publishedAtMs },
+  last: { shard, publishedAtMs: message.storedAtMs ?? message.publishedAtMs },
 });
 
 /** The checkpoint is that of the message's shard. */
-export function isCommitted({ offset, publishedAtMs }: SinkMessage, { next, last }: Checkpoint): boolean {
+export function isCommitted(
+  { offset, publishedAtMs, storedAtMs = publishedAtMs }: SinkMessage,
+  { next, last }: Checkpoint,
+): boolean {
   if (offset === undefined || offset >= next) return false;
-  return last === undefined || publishedAtMs <= last.publishedAtMs;
+  return last === undefined || storedAtMs <= last.publishedAtMs;
 }
 
 /**
- * The offset from which the current stream of a filter has what the database lacks. Undefined if the checkpoint does
+ * The offset from which the current stream of a filter has what the reader lacks. Undefined if the checkpoint does
  * not belong to this stream and nothing in the stream is newer: then the cursor of the bridge's session is right.
  */
 export async function resumeOffset(

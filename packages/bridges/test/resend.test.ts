@@ -1,0 +1,101 @@
+import { describe, expect, it } from '@jest/globals';
+import { REFUSED_HERE } from '../src/contract/dead-letter.js';
+import type { Sink, SinkMessage } from '../src/index.js';
+import { TwoBrokers, taken, texts } from './two-brokers.js';
+
+const edge = { engine: { streams: ['refused $refused/#'] } };
+const NONE = { letters: 0, unrouted: 0, hasMore: false };
+
+async function resend(two: TwoBrokers) {
+  const count = await two.bridge.resendDeadLetters();
+  two.bridge.retryNow();
+  for (let second = 0; second < 4; second++) await two.advance(1000);
+  return count;
+}
+
+describe('dead letters of a sink', () => {
+  const start = async () => {
+    const two = await TwoBrokers.start({ edge });
+    const target = { accepted: [] as SinkMessage[], refuses: (payload: string): boolean => payload !== 'good' };
+    const sink: Sink = {
+      batchMax: 100,
+      write: async (batch, { keepRefused }) => {
+        const isRefused = ({ payload }: SinkMessage) => target.refuses(String(payload));
+        await keepRefused(new Map(batch.flatMap((one, at) => (isRefused(one) ? [[at, 'no'] as const] : []))));
+        target.accepted.push(...batch.filter((one) => !isRefused(one)));
+      },
+      close: async () => {},
+    };
+    await two.startBridge({ url: ['http://erp'], out: [`a/+ -> b/\${1}`] }, { sinkOf: () => sink });
+    const publish = async (payload: string, properties = {}) => {
+      await two.edge.broker.publish({ topicName: 'a/1', payload, qos: 1, properties });
+      await two.idle();
+    };
+    return { two, target, publish };
+  };
+
+  it('are resent once, as they were published, and to no local subscriber', async () => {
+    const { two, target, publish } = await start();
+    await using _ = two;
+    const publishedAtMs = two.clock.wallTime();
+    const properties = { userProperties: [['reason', 'of the publisher']] };
+    await publish('bad', properties);
+    await two.advance(5000);
+    const local = await two.edge.connect();
+    await local.subscribe('#', { qos: 1 });
+    await local.subscribe('$refused/#', { qos: 1 });
+    target.refuses = () => false;
+    expect(await resend(two)).toEqual({ ...NONE, letters: 1 });
+    expect(await resend(two)).toEqual(NONE);
+    expect(target.accepted).toMatchObject([{ topic: 'b/1', source: 'a/1', publishedAtMs, properties }]);
+    expect(texts(local)).toEqual([]);
+  });
+
+  it('are dead letters again if they are refused again, and do not hold the bridge', async () => {
+    const { two, target, publish } = await start();
+    await using _ = two;
+    for (let n = 0; n < 30; n++) for (const payload of ['bad', 'good']) await publish(payload);
+    expect(await resend(two)).toMatchObject({ letters: 30 });
+    expect([two.bridge.state.kind, two.bridge.numbers.refused]).toEqual(['connected', 60]);
+    target.refuses = () => false;
+    expect(await resend(two)).toMatchObject({ letters: 30 });
+    expect(target.accepted).toHaveLength(60);
+  });
+
+  it('arrive with what is queued when a held bridge is retried', async () => {
+    const { two, target, publish } = await start();
+    await using _ = two;
+    const all = Array.from({ length: 25 }, (_, n) => String(n));
+    for (const payload of all) await publish(payload);
+    expect(two.bridge.state.kind).toBe('held');
+    target.refuses = () => false;
+    await resend(two);
+    expect(target.accepted.map(({ payload }) => String(payload)).sort()).toEqual(all.sort());
+  });
+});
+
+it('dead letters are resent to a broker after a restart, except those that came from it or have no route', async () => {
+  let verdict: 'deny' | 'allow' = 'deny';
+  const authorizer = { mayPublish: () => verdict, maySubscribe: () => 'allow' as const };
+  await using two = await TwoBrokers.start({ edge, cloud: { hooks: { authorizer } } });
+  const there = await two.cloud.connect();
+  await there.subscribe('#', { qos: 1 });
+  await two.startBridge({ out: [`x/+ -> y/\${1}`], path: false });
+  await two.edge.broker.publish({ topicName: 'x/1', payload: 'out', qos: 1 });
+  for (const [topic, why] of [
+    ['x/2', REFUSED_HERE],
+    ['former/1', 'no'],
+  ] as const) {
+    const properties = { userProperties: [['reason', why] as const] };
+    await two.edge.broker.publish({ topicName: `$refused/cloud/${topic}`, payload: topic, qos: 1, properties });
+  }
+  await two.idle();
+  verdict = 'allow';
+  two.isLineUp = false;
+  two.cut();
+  expect(await resend(two)).toEqual({ ...NONE, letters: 1, unrouted: 1 });
+  await two.edge.kill();
+  two.isLineUp = true;
+  await two.advance(60_000);
+  expect(taken(there).map(({ topicName, payload }) => [topicName, String(payload)])).toEqual([['y/1', 'out']]);
+});
