@@ -17,15 +17,14 @@ const BUNDLE = join(root, 'apps/robust-server/dist/robust-server.mjs');
 if (task === 'start') {
   buildServer();
   runServer(['start', ...rest]);
-} else if (task === 'run') {
-  if (!existsSync(BUNDLE)) buildServer(); // never under servers that run: several may begin at one time
-  runServer(rest);
+} else if (task === 'build') {
+  buildServer();
 } else {
   installAll();
   if (task === 'test') test(['short'], rest);
   else if (task === 'test-all') test(['short', 'long'], rest);
   else if (task === 'package') run(process.execPath, [join(root, 'scripts/package.mjs'), ...rest], process.cwd());
-  else fail(64, `usage: bootstrap.mjs start|run|test|test-all|package, not "${task ?? ''}"`);
+  else fail(64, `usage: bootstrap.mjs start|build|test|test-all|package, not "${task ?? ''}"`);
 }
 
 function requireNode() {

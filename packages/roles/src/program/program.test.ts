@@ -55,6 +55,17 @@ it('The help of a narrow terminal breaks no command that people copy', async () 
   expect(written.join('').split('\n')).toEqual(expect.arrayContaining(['  # starts', `  tool ${typed}`]));
 });
 
+it('completes commands for a shell, and runs none of them', async () => {
+  const written: unknown[] = [];
+  const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
+  try {
+    expect(await readCommand(PROGRAM, ['--get-yargs-completions', 'tool', 'users', ''])).toBeUndefined();
+  } finally {
+    write.mockRestore();
+  }
+  expect(written.join('').match(/^\w+/gm)).toEqual(['add', 'list']);
+});
+
 describe('a command line', () => {
   it('is read into flags and arguments, wherever the flags stand', async () => {
     expect(await read('start --set a=1 --set b=2 -d x --fast')).toMatchObject({
@@ -69,11 +80,16 @@ describe('a command line', () => {
     expect(await read('users list')).toBe('listed');
   });
 
+  it('runs list for a group alone, and asks what to do where the group has no list', async () => {
+    for (const line of ['users', 'users --set users', '--set users users']) expect(await read(line)).toBe('listed');
+    const program = { ...PROGRAM, commands: PROGRAM.commands.slice(0, 2) };
+    await expect(readCommand(program, ['users'])).rejects.toThrow('say what to do with users: add.');
+  });
+
   it.each([
     ['', 'say what to do: start or users. See tool --help'],
     ['strat', 'there is no command "strat"; did you mean "start"? See tool --help'],
     ['quux', 'there is no command "quux", only start, users. See tool --help'],
-    ['users', 'say what to do with users: add or list. See tool users --help'],
     ['users ad ann', 'there is no command "users ad"; did you mean "users add"? See tool users --help'],
     ['start --dta-path x', '"start" has no flag --dta-path; did you mean --data-path? See tool start --help'],
     ['start --data-dir x', '"start" has no flag --data-dir; did you mean --data-path? See tool start --help'],

@@ -10,6 +10,7 @@ import yargs, {
   type PositionalOptions,
 } from 'yargs';
 import { explainMistake } from './mistakes.js';
+import { readTyped } from './typed-words.js';
 
 export interface Example {
   /** What follows the name of the program. */
@@ -76,8 +77,9 @@ const columns = (): number => Math.min(process.stdout.columns || COLUMNS_OF_A_PI
  */
 export async function readCommand<Result>(
   program: Program<Result>,
-  argv: readonly string[],
+  typed: readonly string[],
 ): Promise<(() => Result) | undefined> {
+  const argv = withDefaultCommand(program, typed);
   const { name } = program;
   const whole = new WholeLines();
   let chosen: (() => Result) | undefined;
@@ -98,6 +100,7 @@ export async function readCommand<Result>(
       });
   }
   await withExamples(parser, program, { name, whole })
+    .completion('completion', 'print a script for bash or zsh that completes commands and flags')
     .wrap(columns())
     .demandCommand(1)
     .strict()
@@ -112,6 +115,16 @@ export async function readCommand<Result>(
       if (output !== '') process.stdout.write(`${whole.putInto(output)}\n`);
     });
   return chosen;
+}
+
+/** A group alone runs its command `list`, where it has one: `users` is `users list`. */
+function withDefaultCommand({ commands }: Program<unknown>, argv: readonly string[]): readonly string[] {
+  const flags = Object.assign({}, ...commands.map((one) => one.flags));
+  const { words, flags: given } = readTyped(argv, flags);
+  const hasList = words.length === 1 && commands.some(({ typed }) => `${typed} `.startsWith(`${words[0]} list `));
+  if (!hasList || given.includes('help') || argv.includes('--get-yargs-completions')) return argv;
+  const end = argv.findIndex((_, index) => readTyped(argv.slice(0, index + 1), flags).words.length > 0) + 1;
+  return [...argv.slice(0, end), 'list', ...argv.slice(end)];
 }
 
 function byFirstWord<Result>({ commands }: Program<Result>): ReadonlyMap<string, readonly Command<Result>[]> {
