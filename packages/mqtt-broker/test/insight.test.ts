@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { EventLog } from '../src/insight/event-log.js';
 import { LiveTopics } from '../src/insight/live-topics.js';
+import { Rate } from '../src/insight/rate.js';
 import { nodeAt, Publishers, topicsBelow } from '../src/insight/topic-report.js';
 import { TestBroker } from '../src/testing/index.js';
 
@@ -246,16 +247,98 @@ describe('events', () => {
     expect(dropped).toMatchObject([{ client: 'reader-7', topic: 'news', reason: 'congested' }]);
   });
 
-  it('have a bound for each kind', () => {
+  it('share one capacity, in which a storm of one kind hides no other, and say since when they are complete', () => {
     const clock = new ManualClock();
     const log = new EventLog(clock);
+    const startMs = clock.wallTime();
     log.add('refused', { client: 'first', reason: 'r' });
-    for (let i = 0; i < 10_000; i++) log.add('dropped', { client: `c${i}`, reason: 'r' });
-    for (let i = 0; i < 100; i++) log.add('limit', { client: `${i}`.padEnd(60_000, 'x'), reason: 'r' });
-    const kept = log.find({ kind: 'dropped', limit: 100_000 });
-    expect(kept[0]?.client).toBe('c9999');
-    expect(kept.length).toBeLessThan(3_000);
-    expect(log.find({ kind: 'refused', limit: 9 })).toHaveLength(1);
-    expect(log.find({ kind: 'limit', limit: 1000 }).length).toBeGreaterThan(10);
+    clock.advance('1m');
+    for (let i = 0; i < 19_999; i++) log.add('connected', { client: `c${i}`, reason: 'r' });
+    expect([log.find({ client: 'c0', limit: 9 }).length, log.completeSinceMs()]).toEqual([1, startMs]);
+    log.add('connected', { client: 'last', reason: 'r' });
+    expect([log.find({ client: 'c0', limit: 9 }).length, log.completeSinceMs()]).toEqual([0, startMs + 60_000]);
+    for (let i = 0; i < 2_000; i++) log.add('limit', { client: `${i}`.padEnd(2_000, 'x'), reason: 'r' });
+    const count = (kind: 'connected' | 'limit' | 'refused') => log.find({ kind, limit: 100_000 }).length;
+    expect(count('limit') * 2_048).toBeLessThan(3.1 * 2 ** 20);
+    expect(count('connected')).toBeGreaterThan(10_000);
+    expect([count('refused'), log.completeSinceMs('refused')]).toEqual([1, startMs]);
   });
+});
+
+describe('a rate', () => {
+  it.each([
+    [1_000, 20_000],
+    [60_000, 181_000],
+    [3_600_000, 301_000],
+  ])('of one message every %p ms is 0 after a silence of %p ms', (gapMs, silentMs) => {
+    const rate = new Rate();
+    for (let i = 1; i <= 30; i++) rate.add(1, i * gapMs);
+    expect((rate.perSecond(30.05 * gapMs, 0) * gapMs) / 1000).toBeCloseTo(1, 0);
+    expect(rate.perSecond(30 * gapMs + silentMs, 0)).toBe(0);
+  });
+
+  it.each([5_000, 15_000, 25_000, 45_000])(
+    'of each device of a fleet adds up to that of the fleet after %p ms',
+    (nowMs) => {
+      let sum = 0;
+      for (let firstMs = 0; firstMs < 17_000; firstMs += 17) {
+        const rate = new Rate();
+        for (let atMs = firstMs; atMs < nowMs; atMs += 17_000) rate.add(1, atMs);
+        sum += rate.perSecond(nowMs, 0);
+      }
+      expect(Math.abs(sum / (1000 / 17) - 1)).toBeLessThan(0.15);
+    },
+  );
+
+  it('of a client that publishes once a minute is known between its messages', async () => {
+    await using server = await TestBroker.start();
+    const sensor = await server.connect({ clientId: 'sensor', keepAlive: 0 });
+    const publishes = async () => (await server.broker.insight.client('sensor'))?.publishes;
+    for (let minute = 0; minute < 3; minute++) {
+      sensor.publish({ topicName: 'a', payload: 'x' });
+      await server.advance('59s');
+    }
+    await publishes();
+    await server.advance('2s');
+    expect(await publishes()).toBeCloseTo(1 / 59, 3);
+  });
+});
+
+it('the flow names no silent publisher, and merges a fleet by prefix without hiding a flood', () => {
+  const clock = new ManualClock();
+  const live = new LiveTopics(clock);
+  live.look();
+  const publish = (publisherId: string) => {
+    const message = { topicName: `plant/${publisherId}`, payload: Buffer.alloc(0), qos: 0, retain: false } as const;
+    live.count({ ...message, publisherId, properties: undefined, publishedAtMs: 0, expiresAtMs: undefined }, {});
+  };
+  const report = () => {
+    const { counting } = live.look();
+    const flow = new Publishers(counting, { filter: '#', groupOf: () => 'plant', topicsMax: 9, isGrouped: true });
+    for (const topic of topicsBelow(counting.root)) flow.offer(topic, clock.now());
+    return flow.report();
+  };
+  for (let i = 0; i < 300; i++) publish(i < 200 ? `site07-device-${i}` : `meter${i}`);
+  for (let i = 0; i < 50; i++) publish('site07-flood');
+  expect(report()).toMatchObject({
+    publishers: [
+      { publisher: 'site07…', count: 200 },
+      { publisher: 'meter…', count: 100 },
+      { publisher: 'site07-flood' },
+    ],
+    published: [{ rate: 200 }, { rate: 100 }, { rate: 50 }],
+    more: { count: 0 },
+  });
+  clock.advance('30s');
+  expect(report()).toMatchObject({ topics: [], publishers: [], published: [] });
+  live.close();
+});
+
+it('a topic that is opened takes the room of one that nobody watches any more', () => {
+  const clock = new ManualClock();
+  const live = new LiveTopics(clock);
+  for (let i = 0; i < 8; i++) live.open(`topic/${i}`);
+  expect(live.open('ninth')).toBeUndefined();
+  clock.advance('4s');
+  expect(live.open('ninth')).toBeDefined();
 });

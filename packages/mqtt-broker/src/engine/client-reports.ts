@@ -5,6 +5,7 @@ import { inPortions } from '@robustmq/stdx/portioned-loop';
 import { earliest } from '../delivery/oldest-waiting.js';
 import type { EventLog } from '../insight/event-log.js';
 import { Foremost } from '../insight/foremost.js';
+import { intervalRate } from '../insight/rate.js';
 import type { ProtocolVersion, QoS, Will } from '../protocol/packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
@@ -125,7 +126,7 @@ export class ClientReports {
     const lost = events.find({ kind: 'dropped', sinceMs: wallMs - LOSING_MS, limit: Number.POSITIVE_INFINITY });
     return {
       losing: new Set(lost.map(({ client }) => client)),
-      ratesOf: ({ link }) => (link === undefined ? NO_RATES : this.#rates.of(link, clock.now())),
+      ratesOf: ({ link, connectMs }) => (link === undefined ? NO_RATES : this.#rates.of(link, clock.now(), connectMs)),
       /** The wall-clock time of an event, as people read it. */
       wallOf: (atMs) => Math.round(wallMs - (clock.now() - atMs)),
     };
@@ -140,31 +141,54 @@ const RATE_MS = 1_500;
 /** A reading from before is no rate of this moment. */
 const READING_MS_MAX = 60_000;
 
+/** A counter of a connection, and its last change: `count` messages in `gapMs`, seen at `changedMs`. */
+interface Counter {
+  readonly total: number;
+  readonly changedMs: number;
+  readonly count: number;
+  readonly gapMs: number;
+  /** No change was seen yet: `gapMs` is the mean interval since the client connected. */
+  readonly isEstimate: boolean;
+}
+
 interface Reading {
   readonly atMs: number;
-  readonly published: number;
-  readonly got: number;
+  readonly published: Counter;
+  readonly got: Counter;
   readonly rates: Rates;
 }
 
-/** The rates of clients that somebody looks at: what their connections have counted between two looks. */
+/** The rates of clients that somebody looks at: what their connections have counted between two changes. */
 class ClientRates {
   readonly #readings = new WeakMap<LinkToClient, Reading>();
 
-  of(link: LinkToClient, nowMs: number): Rates {
-    const before = this.#readings.get(link);
-    const passedMs = before === undefined ? Number.POSITIVE_INFINITY : nowMs - before.atMs;
-    if (before !== undefined && passedMs < RATE_MS) return before.rates;
-    const { published } = link;
-    const got = link.port.outbox.messages;
-    const perSecond = (count: number) => (count * 1000) / passedMs;
-    const isOld = before === undefined || passedMs > READING_MS_MAX;
-    const rates = isOld
-      ? NO_RATES
-      : { publishes: perSecond(published - before.published), gets: perSecond(got - before.got) };
+  of(link: LinkToClient, nowMs: number, connectMs: number): Rates {
+    const last = this.#readings.get(link);
+    if (last !== undefined && nowMs - last.atMs < RATE_MS) return last.rates;
+    const before = last !== undefined && nowMs - last.atMs <= READING_MS_MAX ? last : undefined;
+    const published = readCounter(before?.published, link.published, { nowMs, connectMs });
+    const got = readCounter(before?.got, link.port.outbox.messages, { nowMs, connectMs });
+    const rateOf = ({ count, gapMs, changedMs }: Counter) => intervalRate(count, gapMs, nowMs - changedMs);
+    const rates = before === undefined ? NO_RATES : { publishes: rateOf(published), gets: rateOf(got) };
     this.#readings.set(link, { atMs: nowMs, published, got, rates });
     return rates;
   }
+}
+
+function readCounter(
+  before: Counter | undefined,
+  total: number,
+  { nowMs, connectMs }: { readonly nowMs: number; readonly connectMs: number },
+): Counter {
+  if (before === undefined) {
+    const gapMs = total === 0 ? 0 : (nowMs - connectMs) / total;
+    return { total, changedMs: nowMs, count: Math.min(total, 1), gapMs, isEstimate: true };
+  }
+  const count = total - before.total;
+  if (count === 0) return before;
+  // The first look fell somewhere into an interval, so the time until the first message is only a part of it.
+  const gapMs = Math.max(nowMs - before.changedMs, before.isEstimate && count === 1 ? before.gapMs : 0);
+  return { total, changedMs: nowMs, count, gapMs, isEstimate: false };
 }
 
 interface About {

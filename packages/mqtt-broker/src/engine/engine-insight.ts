@@ -160,6 +160,11 @@ export class EngineInsight {
     return this.#deps.reached.events.find(query);
   }
 
+  /** The time since which `events()` misses nothing of this kind, or of any kind. */
+  eventsCompleteSinceMs(kind?: EventQuery['kind']): number {
+    return this.#deps.reached.events.completeSinceMs(kind);
+  }
+
   /** Ends the live view and all traces. */
   close(): void {
     this.#deps.live.close();

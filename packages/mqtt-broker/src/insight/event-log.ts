@@ -1,7 +1,7 @@
 // Remembers events of clients and their messages, for people who ask later why a message did not arrive. New events
 // replace the oldest.
 //
-//   - Each kind has a ring of its own: a storm of one kind hides no other.
+//   - All kinds share the capacity, and the kind that takes most of it makes room: a storm of one kind hides no other.
 //   - Equal events of a client, topic and reason within ten seconds are one event with a number, so that a flood costs
 //     a look-up.
 
@@ -10,14 +10,15 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { RecordTime } from '@robustmq/stdx/record-time';
 import { topicMatches } from '../protocol/topic-filter.js';
+import { Foremost } from './foremost.js';
 import { Traces } from './traces.js';
 
 export const EVENT_KINDS = ['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit'] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 
-/** Events of one kind; all kinds together have 20,000 events and 6 MiB. */
-const EVENTS_MAX = Math.floor(20_000 / EVENT_KINDS.length);
-const BYTES_MAX = Math.floor((6 * MiB) / EVENT_KINDS.length);
+/** Of all kinds together. */
+const EVENTS_MAX = 20_000;
+const BYTES_MAX = 6 * MiB;
 const TOGETHER_MS = 10_000;
 /** Bytes that an event takes beside its texts. */
 const EVENT_BYTES = 200;
@@ -55,6 +56,8 @@ interface Ring {
   events: Written[];
   head: number;
   bytes: number;
+  /** The last time of the events that were discarded. */
+  discardedMs: number;
   /** The newest event for each client, topic and reason. */
   readonly newest: Map<string, Written>;
   /** The event that was added last for each client: a flood usually repeats it, and it is counted without a key. */
@@ -78,10 +81,14 @@ export class EventLog {
   readonly traces: Traces;
   readonly #time: RecordTime;
   readonly #rings = new Map<EventKind, Ring>();
+  readonly #startMs: number;
   #number = 0;
+  #count = 0;
+  #bytes = 0;
 
   constructor(clock: Clock) {
     this.#time = new RecordTime(clock);
+    this.#startMs = this.#time.now();
     this.traces = new Traces(clock);
   }
 
@@ -112,9 +119,23 @@ export class EventLog {
     const event = { kind, ...texts, number: ++this.#number, atMs: nowMs, lastMs: nowMs, count };
     ring.events.push(event);
     ring.bytes += bytesOf(event);
+    this.#bytes += bytesOf(event);
+    this.#count++;
     ring.newest.set(key ?? keyOf(fields), event);
     noteLast(ring, fields, event);
-    while (ring.events.length - ring.head > EVENTS_MAX || ring.bytes > BYTES_MAX) this.#forgetOldest(ring);
+    while (this.#count > EVENTS_MAX || this.#bytes > BYTES_MAX) this.#forgetOldest(this.#largest(ring));
+  }
+
+  /** The time since which no event of this kind, or of any kind, is missing: the start, or the last discarded one. */
+  completeSinceMs(kind?: EventKind): number {
+    const discarded = Array.from(this.#rings, ([one, ring]) => ((kind ?? one) === one ? ring.discardedMs : 0));
+    return Math.max(this.#startMs, ...discarded) - this.#time.behindMs();
+  }
+
+  #largest(first: Ring): Ring {
+    let largest = first;
+    for (const ring of this.#rings.values()) if (ring.bytes > largest.bytes) largest = ring;
+    return largest;
   }
 
   #trace(kind: EventKind, { client = '', user, address = '', topic, action, reason }: EventFields): void {
@@ -125,24 +146,23 @@ export class EventLog {
 
   /** The newest first. */
   find({ client, topic, kind, limit, beforeMs = Number.POSITIVE_INFINITY, sinceMs = 0 }: EventQuery): BrokerEvent[] {
-    const found: BrokerEvent[] = [];
+    const found = new Foremost<BrokerEvent>(limit, newestFirst);
     const behindMs = this.#time.behindMs();
     for (const [one, ring] of this.#rings) {
       if (kind !== undefined && one !== kind) continue;
-      for (const event of ring.events.slice(ring.head)) {
+      for (const event of ring.events.slice(ring.head).reverse()) {
         const isMeant = (client === undefined || event.client === client) && isOf(event, topic);
         const lastMs = event.lastMs - behindMs;
-        if (isMeant && lastMs < beforeMs && lastMs >= sinceMs)
-          found.push({ ...event, lastMs, atMs: event.atMs - behindMs });
+        if (isMeant && lastMs < beforeMs && lastMs >= sinceMs) found.offer(event);
       }
     }
-    return found.sort((one, other) => other.lastMs - one.lastMs || other.number - one.number).slice(0, limit);
+    return found.items.map((event) => ({ ...event, lastMs: event.lastMs - behindMs, atMs: event.atMs - behindMs }));
   }
 
   #ringOf(kind: EventKind): Ring {
     let ring = this.#rings.get(kind);
     if (ring === undefined) {
-      ring = { events: [], head: 0, bytes: 0, newest: new Map(), last: new Map() };
+      ring = { events: [], head: 0, bytes: 0, discardedMs: 0, newest: new Map(), last: new Map() };
       this.#rings.set(kind, ring);
     }
     return ring;
@@ -153,14 +173,20 @@ export class EventLog {
     assert(oldest, 'a ring that is too full has an event');
     ring.head++;
     ring.bytes -= bytesOf(oldest);
+    ring.discardedMs = Math.max(ring.discardedMs, oldest.lastMs);
+    this.#bytes -= bytesOf(oldest);
+    this.#count--;
     const key = keyOf(oldest);
     if (ring.newest.get(key) === oldest) ring.newest.delete(key);
     if (ring.last.get(oldest.client)?.event === oldest) ring.last.delete(oldest.client);
-    if (ring.head < EVENTS_MAX) return;
+    if (2 * ring.head < ring.events.length) return;
     ring.events = ring.events.slice(ring.head); // all at once, now and then
     ring.head = 0;
   }
 }
+
+const newestFirst = (one: BrokerEvent, other: BrokerEvent): number =>
+  other.lastMs - one.lastMs || other.number - one.number;
 
 function noteLast({ last }: Ring, fields: EventFields, event: Written): void {
   if (last.size >= LAST_MAX) last.clear();

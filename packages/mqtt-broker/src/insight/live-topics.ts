@@ -29,8 +29,12 @@ const MESSAGES_MAX = 20_000;
 /** Bytes that are kept of each value, and of the value of a topic that somebody has open. */
 const VALUE_BYTES_MAX = 1024;
 const OPEN_VALUE_BYTES_MAX = MiB;
+/** While the tree takes less than this, larger values are stored whole too, ready for somebody who opens the topic. */
+const SMALL_TREE = { bytes: BYTES_MAX / 4, valueBytesMax: 64 * 1024 } as const;
 /** Topics that are open at one time; of one more the value is cut. */
 const OPEN_MAX = 8;
+/** A viewer asks several times a second: a topic that nobody has asked for this long makes room for another. */
+const IDLE_MS = 3_000;
 
 /**
  * Finds the node of a message's topic again without a search. Kept as long as the receivers of the topic stay equal.
@@ -65,7 +69,7 @@ export interface Counting {
 
 interface OpenTopic {
   readonly isFilter: boolean;
-  readonly untilMs: number;
+  readonly askedMs: number;
   readonly recent: RecentMessages;
 }
 
@@ -128,11 +132,14 @@ export class LiveTopics {
    */
   open(topicName: string): RecentMessages | undefined {
     const nowMs = this.#clock.now();
-    for (const [name, { untilMs }] of this.#open) if (untilMs < nowMs) this.#open.delete(name);
     const known = this.#open.get(topicName);
+    for (const [name, { askedMs }] of this.#open) {
+      const isFull = known === undefined && this.#open.size >= OPEN_MAX;
+      if (name !== topicName && nowMs - askedMs > (isFull ? IDLE_MS : LOOKS_FOR_MS)) this.#open.delete(name);
+    }
     if (known === undefined && this.#open.size >= OPEN_MAX) return undefined;
     const recent = known?.recent ?? new RecentMessages();
-    this.#open.set(topicName, { recent, untilMs: nowMs + LOOKS_FOR_MS, isFilter: /[+#]/.test(topicName) });
+    this.#open.set(topicName, { recent, askedMs: nowMs, isFilter: /[+#]/.test(topicName) });
     return recent;
   }
 
@@ -192,7 +199,9 @@ export class LiveTopics {
     { counting, atMs }: { readonly counting: Counting; readonly atMs: number },
   ): void {
     const isOpen = this.#open.size > 0 && this.#open.has(message.topicName);
-    const bytesMax = isOpen ? OPEN_VALUE_BYTES_MAX : VALUE_BYTES_MAX;
+    const isWhole = counting.bytes < SMALL_TREE.bytes && message.payload.length <= SMALL_TREE.valueBytesMax;
+    const closedBytesMax = isWhole ? SMALL_TREE.valueBytesMax : VALUE_BYTES_MAX;
+    const bytesMax = isOpen ? OPEN_VALUE_BYTES_MAX : closedBytesMax;
     const isFull = counting.bytes + Math.min(message.payload.length, VALUE_BYTES_MAX) > BYTES_MAX;
     counting.bytes += own.keep(message, { atMs, bytesMax: isFull && !isOpen ? 0 : bytesMax });
   }

@@ -4,6 +4,15 @@
 const PERIOD_MS = 10_000;
 
 const NEVER = -1;
+/** A period has too few messages to count where they are this far apart: their interval gives the rate. */
+const SPARSE = { gapMs: 2_500, timesInPeriod: 4 } as const;
+/** A publisher is silent after this many of its intervals without a message, and after five minutes at the latest. */
+const SILENT = { gaps: 3, ms: 300_000 } as const;
+
+/** The rate of `count` messages every `gapMs`, the last of them `idleMs` ago. 0 once they have stopped. */
+export function intervalRate(count: number, gapMs: number, idleMs: number): number {
+  return idleMs > Math.min(SILENT.gaps * gapMs, SILENT.ms) ? 0 : (count * 1000) / Math.max(gapMs, idleMs, 1);
+}
 
 /** Messages a second of one topic, branch or client. */
 export class Rate {
@@ -16,11 +25,13 @@ export class Rate {
    */
   #lastMs = NEVER;
   #gapMs = NEVER;
+  #lastCount = 0;
 
   add(count: number, atMs: number): void {
     const nowMs = Math.floor(atMs);
     this.#turnTo(nowMs);
     this.#now += count;
+    this.#lastCount = count + (nowMs === this.#lastMs ? this.#lastCount : 0);
     if (nowMs === this.#lastMs) return;
     if (this.#lastMs !== NEVER) this.#gapMs = nowMs - this.#lastMs;
     this.#lastMs = nowMs;
@@ -29,10 +40,9 @@ export class Rate {
   /** `sinceMs`: when the counting began. */
   perSecond(nowMs: number, sinceMs: number): number {
     this.#turnTo(nowMs);
-    if (this.#lastMs === NEVER) return 0;
     const count = this.#now + this.#before;
-    const gapMs = this.#gapMs === NEVER ? this.#lastMs - sinceMs : this.#gapMs;
-    if (count < 2) return 1000 / Math.max(gapMs, nowMs - this.#lastMs, 1000);
+    if (this.#gapMs >= SPARSE.gapMs && count <= SPARSE.timesInPeriod * this.#lastCount)
+      return intervalRate(this.#lastCount, this.#gapMs, nowMs - this.#lastMs);
     const fromMs = Math.max((this.#period - 1) * PERIOD_MS, sinceMs);
     return (count * 1000) / Math.max(nowMs - fromMs, 1000);
   }

@@ -91,11 +91,18 @@ interface BusyTopic {
   readonly payloadBytes: number;
 }
 
+interface BusyPublisher {
+  /** A client id, or with `count` the prefix of several, followed by an ellipsis. */
+  readonly publisher: string;
+  readonly rate: number;
+  readonly count?: number;
+}
+
 export interface PublishersReport {
   /** The busiest topics, for questions about their receivers. */
   readonly topics: readonly BusyTopic[];
   /** The busiest publishers, with their rates in all topics. */
-  readonly publishers: readonly { readonly publisher: string; readonly rate: number }[];
+  readonly publishers: readonly BusyPublisher[];
   readonly more: { readonly count: number; readonly rate: number };
   /** Rates of publishers in the busiest groups; undefined stands for all publishers who are not among the busiest. */
   readonly published: readonly {
@@ -107,6 +114,8 @@ export interface PublishersReport {
 
 /** Publishers and groups that a report names. */
 const NAMED_MAX = 50;
+/** `site07` of `site07-device-12`, and `meter` of `meter12`. */
+const PREFIX = /^[^-_:./ ]+(?=[-_:./ ])|^\D+(?=\d)/;
 const byRate = <Item extends { readonly rate: number }>(one: Item, other: Item): number => other.rate - one.rate;
 
 /** Gathers who publishes, from topics that are offered one by one. */
@@ -128,43 +137,71 @@ export class Publishers {
   offer({ path, own, others }: TopicNode, nowMs: number): void {
     if (!this.#matches(path)) return;
     if (others !== undefined) this.#add(path, others, nowMs);
-    if (own === undefined || own.publishers.length === 0) return;
-    const { qos, payloadBytes } = own;
-    this.#topics.offer({ path, rate: this.#add(path, own, nowMs), qos, payloadBytes });
+    if (own === undefined) return;
+    const rate = this.#add(path, own, nowMs);
+    if (rate > 0) this.#topics.offer({ path, rate, qos: own.qos, payloadBytes: own.payloadBytes });
   }
 
   /** Returns the rate of all publishers. */
   #add(path: string, { publishers }: TopicCount, nowMs: number): number {
     const groupName = this.#query.groupOf(path);
     const group = this.#groups.get(groupName) ?? { rate: 0, publishers: new Map<string | undefined, number>() };
-    if (group.rate === 0) this.#groups.set(groupName, group);
     let all = 0;
     for (const { publisher, rate } of publishers) {
       const one = rate.perSecond(nowMs, this.#counting.sinceMs);
+      if (one === 0) continue; // silent
       all += one;
       this.#rates.set(publisher, (this.#rates.get(publisher) ?? 0) + one);
       group.publishers.set(publisher, (group.publishers.get(publisher) ?? 0) + one);
     }
     group.rate += all;
+    if (all > 0) this.#groups.set(groupName, group);
     return all;
   }
 
   report(): PublishersReport {
-    const busiest = new Foremost<{ readonly publisher: string; readonly rate: number }>(NAMED_MAX, byRate);
-    let allRate = 0;
+    const clients = this.#rates.size;
+    const allRate = [...this.#rates.values()].reduce((sum, rate) => sum + rate, 0);
+    const fleets = this.#query.isGrouped && clients > NAMED_MAX ? this.#mergeFleets(allRate / NAMED_MAX) : undefined;
+    const busiest = new Foremost<BusyPublisher>(NAMED_MAX, byRate);
     for (const [publisher, rate] of this.#rates) {
-      allRate += rate;
-      if (publisher !== undefined) busiest.offer({ publisher, rate });
+      if (publisher === undefined) continue;
+      const count = fleets?.get(publisher);
+      busiest.offer({ publisher, rate, ...(count === undefined ? {} : { count }) });
     }
     const publishers = busiest.items;
+    const named = publishers.reduce((sum, { count = 1 }) => sum + count, 0);
     const groups = new Foremost<{ readonly group: string; readonly rate: number }>(NAMED_MAX, byRate);
     for (const [group, { rate }] of this.#groups) groups.offer({ group, rate });
     return {
       topics: this.#topics.items,
       publishers,
-      more: { count: this.#rates.size - publishers.length, rate: Math.max(0, allRate - sumOf(publishers)) },
+      more: { count: clients - named, rate: Math.max(0, allRate - sumOf(publishers)) },
       published: groups.items.flatMap(({ group, rate }) => this.#publishedTo(group, { rate, publishers })),
     };
+  }
+
+  /** Merges publishers below a rate whose ids have the same prefix. Returns the size of each fleet, by its name. */
+  #mergeFleets(rateMax: number): ReadonlyMap<string, number> {
+    const members = new Map<string, string[]>();
+    for (const [publisher, rate] of this.#rates) {
+      const prefix = rate < rateMax ? PREFIX.exec(publisher ?? '')?.[0] : undefined;
+      if (publisher === undefined || prefix === undefined) continue;
+      const known = members.get(prefix);
+      if (known === undefined) members.set(prefix, [publisher]);
+      else known.push(publisher);
+    }
+    const fleets = [...members].filter(([, ids]) => ids.length > 1);
+    const fleetOf = new Map<string | undefined, string>();
+    for (const [prefix, ids] of fleets) for (const id of ids) fleetOf.set(id, `${prefix}…`);
+    for (const rates of [this.#rates, ...Array.from(this.#groups.values(), ({ publishers }) => publishers)])
+      for (const [publisher, rate] of [...rates]) {
+        const fleet = fleetOf.get(publisher);
+        if (fleet === undefined) continue;
+        rates.delete(publisher);
+        rates.set(fleet, (rates.get(fleet) ?? 0) + rate);
+      }
+    return new Map(fleets.map(([prefix, ids]) => [`${prefix}…`, ids.length]));
   }
 
   #publishedTo(
@@ -188,4 +225,6 @@ export interface FlowQuery {
   /** What the topics are gathered to in the picture. */
   readonly groupOf: (path: string) => string;
   readonly topicsMax: number;
+  /** Whether many small publishers are merged by the prefix of their ids. */
+  readonly isGrouped?: boolean | undefined;
 }
