@@ -79,25 +79,11 @@ it('a silent node is named, and holds up nobody', async () => {
   expect((await api.ask('/overview')).body.problems).toMatchObject([{ say: 'Nodes 2 and 3 are silent' }]);
 });
 
-it('ends with the login, and is refused beyond a number of pages', async () => {
+it('ends with the login', async () => {
   await using api = await DashboardFixture.start();
   expect((await api.ask('/live?of=overview')).status).toBe(401);
   await api.logIn();
   expect(await api.ask('/live?of=weather')).toMatchObject({ status: 400, body: { code: 'WRONG_INPUT' } });
-  const headers = { cookie: api.cookie ?? '' };
-  const end = new AbortController();
-  const open = Array.from({ length: 32 }, () => fetch(api.url('/live?of=overview'), { headers, signal: end.signal }));
-  for (const one of await Promise.all(open)) expect(one.status).toBe(200);
-  expect(await api.ask('/live?of=overview')).toMatchObject({ status: 429, body: { code: 'TOO_MANY' } });
-  end.abort();
-  const isFree = async () => {
-    const one = new AbortController();
-    const { status } = await fetch(api.url('/live?of=overview'), { headers, signal: one.signal });
-    one.abort();
-    return status === 200;
-  };
-  while (!(await isFree())) api.broker.clock.advance('1s'); // the server hears of the closed connections
-
   api.broker.clock.advance('11h');
   const names: string[] = [];
   for await (const [name] of api.live('of=overview')) {
@@ -141,4 +127,67 @@ it('shows no payloads any more to a user who has lost the role for them', async 
   }
   expect(seen).toEqual(['messages']); // and no `end`: the page opens a stream again
   expect((await api.ask('/live?of=messages&name=garden')).status).toBe(403);
+});
+
+it('ends the stream of a program whose user was removed', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  await api.ask('/users', { body: { name: 'ann', password: 'x', role: 'view' } });
+  const stream = await fetch(api.url('/live?of=events'), { headers: { authorization: `Basic ${btoa('ann:x')}` } });
+  await api.ask('/users?name=ann', { method: 'DELETE' });
+  expect(await api.whileTimePasses(stream.text())).toMatch(/event: end\n.*\n\n$/);
+});
+
+it('limits the streams of a user and of a node, and releases those that do not answer a ping', async () => {
+  await using api = await DashboardFixture.start();
+  const { clock } = api.broker;
+  await api.logIn();
+  await api.ask('/users', { body: { name: 'ann', password: 'x', role: 'view' } });
+  const ann = (await api.ask('/login', { body: { name: 'ann', password: 'x' } })).headers
+    .get('set-cookie')
+    ?.split(';')[0];
+  const open = (count: number, cookie = '') =>
+    Promise.all(Array.from({ length: count }, () => fetch(api.url('/live?of=events'), { headers: { cookie } })));
+  const [reader, ...stopped] = await open(24, ann);
+  expect(await api.ask('/live?of=events', { cookie: ann })).toMatchObject({
+    ...{ status: 429, body: { detail: 'ann has 24 live pages on this node, which is the limit for one user.' } },
+  });
+  stopped.push(...(await open(8, api.cookie)));
+  expect(stopped.filter(({ ok }) => ok)).toHaveLength(31);
+  expect((await api.ask('/live?of=events')).body.detail).toBe('32 pages are live on this node, which is its limit.');
+
+  const read = reader?.body?.pipeThrough(new TextDecoderStream()).getReader();
+  const pass = async (seconds: number) => {
+    for (let second = 0; second < seconds; second += 4) await clock.advanceAndSettle('4s');
+  };
+  await pass(20);
+  let text = '';
+  while (!text.includes('event: ping')) text += (await read?.read())?.value;
+  await api.ask('/live/pong', { body: { id: /"id":"([\w-]{36})"/.exec(text)?.[1] }, cookie: ann });
+  await pass(16);
+  for (const one of stopped) await expect(one.text()).rejects.toThrow();
+  expect((await open(24, ann)).filter(({ ok }) => ok)).toHaveLength(23); // the reader still has its stream
+});
+
+it('reports that many clients disconnected at once, until they are back', async () => {
+  await using api = await DashboardFixture.start({ nodes: 2, set: [`data_path=${tmpdir()}`] });
+  await api.logIn();
+  const fleet = (node: number) =>
+    Promise.all(Array.from({ length: 30 }, (_, i) => api.brokers[node]?.connect({ clientId: `device-${i}` })));
+  const problems = async () => {
+    for (const broker of api.brokers) await broker.advance('6s');
+    return (await api.ask('/overview')).body.problems;
+  };
+  const devices = await fleet(1);
+  expect(await problems()).toEqual([]);
+  for (const device of devices) device?.disconnect();
+  await api.brokers[1]?.idle();
+  expect(await problems()).toMatchObject([
+    {
+      ...{ grave: true, say: '30 clients disconnected within 5 s' },
+      more: expect.stringMatching(/^All from .*\. Reason for all: it disconnected\. Connected before: 30, now: 0\.$/),
+    },
+  ]);
+  await fleet(0);
+  expect(await problems()).toEqual([]);
 });

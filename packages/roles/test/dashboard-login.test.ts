@@ -161,3 +161,65 @@ it('refuses a request with very many fields before it is parsed, and names only 
   const text = JSON.stringify({ ...fields(1000), last: '\\' }); // punctuation in a string does not count
   expect((await api.ask('/publish', { body: { text, topic: 'a' } })).status).toBe(200);
 });
+
+it('believes Sec-Fetch-Site behind a proxy, and says what the proxy needs where that header is missing', async () => {
+  await using api = await DashboardFixture.start();
+  const logOut = (headers: object) =>
+    api.ask('/logout', { body: {}, headers: { origin: 'https://proxy.example', ...headers } });
+  expect((await logOut({ 'sec-fetch-site': 'same-origin' })).status).toBe(200);
+  expect((await logOut({ 'sec-fetch-site': 'same-site' })).body.code).toBe('FOREIGN_PAGE');
+  expect((await logOut({})).body.todo).toContain('proxy_set_header Host $http_host;');
+});
+
+it('gives the secure cookie a name of its own, and a logout over HTTPS removes both', async () => {
+  await using api = await DashboardFixture.start();
+  const headers = { 'x-forwarded-proto': 'https' };
+  const cookie = (await api.ask('/login', { body: { code: await api.newCode() }, headers })).headers.get('set-cookie');
+  expect(cookie).toMatch(/^__Host-robustmq-.*; Path=\/;.*; Secure$/);
+  expect((await api.ask('/login', { cookie: cookie?.split(';')[0] })).status).toBe(200);
+  const removed = (await api.ask('/logout', { body: {}, headers })).headers.getSetCookie();
+  expect(removed).toEqual([
+    expect.stringMatching(/^__Host-.*Max-Age=0/),
+    expect.stringMatching(/^robustmq-.*Max-Age=0/),
+  ]);
+});
+
+it('asks programs for a password, and opens no dialog in a browser', async () => {
+  await using api = await DashboardFixture.start();
+  const challenge = async (headers = {}) => (await api.ask('/overview', { headers })).headers.get('www-authenticate');
+  expect(await challenge()).toMatch(/^Basic realm=/);
+  expect(await challenge({ 'sec-fetch-site': 'none' })).toMatch(/^Cookie /);
+  expect(await challenge({ 'x-requested-with': 'fetch' })).toMatch(/^Cookie /);
+});
+
+it('answers HEAD wherever it answers GET', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const head = (path: string) => fetch(api.url(path), { method: 'HEAD', headers: { cookie: api.cookie ?? '' } });
+  for (const path of ['/overview', '/openapi.json', '/live?of=overview', '/clients']) {
+    const answer = await head(path);
+    expect([path, answer.status, await answer.text()]).toEqual([path, 200, '']);
+  }
+  expect((await head('/publish')).status).toBe(405);
+  expect((await api.ask('/overview', { body: {} })).headers.get('allow')).toBe('GET, HEAD');
+});
+
+it('the role read sees payloads and changes nothing', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  await api.ask('/publish', { body: { topic: 'door', text: 'open', retain: true } });
+  const ann = { name: 'ann', password: 'x' };
+  await api.ask('/users', { body: { ...ann, role: 'read' } });
+  api.cookie = (await api.ask('/login', { body: ann })).headers.get('set-cookie')?.split(';')[0];
+  expect((await api.ask('/topic?name=door')).body.retained.payload.text).toBe('open');
+  expect((await api.ask('/retained')).body.items[0].payload.text).toBe('open');
+  expect((await api.ask('/history?topic=door&since=0')).status).toBe(200);
+  const { paths } = (await api.ask('/openapi.json')).body;
+  const allowed: string[] = [];
+  for (const [path, methods] of Object.entries<object>(paths))
+    for (const method of Object.keys(methods).filter((one) => one !== 'get')) {
+      const request = method === 'post' ? { body: {} } : { method: 'DELETE' };
+      if ((await api.ask(path, request)).status !== 403) allowed.push(path);
+    }
+  expect(allowed.sort()).toEqual(['/live/pong', '/login', '/logout', '/why']);
+});

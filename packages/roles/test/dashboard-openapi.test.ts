@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
+import { Role } from '../src/api/index.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 /**
@@ -25,7 +26,7 @@ it('everybody may read the page, and what the last release had is still there', 
   );
   expect(released.size).toBeGreaterThan(50);
   const lost = [...released].flatMap(([name, parts]) =>
-    without(parts, now.get(name)).map((part) => `${name}: ${part}`),
+    without(parts, now.get(name)?.flatMap(withHigherRoles)).map((part) => `${name}: ${part}`),
   );
   const demanded = [...released].flatMap(([name, parts]) => {
     const isBody = [...now.values()].some((others) => others.includes(`takes ${name}`));
@@ -40,7 +41,7 @@ it('each route serves the role that the page names, and nobody below it', async 
   await api.logIn();
   const { body: page } = await api.ask('/openapi.json');
   const cookies = new Map<string, string | undefined>([['nobody', '']]);
-  for (const role of ['view', 'operate', 'admin']) {
+  for (const role of Role.options) {
     await api.ask('/users', { body: { name: role, password: role, role } });
     const { headers } = await api.ask('/login', { body: { name: role, password: role } });
     cookies.set(role, headers.get('set-cookie')?.split(';')[0]);
@@ -62,6 +63,12 @@ it('each route serves the role that the page names, and nobody below it', async 
     }
   expect(served).toEqual(expected);
 });
+
+/** A route that asks for a lower role than before still serves everybody whom it served. */
+function withHigherRoles(part: string): string[] {
+  const roles = Role.options.map((role) => `role ${role}`);
+  return roles.includes(part) ? roles.slice(roles.indexOf(part)) : [part];
+}
 
 const without = (parts: readonly string[], others: readonly string[] = []): string[] =>
   parts.filter((part) => !others.includes(part));

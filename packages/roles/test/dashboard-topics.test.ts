@@ -142,3 +142,25 @@ it('counts topics that each node has for itself, and once those that all know', 
   }
   expect((await api.ask('/topics')).body.items).toMatchObject([{ path: 'garden', topics: 5 }]);
 });
+
+it('the history has a peak among fast messages, begins with the first look, and says when it skips messages', async () => {
+  await using api = await DashboardFixture.start();
+  await api.broker.advance('2s');
+  await api.logIn();
+  const lookMs = api.broker.clock.wallTime();
+  const history = async () => (await api.ask(`/history?topic=level&since=${lookMs - 3_600_000}`)).body;
+  await history();
+  const sensor = await api.broker.connect();
+  const publish = async (values: readonly number[]) => {
+    for (const value of values) sensor.publish({ topicName: 'level', payload: `${value}` });
+    await api.broker.idle();
+  };
+  await publish([1, 1, 100, 1]);
+  expect(await history()).toEqual({
+    points: [{ atMs: lookMs, value: 25.75, least: 1, most: 100 }],
+    messages: 4,
+    sinceMs: lookMs,
+  });
+  await publish(Array.from({ length: 300 }, () => 1));
+  expect((await history()).isSampled).toBe(true);
+});

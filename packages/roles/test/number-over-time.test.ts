@@ -5,7 +5,7 @@ const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 const START = 1_000 * 24 * HOUR;
 
-it('remembers 15 minutes in short steps and a day in long ones', () => {
+it('remembers 15 minutes in short steps, an hour in longer ones, and a day', () => {
   const number = new NumberOverTime();
   for (let atMs = START; atMs < START + 30 * HOUR; atMs += 5000) number.add((atMs - START) / HOUR, atMs);
   const nowMs = START + 30 * HOUR - 1;
@@ -16,7 +16,7 @@ it('remembers 15 minutes in short steps and a day in long ones', () => {
   expect(long[0]).toMatchObject({ least: 6, count: 60, value: expect.closeTo(6 + 2.5 / 60, 2) });
   const all = number.allSteps(nowMs).map(({ atMs }) => atMs);
   expect(all).toEqual([...new Set(all)].sort((one, other) => one - other));
-  expect(all).toHaveLength(288 - 3 + 180);
+  expect(all).toHaveLength(23 * 12 + 45.5 * 2 + 14.5 * 12); // 23 hours, 45.5 minutes and 14.5 minutes
 });
 
 it('forgets what is older, also when nothing came since', () => {

@@ -64,7 +64,7 @@ export const Client = ClientRow.extend({
   will: z
     .object({ topic: z.string(), qos, retain: z.boolean(), payload: Payload.optional() })
     .optional()
-    .describe('What the broker publishes when the connection breaks. Its payload is for the role operate.'),
+    .describe('What the broker publishes when the connection breaks. Its payload is for the role read.'),
   oldestMs: atMs.optional().describe('When the oldest message that waits for it was published.'),
   events: z.array(ApiEvent).describe('What happened to it, the newest first, 20 at most.'),
   missing,

@@ -31,8 +31,13 @@ export const EventsQuery = z.strictObject({
 });
 export type EventsQuery = z.input<typeof EventsQuery>;
 
+export const completeSinceMs = atMs
+  .optional()
+  .describe('Events before this time may be missing: a node started then, or discarded older events to make room.');
+
 export const Events = z.object({
   items: z.array(ApiEvent).describe('The newest first.'),
+  completeSinceMs,
   begins: z
     .array(z.object({ node: z.number(), atMs }))
     .optional()

@@ -4,7 +4,7 @@
 import * as z from 'zod';
 
 /** Each role may do what the roles before it may. */
-export const Role = z.enum(['view', 'operate', 'admin']);
+export const Role = z.enum(['view', 'read', 'operate', 'admin']);
 export type Role = z.infer<typeof Role>;
 
 export const MissingNode = z.object({

@@ -29,6 +29,7 @@ export const TopicHistory = z.object({
   sinceMs: atMs
     .optional()
     .describe('No stream keeps the topic: the nodes remember the number since then, because somebody asked for it.'),
+  isSampled: z.boolean().optional().describe('Messages came faster than the nodes read them: peaks may be missing.'),
   untilMs: atMs.optional().describe('There are more messages than one answer reads: it ends at this time.'),
 });
 export type TopicHistory = z.infer<typeof TopicHistory>;

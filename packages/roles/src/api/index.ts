@@ -33,7 +33,7 @@ export {
 export { ApiEvent, EventKind, Events, EventsQuery } from './events.js';
 export { ApiError, MissingNode, Payload, qos, Role, ToDo } from './fields.js';
 export { HistoryPoint, HistoryQuery, TopicHistory } from './history.js';
-export { LiveEvents, LivePart, LiveQuery, LiveStream } from './live.js';
+export { LiveEvents, LivePart, LivePong, LiveQuery, LiveStream } from './live.js';
 export { Login, LoginRequest } from './login.js';
 export { BrokerOrder, Reloaded, Setting, Settings } from './nodes.js';
 export { Figures, NodeRow, Overview, OverviewNow, OverviewQuery, Problem } from './overview.js';

@@ -1,5 +1,6 @@
-// GET /live: server-sent events, for `new EventSource('/api/v1/live?of=overview')`. One stream serves a whole tab: a
-// page that wants something else closes it and opens another one. Each event has a name, and JSON as its data.
+// GET /live: server-sent events, as `new EventSource('/api/v1/live?of=overview')` reads them. One stream serves a
+// whole tab: a page that wants something else closes it and opens another one. Each event has a name, and JSON
+// as its data.
 
 import * as z from 'zod';
 import { ApiEvent } from './events.js';
@@ -31,9 +32,13 @@ export const LiveQuery = z.strictObject({
     .optional()
     .describe('For `topic` and `messages`: the topic. `messages` also takes a filter with + or #.'),
   filter: topicFilter.default('#').describe('For `flow`: as for `GET /flow`.'),
+  group: z.stringbool().default(false).describe('For `flow`: as for `GET /flow`.'),
   id: z.string().optional().describe('For `trace`: the id of the trace.'),
 });
 export type LiveQuery = z.input<typeof LiveQuery>;
+
+/** `POST /live/pong`: the reader of a stream is still there. */
+export const LivePong = z.strictObject({ id: z.string().max(64).describe('As in the event `ping`.') });
 
 /** The data of each event, by its name. */
 export const LiveEvents = {
@@ -66,6 +71,8 @@ export const LiveEvents = {
   trace: z.object({ items: z.array(TraceEntry).describe('The oldest first.') }),
   /** A part could not be told now, and is tried again; or it is not told at all, see `of`. */
   trouble: ApiError,
+  /** Sent while a limit on streams is reached: answer with `POST /live/pong`, or the stream is closed after 15 s. */
+  ping: LivePong,
   /** The server ends the stream for good, for example after a logout: do not open it again before a login. */
   end: z.object({ say: z.string() }),
 };

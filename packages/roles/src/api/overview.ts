@@ -9,6 +9,7 @@ export const Problem = z.object({
   say: z.string().describe('What is wrong, without a full stop: "Node 3 is silent". Pages add since when.'),
   more: z.string().optional().describe('What follows from it.'),
   sinceMs: atMs.optional().describe('Since when, where that is known.'),
+  atMs: atMs.optional().describe('When it happened, for a problem that is an event and not a state.'),
   todo: z.array(ToDo).describe('What to do, in this order.'),
   client: z.string().optional().describe('The client that it is about.'),
   topic: z.string().optional().describe('The topic that it is about.'),

@@ -67,7 +67,7 @@ export const TopicMessage = z.object({
 });
 export type TopicMessage = z.infer<typeof TopicMessage>;
 
-/** For the role operate. A topic without messages since the nodes count has neither `last` nor `retained`. */
+/** For the role read. A topic without messages since the nodes count has neither `last` nor `retained`. */
 export const Topic = z.object({
   name: z.string(),
   rate: z.number().describe('Messages a second.'),
@@ -79,6 +79,7 @@ export type Topic = z.infer<typeof Topic>;
 
 export const FlowQuery = z.strictObject({
   filter: topicFilter.default('#').describe('`#`: the whole cluster. `garden/#`: a branch. `garden/valve`: a topic.'),
+  group: z.stringbool().default(false).describe('Merges many small publishers by the prefix of their client ids.'),
 });
 export type FlowQuery = z.input<typeof FlowQuery>;
 
@@ -89,7 +90,14 @@ export type FlowQuery = z.input<typeof FlowQuery>;
 export const Flow = z.object({
   filter: z.string(),
   publishers: z.array(
-    z.object({ client: z.string(), rate: z.number().describe('Messages a second that it publishes here.') }),
+    z.object({
+      client: z.string(),
+      rate: z.number().describe('Messages a second that it publishes here.'),
+      count: z
+        .number()
+        .optional()
+        .describe('With `group`: the number of clients with the prefix in `client`, such as `site07…`.'),
+    }),
   ),
   morePublishers: z.object({ count: z.number(), rate: z.number() }).describe('Those beyond the eight busiest.'),
   topics: z.array(z.object({ path: z.string(), rate: z.number() })),
@@ -100,6 +108,7 @@ export const Flow = z.object({
       state: ClientState,
       say: z.string().optional().describe('The state in words where it is not `now`: "away, 812 wait", "loses 3/s".'),
       waiting: z.number().optional(),
+      isDiscarded: z.boolean().optional().describe('It is offline, and these messages are not queued for it.'),
     }),
   ),
   moreReceivers: z.object({ count: z.number(), rate: z.number() }),

@@ -1,7 +1,7 @@
 // POST /why: why a client does not get a message, cannot publish it, or cannot connect.
 
 import * as z from 'zod';
-import { ApiEvent } from './events.js';
+import { ApiEvent, completeSinceMs } from './events.js';
 import { missing, ToDo } from './fields.js';
 
 export const WhyRequest = z.strictObject({
@@ -22,6 +22,7 @@ export type WhyStep = z.infer<typeof WhyStep>;
 export const Why = z.object({
   say: z.string().describe('The answer in one sentence.'),
   happened: z.array(ApiEvent).describe('What happened in the last hour, the newest first.'),
+  completeSinceMs,
   steps: z.array(WhyStep).describe('What would happen now, step by step. The last one decides.'),
   todo: z.array(ToDo),
   missing,

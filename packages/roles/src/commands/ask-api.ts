@@ -43,13 +43,15 @@ export async function logInToApi(loaded: LoadedConfig): Promise<Api> {
 }
 
 async function* listen(
-  { host, port }: Address,
+  address: Address,
   { path, cookie }: { readonly path: string; readonly cookie: string },
   signal: AbortSignal,
 ): AsyncGenerator<readonly [name: string, data: unknown]> {
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request({ host, port, path, headers: { cookie }, signal }, resolve).on('error', reject).end();
+      request({ host: address.host, port: address.port, path, headers: { cookie }, signal }, resolve)
+        .on('error', reject)
+        .end();
     });
     if (response.statusCode !== 200) throw refusal(JSON.parse(await text(response)));
     let read = '';
@@ -58,7 +60,10 @@ async function* listen(
       read = events.pop() ?? '';
       for (const event of events) {
         const [, name, data] = /^event: (.*)\ndata: (.*)$/.exec(event) ?? [];
-        if (name !== undefined && data !== undefined) yield [name, JSON.parse(data)];
+        if (name === undefined || data === undefined) continue;
+        if (name === 'ping')
+          await send(address, { method: 'POST', path: '/live/pong', body: JSON.parse(data) }, cookie);
+        else yield [name, JSON.parse(data)];
       }
     }
   } catch (error) {

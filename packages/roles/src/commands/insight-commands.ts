@@ -129,10 +129,12 @@ async function listEvents(
   { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
   const query = new URLSearchParams(client === undefined ? {} : { client });
-  const { items, begins = [], missing } = await askApi<Events>(loaded, { method: 'GET', path: `/events?${query}` });
+  const answer = await askApi<Events>(loaded, { method: 'GET', path: `/events?${query}` });
+  const { items, begins = [], missing, completeSinceMs } = answer;
   if (json) print(JSON.stringify(items, undefined, 2));
   else for (const event of [...items].reverse()) print(`${timeOf(event.atMs)}  ${event.say}`);
-  if (items.length === 0) remark('nothing happened since the nodes began');
+  const since = completeSinceMs === undefined ? '' : ` since ${new Date(completeSinceMs).toLocaleString('en-GB')}`;
+  if (items.length === 0) remark(`no events${since}; earlier ones are not in the memory of the nodes`);
   for (const { node, atMs } of begins)
     remark(`node ${node} started at ${timeOf(atMs)}: its earlier events are not known`);
   sayMissing(missing, remark);

@@ -129,9 +129,9 @@ function findRoute(byPath: ReadonlyMap<string, readonly ApiRoute[]>, { url = '',
     throw new ApiFailure('NO_ROUTE', `There is no ${path}.`, {
       todo: `The API has: ${[...byPath.keys()].join(', ')}.`,
     });
-  const route = found.find((one) => one.method === method);
+  const route = found.find((one) => one.method === (method === 'HEAD' ? 'GET' : method)); // Node leaves out the body
   if (route !== undefined) return route;
-  const allow = found.map((one) => one.method).join(', ');
+  const allow = found.map((one) => (one.method === 'GET' ? 'GET, HEAD' : one.method)).join(', ');
   throw new ApiFailure('NO_METHOD', `${path} knows ${allow}, and not ${method}.`, { headers: { allow } });
 }
 
@@ -161,11 +161,22 @@ export async function refuse(request: IncomingMessage, response: ServerResponse,
     status: failure.status,
     type: 'application/problem+json',
     headers: {
+      ...(failure.status === 401 ? { 'www-authenticate': challengeFor(request) } : {}),
       ...headers,
       ...(retryAfterS === undefined ? {} : { 'retry-after': String(retryAfterS) }),
     },
     body: failure.body,
   });
+}
+
+/**
+ * A 401 needs a challenge (RFC 9110, 15.5.2), and many programs send a password only after one for Basic. A browser
+ * would answer that with a dialog over the login form, so it gets a scheme that it ignores. Browsers send
+ * Sec-Fetch-Site over HTTPS and to localhost only, which is why the pages also send X-Requested-With.
+ */
+function challengeFor({ headers }: IncomingMessage): string {
+  const isBrowser = 'sec-fetch-site' in headers || 'x-requested-with' in headers;
+  return isBrowser ? 'Cookie realm="RobustMQ"' : 'Basic realm="RobustMQ", charset="UTF-8"';
 }
 
 interface Sent {

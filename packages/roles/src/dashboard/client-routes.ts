@@ -131,10 +131,13 @@ export async function findEvents(
   );
   const oldestMs = Math.min(...items.map(({ atMs }) => atMs));
   const begins = answers.flatMap(({ node, sinceMs = 0 }) => (sinceMs > oldestMs ? [{ node, atMs: sinceMs }] : []));
+  // A node of an earlier version does not say how far back its events go.
+  const completeSinceMs = Math.max(...answers.map((answer) => answer.completeSinceMs ?? Number.NaN));
   return {
     items,
     ...(next === undefined ? {} : { next: String(next) }),
     ...(begins.length === 0 ? {} : { begins }),
+    ...(Number.isFinite(completeSinceMs) ? { completeSinceMs } : {}),
     missing: [...missing, ...gone],
   };
 }

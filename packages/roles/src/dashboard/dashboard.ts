@@ -3,7 +3,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { HttpHandler } from '@robustmq/node-runtime';
-import { Flow, FlowQuery, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api/index.js';
+import * as z from 'zod';
+import { Flow, FlowQuery, LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api/index.js';
 import type { AllNodes } from '../node/all-nodes.js';
 import { ChangeLog } from '../node/change-log.js';
 import type { Node } from '../node/node.js';
@@ -19,6 +20,7 @@ import { LiveStreams } from './live.js';
 import { liveParts } from './live-parts.js';
 import { openLogins } from './login-routes.js';
 import { type Identity, Logins } from './logins.js';
+import { MassDisconnects } from './mass-disconnect.js';
 import { nodeRoutes } from './node-routes.js';
 import { withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
@@ -57,6 +59,7 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
   const { routes: loginRoutes, identify } = openLogins({ config, version: app.version, clock, logins });
   const ofCluster = {
     ...{ program: app.name, config, addresses, cluster, wallTime: () => clock.wallTime() },
+    disconnects: new MassDisconnects(cluster),
     silentNodes,
   };
   const stopping = AbortSignal.any([context.stopSignal, recalled]);
@@ -85,17 +88,9 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
     route({
       ...{ method: 'GET', path: '/flow', role: 'view', about: 'Says who publishes and who receives' },
       ...{ input: FlowQuery, output: Flow },
-      answer: ({ filter }) => flowNow(cluster, filter),
+      answer: (query) => flowNow(cluster, query),
     }),
-    route({
-      ...{ method: 'GET', path: '/live', role: 'view', kind: 'streams', about: 'Sends changes as server-sent events' },
-      ...{ input: LiveQuery, output: LiveStream },
-      answer: async (input, caller, { request, response }) => {
-        const roleNow = async () => (await identify(request))?.role;
-        await streams.serve(input, caller, { response, roleNow });
-        return {};
-      },
-    }),
+    ...liveRoutes(streams, identify),
   ];
   const hosts = [config.advertise_host, ...config.http.hosts];
   const api = serveApi(withOpenApi(routes, app.version), {
@@ -107,6 +102,28 @@ export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard 
     handler: async (request, response) => (await api(request, response)) || (await pages(request, response)),
     identify,
   };
+}
+
+function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiRoute[] {
+  return [
+    route({
+      ...{ method: 'GET', path: '/live', role: 'view', kind: 'streams', about: 'Sends changes as server-sent events' },
+      ...{ input: LiveQuery, output: LiveStream },
+      answer: async (input, caller, { request, response }) => {
+        const roleNow = async () => (await identify(request))?.role;
+        await streams.serve(input, caller, { response, roleNow });
+        return {};
+      },
+    }),
+    route({
+      ...{ method: 'POST', path: '/live/pong', role: 'view', about: 'Answers the event ping of a live stream' },
+      ...{ input: LivePong, output: z.object({}) },
+      answer: async ({ id }) => {
+        streams.pong(id);
+        return {};
+      },
+    }),
+  ];
 }
 
 function brokerOf(broker: RunningBroker | undefined): RunningBroker {

@@ -8,9 +8,12 @@ import { int } from './words.js';
 const SIDE_MAX = 8;
 const GROUPS_MAX = 8;
 
-export async function flowNow(cluster: Cluster, filter: string): Promise<Flow> {
+export async function flowNow(
+  cluster: Cluster,
+  { filter, group: isGrouped }: { readonly filter: string; readonly group: boolean },
+): Promise<Flow> {
   const by = filter === '#' ? 'first level' : 'filter';
-  const publishing = await cluster.ask('publishers', { filter, by });
+  const publishing = await cluster.ask('publishers', { filter, by, isGrouped });
   const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
   const published = publishing.answers.flatMap((answer) => answer.published);
   const topics = busiest(
@@ -24,11 +27,9 @@ export async function flowNow(cluster: Cluster, filter: string): Promise<Flow> {
   const receiving = await cluster.ask('flow', { topics: asked });
   const received = receiving.answers.flatMap(({ receivers }) => receivers);
 
+  const publishers = publishing.answers.flatMap((answer) => answer.publishers);
   const left = busiest(
-    sums(
-      publishing.answers.flatMap(({ publishers }) => publishers),
-      ({ client }) => client,
-    ),
+    sums(publishers, ({ client }) => client),
     SIDE_MAX,
   );
   const right = busiest(
@@ -40,9 +41,12 @@ export async function flowNow(cluster: Cluster, filter: string): Promise<Flow> {
   const rightShown = new Set(right.shown.map(([client]) => client));
   return {
     filter,
-    publishers: left.shown.map(([client, rate]) => ({ client, rate: round(rate) })),
+    publishers: left.shown.map(([client, rate]) => ({ client, rate: round(rate), ...fleetOf(client, publishers) })),
     morePublishers: {
-      count: left.more.count + others.reduce((sum, { count }) => sum + count, 0),
+      count: [...publishers.filter(({ client }) => !leftShown.has(client)), ...others].reduce(
+        (sum, { count = 1 }) => sum + count,
+        0,
+      ),
       rate: round(others.reduce((sum, { rate }) => sum + rate, left.more.rate)),
     },
     topics: topics.map(([path, rate]) => ({ path, rate: round(rate) })),
@@ -64,6 +68,12 @@ export async function flowNow(cluster: Cluster, filter: string): Promise<Flow> {
     })),
     missing: [...publishing.missing],
   };
+}
+
+/** The number of clients on all nodes, where the name stands for a fleet. */
+function fleetOf(name: string, publishers: Answer<'publishers'>['publishers']): { readonly count?: number } {
+  const count = publishers.reduce((sum, one) => sum + (one.client === name ? (one.count ?? 0) : 0), 0);
+  return count === 0 ? {} : { count };
 }
 
 /** Adds up the rates of topics that are published at several nodes. */
@@ -120,14 +130,14 @@ const LOSING: ReadonlySet<Fate> = new Set(['queue full', 'slow', 'too large', 'r
 
 function stateOf(
   received: readonly { readonly fate: Fate; readonly waiting: number }[],
-): Pick<Flow['receivers'][number], 'state' | 'say' | 'waiting'> {
+): Pick<Flow['receivers'][number], 'state' | 'say' | 'waiting' | 'isDiscarded'> {
   const waiting = Math.max(0, ...received.map((one) => one.waiting));
   const fates = new Set(received.map(({ fate }) => fate));
   const waits = waiting > 0 ? { waiting } : {};
   if ([...fates].some((fate) => LOSING.has(fate))) return { state: 'losing', say: 'loses messages', ...waits };
   if (fates.has('away') || (waiting > 0 && fates.has('not kept')))
     return { state: 'away', say: waiting > 0 ? `away, ${int(waiting)} wait` : 'away', ...waits };
-  if (fates.has('not kept')) return { state: 'away', say: 'away, and nothing waits at QoS 0' };
+  if (fates.has('not kept')) return { state: 'away', say: 'away, QoS 0 is lost', isDiscarded: true };
   if (fates.has('behind')) return { state: 'slow', say: `slow, ${int(waiting)} wait`, ...waits };
   return { state: 'now', ...waits };
 }

@@ -3,8 +3,8 @@
 import type { EngineStats } from '@robustmq/mqtt-broker';
 import { RecordTime } from '@robustmq/stdx/record-time';
 import type { Node } from '../node/node.js';
-import { NumberOverTime, SPANS, type Span, wholeSteps } from './number-over-time.js';
-import type { Answer } from './questions.js';
+import { NumberOverTime, SPANS, wholeSteps } from './number-over-time.js';
+import type { Answer, Input } from './questions.js';
 import { TopicNumbers } from './topic-numbers.js';
 
 /** All nodes note their numbers at multiples of this time, so that they can be added up. */
@@ -45,7 +45,7 @@ export class History {
   }
 
   /** The numbers of the node at each step of a span. */
-  of(span: Span): Answer<'history'> {
+  of(span: Input<'history'>['span']): Answer<'history'> {
     const nowMs = this.#time.now();
     const behindMs = this.#time.behindMs();
     const stepsBehindMs = wholeSteps(behindMs, span);

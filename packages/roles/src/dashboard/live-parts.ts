@@ -35,10 +35,10 @@ export function liveParts({ clock, cluster, overview }: LivePartsDeps): LivePart
     overview: { everyMs: 1000, begin: () => now },
     events: { everyMs: 500, begin: () => tellEvents(cluster, clock) },
     topics: { everyMs: LOOK_MS, begin: (input, { role }) => tellTopics(input, { clock, cluster, role }) },
-    topic: { everyMs: LOOK_MS, role: 'operate', begin: ({ name = '' }) => ifChanged(() => topicNow(cluster, name)) },
-    messages: { everyMs: LOOK_MS, role: 'operate', begin: ({ name = '' }) => tellMessages(cluster, name) },
+    topic: { everyMs: LOOK_MS, role: 'read', begin: ({ name = '' }) => ifChanged(() => topicNow(cluster, name)) },
+    messages: { everyMs: LOOK_MS, role: 'read', begin: ({ name = '' }) => tellMessages(cluster, name) },
     trace: { everyMs: LOOK_MS, role: 'operate', begin: ({ id = '' }) => tellTrace(cluster, id) },
-    flow: { everyMs: 1000, begin: ({ filter }) => ifChanged(() => flowNow(cluster, filter)) },
+    flow: { everyMs: 1000, begin: (input) => ifChanged(() => flowNow(cluster, input)) },
   };
 }
 
@@ -66,6 +66,7 @@ function ifChanged<Data extends object>(ask: () => Promise<Data>): () => Promise
 function tellEvents(cluster: Cluster, clock: Clock): Teller<'events'> {
   let sinceMs = 0;
   let beforeMs = 0;
+  let isFirst = true;
   const told = new Map<string, number>();
   return async () => {
     const nowMs = clock.wallTime();
@@ -79,7 +80,9 @@ function tellEvents(cluster: Cluster, clock: Clock): Teller<'events'> {
     for (const { id, count } of changed) told.set(id, count);
     for (const id of told.keys()) if (told.size > 4 * EVENTS_MAX) told.delete(id); // the oldest
     sinceMs = Math.max(sinceMs, ...items.map(({ lastMs }) => Math.min(lastMs, nowMs) - CLOCKS_DIFFER_MS));
-    return changed.length === 0 ? undefined : { items: changed };
+    if (changed.length === 0 && !isFirst) return undefined;
+    isFirst = false;
+    return { items: changed };
   };
 }
 

@@ -3,6 +3,7 @@
 // Each part is told at its own pace, and only when something has changed. A browser that does not read gets the newest
 // state when it reads again, and nothing of what came between: nothing waits for it here.
 
+import { randomUUID } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
@@ -12,7 +13,16 @@ import { type Caller, checkRole } from './api-server.js';
 import { jsonText } from './json-text.js';
 
 /** The largest number of streams that this node serves, for all tabs together. */
-export const STREAMS_MAX = 32;
+const STREAMS_MAX = 32;
+/** The rest is reserved for other users. */
+const USER_STREAMS_MAX = 24;
+/**
+ * A reader that has stopped goes unnoticed until the socket buffers are full, which takes hours at the rate of a
+ * stream. So while a limit is reached, readers have to answer a ping.
+ */
+const PING = { everyMs: 15_000, answerMs: 15_000 } as const;
+/** How often a stream checks that its login is still valid. */
+const LOGIN_CHECK_MS = 3_000;
 const TICK_MS = 250;
 /**
  * A part that takes long, because there is much to look at or the node is busy, is asked less often: it is under way
@@ -22,12 +32,13 @@ const SLOWER = { timesTook: 20, timesEvery: 4 } as const;
 /** A connection without a byte for longer is closed by the server, and by proxies. */
 const SILENCE_MS = 15_000;
 
-export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter'> & {
+export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'group'> & {
   /** Names of parts, some perhaps of a later version. */
   readonly of: readonly string[];
   readonly open: readonly string[];
   readonly sort: 'name' | 'rate';
   readonly filter: string;
+  readonly group: boolean;
 };
 
 /** Returns the news of one part of a stream; undefined: there are none. */
@@ -48,6 +59,15 @@ interface Listener {
   readonly roleNow: () => Promise<Role | undefined>;
 }
 
+interface Stream {
+  readonly id: string;
+  readonly caller: Caller;
+  /** When it was opened, or its reader answered a ping. */
+  confirmedMs: number;
+  /** When the ping was sent that is not answered yet. */
+  pingedMs: number | undefined;
+}
+
 export type LiveParts = { readonly [Part in LivePart]?: LivePartDeps<Part> };
 
 /** Serves the live streams of one node. */
@@ -56,7 +76,7 @@ export class LiveStreams {
   readonly #parts: LiveParts;
   /** Aborts when the node stops: a stream must not hold it up. */
   readonly #stopping: AbortSignal;
-  #count = 0;
+  readonly #streams = new Map<string, Stream>();
 
   constructor(clock: Clock, { parts, stopping }: { readonly parts: LiveParts; readonly stopping: AbortSignal }) {
     this.#clock = clock;
@@ -66,14 +86,17 @@ export class LiveStreams {
 
   /** Resolves when the stream has ended. `roleNow` is asked now and then. Errors: TOO_MANY. */
   async serve(input: LiveInput, caller: Caller, { response, roleNow }: Listener): Promise<void> {
-    if (this.#count >= STREAMS_MAX)
-      throw new ApiFailure('TOO_MANY', `${STREAMS_MAX} pages are live on this node, and no more may be.`, {
+    const limit = this.#limitFor(caller.name);
+    if (limit !== undefined)
+      throw new ApiFailure('TOO_MANY', limit, {
         ...{ retryAfterS: 10, todo: 'Close a tab, or open the dashboard of another node.' },
       });
     const { tellers, refused } = this.#begin(input, caller);
-    this.#count++;
+    const stream: Stream = { id: randomUUID(), caller, confirmedMs: this.#clock.now(), pingedMs: undefined };
+    this.#streams.set(stream.id, stream);
     const closed = new AbortController();
     response.once('close', () => closed.abort());
+    if (response.destroyed) closed.abort(); // its client left while the login was checked
     const end = AbortSignal.any([closed.signal, this.#stopping]);
     try {
       response.writeHead(200, {
@@ -83,11 +106,38 @@ export class LiveStreams {
       });
       response.write('retry: 2000\n\n');
       for (const { body } of refused) response.write(eventOf('trouble', body));
-      await this.#run(tellers, { response, end, roleNow, role: caller.role });
+      if (response.req.method !== 'HEAD') await this.#run(tellers, { response, end, roleNow, stream });
     } finally {
-      this.#count--;
+      this.#streams.delete(stream.id);
     }
     if (!response.destroyed) await new Promise<void>((resolve) => response.once('close', resolve).end());
+  }
+
+  /** The reader of a stream has answered a ping. The id of a stream that has ended is ignored. */
+  pong(id: string): void {
+    const stream = this.#streams.get(id);
+    if (stream === undefined) return;
+    stream.confirmedMs = this.#clock.now();
+    stream.pingedMs = undefined;
+  }
+
+  /** The limit that keeps this user from opening another stream, as a sentence. */
+  #limitFor(user: string): string | undefined {
+    if (this.#streams.size >= STREAMS_MAX) return `${STREAMS_MAX} pages are live on this node, which is its limit.`;
+    const own = [...this.#streams.values()].filter(({ caller }) => caller.name === user);
+    if (own.length < USER_STREAMS_MAX) return undefined;
+    return `${user} has ${USER_STREAMS_MAX} live pages on this node, which is the limit for one user.`;
+  }
+
+  /** Sends a ping when one is due. Returns whether the reader is taken to be there. */
+  #checkReader(stream: Stream, write: (text: string) => void): boolean {
+    const nowMs = this.#clock.now();
+    if (stream.pingedMs !== undefined) return nowMs - stream.pingedMs < PING.answerMs;
+    if (nowMs - stream.confirmedMs >= PING.everyMs && this.#limitFor(stream.caller.name) !== undefined) {
+      stream.pingedMs = nowMs;
+      write(eventOf('ping', { id: stream.id }));
+    }
+    return true;
   }
 
   /**
@@ -121,10 +171,10 @@ export class LiveStreams {
 
   async #run(
     parts: readonly RunningPart[],
-    { response, end, roleNow, role }: Listener & { readonly end: AbortSignal; readonly role: Role },
+    { response, end, roleNow, stream }: Listener & { readonly end: AbortSignal; readonly stream: Stream },
   ): Promise<void> {
     let writtenMs = this.#clock.now();
-    let askedMs = writtenMs;
+    const roleOf = watchRole(this.#clock, stream.caller.role, roleNow);
     const write = (text: string) => {
       if (end.aborted || response.writableEnded) return; // a part may answer when the stream is over
       response.write(text);
@@ -153,15 +203,28 @@ export class LiveStreams {
         await nextTurn(this.#clock); // the first answer of each part takes milliseconds: its code is compiled
       }
       if (nowMs - writtenMs >= SILENCE_MS && !response.writableNeedDrain) write(':\n\n');
-      if (nowMs - askedMs >= SILENCE_MS) {
-        askedMs = nowMs;
-        const now = await roleNow().catch(() => role);
-        if (now === undefined) write(eventOf('end', { say: 'You are logged out.' }));
-        if (now !== role) return; // a browser opens the stream again, with what its user may see now
-      }
+      const role = roleOf();
+      if (role === undefined) write(eventOf('end', { say: 'You are logged out.' }));
+      if (role !== stream.caller.role) return; // a browser opens the stream again, with what its user may see now
+      if (!this.#checkReader(stream, write)) response.destroy();
       await pause(this.#clock, TICK_MS, end);
     }
   }
+}
+
+/** Returns the role as last known, and checks it in the background: metadata that stalls must not stall the stream. */
+function watchRole(clock: Clock, first: Role, roleNow: Listener['roleNow']): () => Role | undefined {
+  let role: Role | undefined = first;
+  let dueMs = clock.now() + LOGIN_CHECK_MS;
+  const check = async (): Promise<void> => {
+    dueMs = Number.POSITIVE_INFINITY;
+    role = await roleNow().catch((error: unknown) => ([401, 403].includes(asFailure(error).status) ? undefined : role));
+    dueMs = clock.now() + LOGIN_CHECK_MS;
+  };
+  return () => {
+    if (clock.now() >= dueMs) void check();
+    return role;
+  };
 }
 
 interface RunningPart {

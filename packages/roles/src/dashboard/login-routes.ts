@@ -23,6 +23,12 @@ export interface LoginDeps {
 /** Servers of several clusters may run on one machine, and browsers tell cookies apart by the host alone. */
 const cookieName = ({ cluster_name }: LoginDeps['config']): string => `robustmq-${cluster_name}`;
 
+/** A browser does not let plain HTTP replace a secure cookie (RFC 6265bis, 5.7), so that one has a name of its own. */
+const SECURE_PREFIX = '__Host-';
+
+const isHttps = ({ socket, headers }: IncomingMessage): boolean =>
+  socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
+
 interface OpenLogins {
   readonly routes: readonly ApiRoute[];
   /** The user who sends the request; undefined when nobody is logged in. Errors: as of a login. */
@@ -46,10 +52,9 @@ export function openLogins(deps: LoginDeps): OpenLogins {
     throw refused(given);
   };
 
-  const cookie = (request: IncomingMessage, value: string, seconds: number) => {
-    const isEncrypted = request.socket instanceof TLSSocket || request.headers['x-forwarded-proto'] === 'https';
-    const attributes = `Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`;
-    return `${cookieName(config)}=${value}; ${attributes}`;
+  const cookie = (prefix: string, value: string, seconds: number) => {
+    const attributes = `Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${prefix === SECURE_PREFIX ? '; Secure' : ''}`;
+    return `${prefix}${cookieName(config)}=${value}; ${attributes}`;
   };
   const routes = [
     route({
@@ -58,7 +63,7 @@ export function openLogins(deps: LoginDeps): OpenLogins {
       answer: async (given, _caller, { request, response }) => {
         const identity = await check(given, request);
         const { value, seconds } = await logins().sign('code' in given ? identity : { name: identity.name });
-        response.setHeader('set-cookie', cookie(request, value, seconds));
+        response.setHeader('set-cookie', cookie(isHttps(request) ? SECURE_PREFIX : '', value, seconds));
         return { ...identity, version };
       },
     }),
@@ -71,7 +76,11 @@ export function openLogins(deps: LoginDeps): OpenLogins {
       ...{ method: 'POST', path: '/logout', role: undefined, about: 'Removes the cookie' },
       ...{ input: z.strictObject({}), output: z.object({}) },
       answer: async (_, _caller, { request, response }) => {
-        response.setHeader('set-cookie', cookie(request, '', 0));
+        const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
+        response.setHeader(
+          'set-cookie',
+          prefixes.map((prefix) => cookie(prefix, '', 0)),
+        );
         return {};
       },
     }),
@@ -79,7 +88,8 @@ export function openLogins(deps: LoginDeps): OpenLogins {
   const identify = async (request: IncomingMessage): Promise<Identity | undefined> => {
     const basic = basicLogin(request.headers);
     if (basic !== undefined) return await check(basic, request);
-    const value = cookieIn(request.headers, cookieName(config));
+    const name = cookieName(config);
+    const value = cookieIn(request.headers, SECURE_PREFIX + name) ?? cookieIn(request.headers, name);
     return value === undefined ? undefined : await logins().identityIn(value);
   };
   return { routes, identify };

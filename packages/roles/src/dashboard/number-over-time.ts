@@ -1,7 +1,9 @@
-// One number over time: the last 15 minutes in steps of 5 seconds, and the last day in steps of 5 minutes. Takes 19 KB.
+// One number over time: the last 15 minutes in steps of 5 seconds, the last hour in steps of 30 seconds, and the last
+// day in steps of 5 minutes. Takes 24 KB.
 
 export const SPANS = {
   '15min': { everyMs: 5_000, steps: 180 },
+  hour: { everyMs: 30_000, steps: 130 },
   day: { everyMs: 300_000, steps: 288 },
 } as const;
 export type Span = keyof typeof SPANS;
@@ -23,10 +25,11 @@ export interface NumberStep {
 }
 
 export class NumberOverTime {
-  readonly #rings = { '15min': new Ring(SPANS['15min']), day: new Ring(SPANS.day) };
+  readonly #rings = { '15min': new Ring(SPANS['15min']), hour: new Ring(SPANS.hour), day: new Ring(SPANS.day) };
 
   add(value: number, atMs: number): void {
     this.#rings['15min'].add(value, atMs);
+    this.#rings.hour.add(value, atMs);
     this.#rings.day.add(value, atMs);
   }
 
@@ -35,13 +38,18 @@ export class NumberOverTime {
     return [...this.#rings[span].steps(nowMs)];
   }
 
-  /** A day: long steps, and short ones for the last minutes. */
+  /** A day, each part of it in the shortest steps that there are. */
   allSteps(nowMs: number): NumberStep[] {
-    const { everyMs } = SPANS.day;
-    const shortFromMs = Math.ceil((nowMs - SPANS['15min'].everyMs * SPANS['15min'].steps) / everyMs) * everyMs;
+    /** The first step of the longer span from which the shorter one has everything. */
+    const fromMs = (shorter: Span, longer: Span): number => {
+      const { everyMs, steps } = SPANS[shorter];
+      return Math.ceil((nowMs - everyMs * (steps - 1)) / SPANS[longer].everyMs) * SPANS[longer].everyMs;
+    };
+    const [hourMs, minutesMs] = [fromMs('hour', 'day'), fromMs('15min', 'hour')];
     return [
-      ...this.steps('day', nowMs).filter(({ atMs }) => atMs < shortFromMs),
-      ...this.steps('15min', nowMs).filter(({ atMs }) => atMs >= shortFromMs),
+      ...this.steps('day', nowMs).filter(({ atMs }) => atMs < hourMs),
+      ...this.steps('hour', nowMs).filter(({ atMs }) => atMs >= hourMs && atMs < minutesMs),
+      ...this.steps('15min', nowMs).filter(({ atMs }) => atMs >= minutesMs),
     ];
   }
 }

@@ -66,7 +66,12 @@ function describe(routes: readonly ApiRoute[], version: string) {
       },
       securitySchemes: {
         password: { type: 'http', scheme: 'basic', description: 'The name and password of a user with this role.' },
-        cookie: { type: 'apiKey', in: 'cookie', name: 'robustmq-CLUSTER', description: 'As POST /login sets it.' },
+        cookie: {
+          type: 'apiKey',
+          in: 'cookie',
+          name: 'robustmq-CLUSTER',
+          description: 'As POST /login sets it; over HTTPS its name begins with __Host-.',
+        },
       },
     },
   };

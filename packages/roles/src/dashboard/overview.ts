@@ -1,16 +1,17 @@
 // GET /overview, for the whole cluster, from whichever node was asked.
 
 import type { Config } from '@robustmq/node-runtime';
-import type { Figures, NodeRow, Overview, OverviewNow } from '../api/index.js';
+import type { Figures, NodeRow, Overview, OverviewNow, Problem } from '../api/index.js';
 import type { SilentNode } from '../claim/silent-nodes.js';
 import type { MissingNode } from '../node/all-nodes.js';
 import { fromHere } from '../node/from-here.js';
 import { clientsInWords } from '../node/in-words.js';
 import { listenersOf } from '../node/listeners.js';
 import type { Cluster } from './cluster.js';
-import { SPANS, type Span, wholeSteps } from './number-over-time.js';
+import type { MassDisconnects } from './mass-disconnect.js';
+import { SPANS, wholeSteps } from './number-over-time.js';
 import { problemsOf } from './problems.js';
-import type { Answer } from './questions.js';
+import type { Answer, Input } from './questions.js';
 import { typedIn } from './words.js';
 
 export interface OverviewDeps {
@@ -19,6 +20,7 @@ export interface OverviewDeps {
   readonly config: Config;
   readonly addresses: Map<string, string>;
   readonly cluster: Cluster;
+  readonly disconnects: MassDisconnects;
   readonly wallTime: () => number;
   /** Nodes that served clients and cannot be reached, though nobody has stopped them. */
   readonly silentNodes: () => Promise<readonly SilentNode[]>;
@@ -33,10 +35,10 @@ interface Look {
 }
 
 export async function overviewNow(deps: OverviewDeps): Promise<OverviewNow> {
-  return nowOf(await look(deps), deps);
+  return await nowOf(await look(deps), deps);
 }
 
-export async function overview(deps: OverviewDeps, span: Span): Promise<Overview> {
+export async function overview(deps: OverviewDeps, span: Input<'history'>['span']): Promise<Overview> {
   const { config, addresses, cluster, wallTime } = deps;
   const [found, asked] = await Promise.all([look(deps), cluster.ask('history', { span }, 'everybody')]);
   const nowMs = wallTime();
@@ -45,7 +47,7 @@ export async function overview(deps: OverviewDeps, span: Span): Promise<Overview
   const { everyMs, steps } = SPANS[span];
   const beginMs = nowMs - everyMs * steps;
   return {
-    ...nowOf(found, deps),
+    ...(await nowOf(found, deps)),
     answeredBy: config.node_id,
     cluster: config.cluster_name,
     mqtt: listenersOf({ config, addresses }).map(
@@ -67,14 +69,32 @@ async function look({ cluster, silentNodes }: OverviewDeps): Promise<Look> {
   return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)) };
 }
 
-function nowOf({ answers, missing, silent }: Look, { program, wallTime }: OverviewDeps): OverviewNow {
+/** Compares only nodes that report both their present and their earlier number of clients. */
+async function massDisconnects(
+  now: readonly NodeAnswer[],
+  { cluster, disconnects, wallTime }: OverviewDeps,
+): Promise<Problem[]> {
+  const atMs = wallTime();
+  const { answers } = await cluster.ask('history', { span: '15min' }, 'everybody');
+  const clientsOf = new Map(now.map(({ node, clients }) => [node, clients]));
+  const known = answers.filter(({ node }) => clientsOf.has(node));
+  const moments = addUp(known.map((answer) => byClockOfHere(answer, wholeSteps(atMs - answer.nowMs, '15min'))));
+  const clients = known.reduce((sum, { node }) => sum + (clientsOf.get(node) ?? 0), 0);
+  const before = moments.map((moment) => ({ atMs: moment.atMs, clients: moment.clients ?? 0 }));
+  return await disconnects.problems([...before.filter((count) => count.atMs < atMs), { atMs, clients }]);
+}
+
+async function nowOf({ answers, missing, silent }: Look, deps: OverviewDeps): Promise<OverviewNow> {
+  const { program, wallTime } = deps;
   const nodes = nodeRows({ answers, missing, silent });
   const clients = answers.reduce((sum, one) => sum + one.clients, 0);
   const add = (name: 'in' | 'out') => answers.reduce((sum, { now }) => sum + now[name], 0);
   const ackMs = answers.flatMap(({ now }) => now.ackMs ?? []);
+  const problems = [...problemsOf(nodes, answers), ...(await massDisconnects(answers, deps))];
+  problems.sort((one, other) => Number(other.grave) - Number(one.grave));
   return {
     atMs: wallTime(),
-    problems: problemsOf(nodes, answers).map((one) => ({
+    problems: problems.map((one) => ({
       ...one,
       todo: one.todo.map((advice) => typedIn(program, advice)),
     })),

@@ -32,10 +32,7 @@ export function ownNode(node: NodeWithHistory): (question: string, input: unknow
     }),
     'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
     history: ({ span }) => node.history.of(span),
-    numbers: (input) => {
-      const { sinceMs, nowMs, steps } = node.history.topics.of(brokerOf(node), input);
-      return { sinceMs, nowMs, steps: [...steps] };
-    },
+    numbers: (input) => node.history.topics.of(brokerOf(node), input),
     ...aboutTopics(node),
     ...aboutClients(node),
     ...aboutEvents(node),
@@ -107,7 +104,11 @@ const aboutClients = (node: NodeWithHistory): Pick<Answerers, 'clients' | 'clien
 const aboutEvents = (
   node: NodeWithHistory,
 ): Pick<Answerers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
-  events: (query) => ({ events: [...brokerOf(node).insight.events(query)], sinceMs: node.facts.brokerStartedMs }),
+  events: (query) => {
+    const { insight } = brokerOf(node);
+    const completeSinceMs = insight.eventsCompleteSinceMs(query.kind);
+    return { events: [...insight.events(query)], sinceMs: node.facts.brokerStartedMs, completeSinceMs };
+  },
   'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),
   'end trace': ({ id }) => {
     brokerOf(node).insight.traces.end(id);
@@ -155,12 +156,12 @@ const aboutRights = (node: NodeWithHistory): Pick<Answerers, 'judge' | 'try rule
 
 /** Answers for the picture of the flow of messages. */
 const aboutFlow = (node: NodeWithHistory): Pick<Answerers, 'publishers' | 'flow'> => ({
-  publishers: async ({ filter, by }) => {
+  publishers: async ({ filter, by, isGrouped }) => {
     const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
-    const found = await brokerOf(node).insight.publishers({ filter, groupOf, topicsMax: FLOW_TOPICS_MAX });
+    const found = await brokerOf(node).insight.publishers({ filter, groupOf, isGrouped, topicsMax: FLOW_TOPICS_MAX });
     return {
       ...{ topics: [...found.topics], more: found.more },
-      publishers: found.publishers.map(({ publisher, rate }) => ({ client: publisher, rate })),
+      publishers: found.publishers.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
       published: found.published.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
     };
   },

@@ -120,6 +120,8 @@ export const QUESTIONS = {
       sinceMs: z.number(),
       /** The clock of the node. */
       nowMs: z.number(),
+      /** When a message was last not read, because too many came. */
+      skippedMs: z.number().optional(),
       steps: z.array(
         z.object({ atMs: z.number(), value: z.number(), least: z.number(), most: z.number(), count: z.number() }),
       ),
@@ -246,8 +248,13 @@ export const QUESTIONS = {
       beforeMs: z.number().optional(),
       sinceMs: z.number().optional(),
     }),
-    /** `sinceMs`: when the broker of the node started. */
-    answer: z.object({ events: z.array(brokerEvent), sinceMs: z.number().optional() }),
+    answer: z.object({
+      events: z.array(brokerEvent),
+      /** When the broker of the node started. */
+      sinceMs: z.number().optional(),
+      /** Its start, or the time of the last event that it discarded. */
+      completeSinceMs: z.number().optional(),
+    }),
   },
   'begin trace': {
     input: z.object({ id: z.string(), of: TraceOf, value: z.string(), payloads: z.boolean(), forMs: z.number() }),
@@ -292,11 +299,11 @@ export const QUESTIONS = {
   },
   /** The clients that publish to the topics of a filter on the node, gathered as the flow picture has them. */
   publishers: {
-    input: z.object({ filter: z.string(), by: z.enum(['first level', 'filter']) }),
+    input: z.object({ filter: z.string(), by: z.enum(['first level', 'filter']), isGrouped: z.boolean().optional() }),
     answer: z.object({
       topics: z.array(z.object({ path: z.string(), rate: z.number(), qos, payloadBytes: z.number() })),
       /** The busiest, with their rates in all topics. */
-      publishers: z.array(z.object({ client: z.string(), rate: z.number() })),
+      publishers: z.array(z.object({ client: z.string(), rate: z.number(), count: z.number().optional() })),
       more: z.object({ count: z.number(), rate: z.number() }),
       /** Without a client: all who are not among the busiest. */
       published: z.array(z.object({ group: z.string(), client: z.string().optional(), rate: z.number() })),

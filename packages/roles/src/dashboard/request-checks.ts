@@ -34,11 +34,18 @@ export function checkHost({ host = '' }: IncomingHttpHeaders, hosts: readonly st
 
 const hostName = (host: string): string => host.toLowerCase().replace(/:\d*$/, '');
 
-/** For requests that change something: no page of another site may send them with the cookie of a user. */
-export function checkOrigin({ origin, host = '' }: IncomingHttpHeaders): void {
-  if (origin === undefined) return; // no browser sent it
+/**
+ * For requests that change something: no page of another site may send them with the cookie of a user. No page can
+ * forge Sec-Fetch-Site, and it holds behind a proxy that rewrites Host. Browsers omit it over plain HTTP.
+ */
+export function checkOrigin({ origin, host = '', 'sec-fetch-site': site }: IncomingHttpHeaders): void {
+  if (origin === undefined || site === 'same-origin') return; // without an origin no browser sent it
+  const refusal = `A page of ${origin} may not change anything here.`;
+  if (site !== undefined) throw new ApiFailure('FOREIGN_PAGE', refusal);
   if (URL.canParse(origin) && new URL(origin).host === host.toLowerCase()) return;
-  throw new ApiFailure('FOREIGN_PAGE', `A page of ${origin} may not change anything here.`);
+  throw new ApiFailure('FOREIGN_PAGE', `${refusal} The request names the host ${host}.`, {
+    todo: 'A proxy has to pass on the Host header with its port. For nginx: proxy_set_header Host $http_host;',
+  });
 }
 
 /** Errors: NO_JSON, TOO_LARGE, WRONG_INPUT. */

@@ -14,7 +14,7 @@ const VALUE_BYTES_MAX = 1024;
 export function retainedRoutes(broker: () => RunningBroker): ApiRoute[] {
   return [
     route({
-      ...{ method: 'GET', path: '/retained', role: 'operate', about: 'Lists retained messages' },
+      ...{ method: 'GET', path: '/retained', role: 'read', about: 'Lists retained messages' },
       ...{ input: RetainedQuery, output: RetainedList },
       answer: async (query) => {
         const { total, messages } = await broker().insight.retained.list(query);

@@ -28,7 +28,7 @@ interface Asked {
 
 export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
   return route({
-    ...{ method: 'GET', path: '/history', role: 'operate', about: 'Answers with the past of a number in a topic' },
+    ...{ method: 'GET', path: '/history', role: 'read', about: 'Answers with the past of a number in a topic' },
     ...{ input: HistoryQuery, output: TopicHistory },
     answer: async ({ topic, field, since: sinceMs }) => {
       const untilMs = clock.wallTime();
@@ -38,8 +38,8 @@ export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
       const remembered = await fromMemory(cluster, asked, untilMs);
       // A stream has more steps than the memory of a day, but not than that of the last minutes.
       const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
-      if (isRecent && remembered.sinceMs <= sinceMs)
-        return { points: remembered.points, messages: remembered.messages };
+      const { sinceMs: rememberedMs, ...whole } = remembered;
+      if (isRecent && rememberedMs <= sinceMs) return whole;
       return (await fromStream(broker(), asked, untilMs)) ?? remembered;
     },
   });
@@ -84,17 +84,26 @@ async function fromMemory(
   nowMs: number,
 ): Promise<TopicHistory & { readonly sinceMs: number }> {
   const { answers } = await cluster.ask('numbers', { topic, field: [...field] });
-  const steps = new Map<number, NumberStep>();
+  const found: NumberStep[] = [];
   let begunMs = 0;
+  let isSampled = false;
   for (const answer of answers) {
     const aheadMs = wholeSteps(nowMs - answer.nowMs, '15min'); // of the clock of that node
     begunMs = Math.max(begunMs, answer.sinceMs + aheadMs);
-    for (const step of answer.steps) {
-      const atMs = step.atMs + aheadMs;
-      if (atMs >= sinceMs) steps.set(atMs, together(steps.get(atMs), { ...step, atMs }));
-    }
+    isSampled ||= answer.skippedMs !== undefined && answer.skippedMs + aheadMs >= sinceMs;
+    for (const step of answer.steps)
+      if (step.atMs + aheadMs >= sinceMs) found.push({ ...step, atMs: step.atMs + aheadMs });
   }
-  return { ...historyOf(steps), sinceMs: begunMs };
+  const firstMs = found.reduce((first, { atMs }) => Math.min(first, atMs), nowMs);
+  const stepMs = (nowMs - firstMs + 1) / POINTS_MAX;
+  // A step begins at a multiple of its length, which may be before any node read the topic.
+  const readMs = Math.min(nowMs, ...answers.map((one) => one.sinceMs + wholeSteps(nowMs - one.nowMs, '15min')));
+  const steps = new Map<number, NumberStep>();
+  for (const step of found) {
+    const index = Math.min(POINTS_MAX - 1, Math.floor((step.atMs - firstMs) / stepMs));
+    steps.set(index, together(steps.get(index), { ...step, atMs: Math.max(step.atMs, readMs) }));
+  }
+  return { ...historyOf(steps), sinceMs: begunMs, ...(isSampled ? { isSampled } : {}) };
 }
 
 function together(one: NumberStep | undefined, other: NumberStep): NumberStep {

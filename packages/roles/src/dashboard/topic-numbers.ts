@@ -5,12 +5,13 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { RecordTime } from '@robustmq/stdx/record-time';
 import { numberIn } from './number-in.js';
-import { NumberOverTime, type NumberStep } from './number-over-time.js';
+import { NumberOverTime } from './number-over-time.js';
+import type { Answer } from './questions.js';
 
-/** With the four numbers of the node itself a node remembers 40: 0.8 MB. */
+/** With the four numbers of the node itself a node remembers 40: 1 MB. */
 const NUMBERS_MAX = 36;
-/** Time between two messages of a topic that are read: a chart of a day shows no more. */
-const READ_EVERY_MS = 250;
+/** Any message may be a peak, so all are read, up to this many bytes in a period. A small one counts as `bytesMin`. */
+const BUDGET = { periodMs: 1000, bytes: 65_536, bytesMin: 256 } as const;
 /** Larger payloads are not read: that would take time from others. */
 const PAYLOAD_BYTES_MAX = 16_384;
 
@@ -21,7 +22,9 @@ interface Remembered {
   readonly field: readonly string[];
   readonly sinceMs: number;
   readonly number: NumberOverTime;
-  readMs: number;
+  periodMs: number;
+  readBytes: number;
+  skippedMs?: number;
 }
 
 /** Remembers numbers of the messages that are published to one broker. */
@@ -40,13 +43,13 @@ export class TopicNumbers {
   of(
     { insight }: Pick<RunningBroker, 'insight'>,
     { topic, field }: Pick<Remembered, 'topic' | 'field'>,
-  ): { readonly sinceMs: number; readonly nowMs: number; readonly steps: readonly NumberStep[] } {
+  ): Answer<'numbers'> {
     const key = JSON.stringify([topic, ...field]);
     const nowMs = this.#time.now();
     const behindMs = this.#time.behindMs();
-    const known = this.#numbers.get(key) ?? {
+    const known: Remembered = this.#numbers.get(key) ?? {
       ...{ topic, field, sinceMs: nowMs, number: new NumberOverTime() },
-      readMs: Number.NEGATIVE_INFINITY,
+      ...{ periodMs: Number.NEGATIVE_INFINITY, readBytes: 0 },
     };
     this.#numbers.delete(key);
     this.#numbers.set(key, known);
@@ -54,15 +57,23 @@ export class TopicNumbers {
     const topics = new Set(Array.from(this.#numbers.values(), (one) => one.topic));
     insight.follow(topics, (message) => this.#read(message));
     const steps = known.number.allSteps(nowMs).map((step) => ({ ...step, atMs: step.atMs - behindMs }));
-    return { sinceMs: known.sinceMs - behindMs, nowMs: nowMs - behindMs, steps };
+    const skippedMs = known.skippedMs === undefined ? undefined : known.skippedMs - behindMs;
+    return { sinceMs: known.sinceMs - behindMs, nowMs: nowMs - behindMs, skippedMs, steps };
   }
 
   #read({ topicName, payload }: Message): void {
-    if (payload.length > PAYLOAD_BYTES_MAX) return;
     const nowMs = this.#clock.now();
     for (const one of this.#numbers.values()) {
-      if (one.topic !== topicName || nowMs - one.readMs < READ_EVERY_MS) continue;
-      one.readMs = nowMs;
+      if (one.topic !== topicName) continue;
+      if (nowMs - one.periodMs >= BUDGET.periodMs) {
+        one.periodMs = nowMs;
+        one.readBytes = 0;
+      }
+      if (one.readBytes >= BUDGET.bytes || payload.length > PAYLOAD_BYTES_MAX) {
+        one.skippedMs = this.#time.now();
+        continue;
+      }
+      one.readBytes += Math.max(payload.length, BUDGET.bytesMin);
       const value = numberIn(payload, one.field);
       if (value !== undefined) one.number.add(value, this.#time.now());
     }

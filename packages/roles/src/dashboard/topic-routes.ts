@@ -49,7 +49,7 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
       ...{
         method: 'GET',
         path: '/topic',
-        role: 'operate',
+        role: 'read',
         about: 'Answers with the last and the retained message of a topic',
       },
       ...{ input: TopicQuery, output: Topic },
@@ -156,7 +156,7 @@ export function seenOf(answers: readonly Answer<'topics'>[]): Topics['seen'] {
   };
 }
 
-/** Users who may only look see no payload. */
+/** The role view sees no payloads. */
 export function rowFor(role: Role, { retained: _, sample: _sample, value, ...row }: Row): TopicRow {
   return role === 'view' || value === undefined ? row : { ...row, value };
 }

@@ -77,6 +77,7 @@ export async function why(
     ...verdict,
     todo: verdict.todo.map((one) => typedIn(program, one)),
     happened: happened.items,
+    completeSinceMs: ofClient.completeSinceMs ?? ofTopic.completeSinceMs,
     missing: unique([...found.missing, ...happened.missing]),
   };
 }
@@ -127,7 +128,7 @@ async function whyNoConnection(asked: Asked, found: FoundClient, cluster: Cluste
   }
   if (refused === undefined)
     return {
-      say: `${client} was not refused: it has not tried, or did not reach a node.`,
+      say: `${client} was not refused as far back as the events go: it has not tried since, or did not reach a node.`,
       steps,
       todo: [{ say: 'See that it uses an address and port on which a node listens.', command: 'robust-server status' }],
     };
