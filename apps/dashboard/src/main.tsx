@@ -2,7 +2,11 @@ import { render } from 'preact';
 import { begin } from './data/login.js';
 import { askOverview } from './data/overview.js';
 import { App } from './shell/app.js';
+import { showDirectionMarks } from './shell/direction-marks.js';
 
 if (!location.hash.startsWith('#in=')) askOverview();
+showDirectionMarks();
 render(<App />, document.body);
+// A link that is pasted into an open tab changes the fragment only.
+addEventListener('hashchange', () => location.hash.startsWith('#in=') && location.reload());
 await begin();

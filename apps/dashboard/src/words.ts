@@ -17,6 +17,14 @@ export function short(value: number): string {
 export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${whole(count)} ${count === 1 ? one : many}`;
 
+/** Shortens a name in the middle: names of a fleet differ at their end. */
+export function shortened(name: string, lengthMax: number): string {
+  const characters = [...name];
+  const half = Math.max(2, Math.floor((lengthMax - 1) / 2));
+  if (characters.length <= Math.max(lengthMax, 2 * half + 1)) return name;
+  return `${characters.slice(0, half).join('')}…${characters.slice(-half).join('')}`;
+}
+
 const two = (value: number): string => String(value).padStart(2, '0');
 
 /** The time of day, "02:14"; with the date where it was on another day than `nowMs`. */

@@ -1,24 +1,39 @@
 import { describe, expect, test } from '@jest/globals';
 import type { Payload, TopicRow } from '@robustmq/roles/api';
-import { changed, fieldsOf } from '../src/data/fields.js';
+import { clientOptions } from '../src/data/client-options.js';
+import { changed, fieldsOf, indented } from '../src/data/fields.js';
 import { chartsIn } from '../src/data/kept-charts.js';
-import { foundLines, linesOf, numberOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
+import { summaryOf } from '../src/data/measurements.js';
+import { foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
 
 const payload = (text: string): Payload => ({ bytes: text.length, text, isCut: false });
 
 describe('what is in a payload', () => {
   test.each([
     ['21.4', 21.4],
-    ['open', 'open'],
+    ['open', undefined],
+    ['20.0', 20],
+    ['12345678901234567890', undefined],
     ['-3e2', -300],
-  ])('%p is one value', (text, value) => expect(fieldsOf(payload(text))).toEqual([{ path: '', value }]));
+  ])('%p is one value', (text, value) => expect(fieldsOf(payload(text))).toEqual([{ path: '', text, value }]));
 
   test('fields of JSON have their whole path, and a dot in a name stays a dot', () =>
     expect(fieldsOf(payload('{"press":{"bar.g":4.1,"on":true},"names":["a"]}'))).toEqual([
-      { path: 'press › bar.g', value: 4.1 },
-      { path: 'press › on', value: true },
-      { path: 'names › 0', value: 'a' },
+      { path: 'press › bar.g', text: '4.1', value: 4.1 },
+      { path: 'press › on', text: 'true' },
+      { path: 'names › 0', text: 'a' },
     ]));
+
+  test('numbers in JSON have the digits that were sent', () => {
+    const json = '{"serial":12345678901234567890,"a":[{},[],0.320,{"b\\"":"1, {2}"}],"7":20.0}';
+    expect(fieldsOf(payload(json)).map(({ path, text }) => [path, text])).toEqual([
+      ['serial', '12345678901234567890'],
+      ['a › 2', '0.320'],
+      ['a › 3 › b"', '1, {2}'],
+      ['7', '20.0'],
+    ]);
+    expect(indented('{"a":[1.0,"x,y"]}')).toBe('{\n  "a": [\n    1.0,\n    "x,y"\n  ]\n}');
+  });
 
   test('a million fields are 60', () => {
     const many = payload(JSON.stringify(Object.fromEntries(Array.from({ length: 10_000 }, (_, i) => [`f${i}`, i]))));
@@ -42,7 +57,7 @@ describe('what is in a payload', () => {
     ['0x10', undefined],
     ['', undefined],
     ['1e999', undefined],
-  ])('%p as a number is %p', (text, value) => expect(numberOf(payload(text))).toBe(value));
+  ])('%p as a number is %p', (text, value) => expect(fieldsOf(payload(text))[0]?.value).toBe(value));
 });
 
 test('kept charts come from what the browser has stored, whatever that is', () => {
@@ -93,6 +108,26 @@ describe('the tree of topics', () => {
     expect(tree.readings('t').map((reading) => reading.timeMs)).toEqual([900_000, 950_000]);
   });
 
+  test.each([
+    ['zigbee2mqtt/room', '{"battery":97,"humidity":48,"linkquality":120,"temperature":21.4}', '21.4 °C · 48 %'],
+    ['zigbee2mqtt/window', '{"battery":97,"contact":true}', 'contact true'],
+    [
+      'tele/plug/SENSOR',
+      '{"Time":"2026","AM2301":{"Temperature":70.1,"Humidity":48},"TempUnit":"F"}',
+      '70.1 °F · 48 %',
+    ],
+    ['oven', '{"temperature":350}', 'temperature 350'],
+  ])('shows the values in the JSON of %p, with units only where the sender is known', (path, json, summary) =>
+    expect(summaryOf(path, new TopicTree().fields(row(path, { value: payload(json) })))).toBe(summary),
+  );
+
+  test('puts the field that changes first', () => {
+    const tree = new TopicTree();
+    const at = (atMs: number) => row('t', { atMs, value: payload(`{"limit":5,"rssi":${atMs},"level":${atMs}}`) });
+    for (const atMs of [900_000, 950_000]) take(tree, [at(atMs)]);
+    expect(tree.fields(at(950_000)).map(({ path }) => path)).toEqual(['level', 'limit', 'rssi']);
+  });
+
   test('forgets rows that are gone, and lists found topics by their rate', () => {
     const tree = new TopicTree();
     take(tree, [row('a/1', { rate: 1 }), row('a/2', { rate: 9 }), row('a/3')]);
@@ -100,3 +135,9 @@ describe('the tree of topics', () => {
     expect(foundLines(tree, 'rate').map((line) => 'row' in line && line.name)).toEqual(['a/2', 'a/1']);
   });
 });
+
+test.each([
+  ['mqtt://127.0.0.1:27200', '-h 127.0.0.1 -p 27200'],
+  ['mqtts://[::1]:8883', '-l mqtts -h ::1 -p 8883'],
+  ['ws://broker.example:8083/mqtt', '-l ws -h broker.example -p 8083 --path /mqtt'],
+])('a command to copy leads to %p', (url, options) => expect(clientOptions(url)).toBe(options));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { type Fate, type Flow, layOut } from '../src/drawing/flow-layout.js';
-import { linePath, ticksOf } from '../src/drawing/line.js';
+import { linePath, runsOf, ticksOf } from '../src/drawing/line.js';
 
 const BOX = { width: 300, height: 40, margin: 3, leastSpan: 0.07 };
 
@@ -27,6 +27,14 @@ test.each([
   expect(found.ticks.map((tick) => Number(tick.toFixed(6)))).toEqual(ticks);
   expect(found.decimals).toBe(decimals);
 });
+
+test.each([
+  ['a pause', [0, 5, 10, 100, 105], [3, 2]],
+  ['a slow sensor', [0, 600, 1200], [3]],
+  ['steps that get shorter', [0, 300, 600, 630, 660, 665], [6]],
+])('the line of %s at the seconds %p has runs of %p points', (_name, seconds, lengths) =>
+  expect(runsOf(seconds.map((second) => ({ timeMs: second * 1000 }))).map((run) => run.length)).toEqual(lengths),
+);
 
 const FATES: readonly Fate[] = ['arrives', 'waits', 'lost'];
 

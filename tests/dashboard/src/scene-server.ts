@@ -169,7 +169,12 @@ function live(scene: Scene, params: URLSearchParams, request: IncomingMessage, r
     const data = api.LiveEvents[part].parse(parts[part]);
     response.write(`event: ${part}\ndata: ${JSON.stringify(data)}\n\n`);
   }
-  request.on('close', () => response.end());
+  // A page that hears nothing says that its numbers are old.
+  const timer = setInterval(() => response.write(`event: overview\ndata: ${JSON.stringify(scene.overview)}\n\n`), 2000);
+  request.on('close', () => {
+    clearInterval(timer);
+    response.end();
+  });
 }
 
 /** A branch or a topic stands alone in the middle of its picture. */

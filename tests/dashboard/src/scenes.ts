@@ -116,6 +116,7 @@ const GARDEN_TOPICS: readonly (readonly [string, string])[] = [
 
 const ODD_TOPICS: readonly (readonly [string, string])[] = [
   ['/begins/with/nothing', '1'],
+  ['invoice\u202efdp.exe', '12345678901234567890'],
   ['garden/مشتل/حرارة', '24.5'],
   [`${'urn:vendor:gateway:4f1c9a77:'.repeat(8)}/temperature`, '30.1'],
   ['<img src=x onerror=alert(1)>/%2F/..', '<script>alert(1)</script>'],
@@ -173,6 +174,7 @@ const eventsOf = (nowMs: number): ApiEvent[] =>
         'sensor-8 may not publish to plant/secret/recipe: rule 2 of 10-devices denies it.',
       ],
       ['connected', 'app-9', undefined, 'app-9 connected from 10.2.7.31 to node 1.'],
+      ['closed', 'greenhouse-controller-building-7-floor-2-row-14-soil-sensor-0042', undefined, 'It was closed.'],
       ['left', 'logger', undefined, 'logger left. It has a session, so messages wait for it.'],
     ] as const
   ).map(([kind, who, topic, say], index) => {

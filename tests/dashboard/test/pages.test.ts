@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Browser } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import { barriers, browserPath, launch, open } from '../src/browser.js';
 import { buildPages, type SceneServer, startSceneServer } from '../src/scene-server.js';
 
@@ -22,7 +22,8 @@ afterAll(async () => {
 
 const VIEWS = [
   ['#/overview', 'Who publishes, who receives'],
-  ['#/topics?name=garden/north/temperature', 'what changed is underlined'],
+  ['#/topics?name=garden/north/temperature', 'Keep this chart'],
+  ['#/topics?name=plant/line-1/press-1/state', 'what changed is underlined'],
   ['#/clients', 'sensor-3'],
   ['#/clients?id=app-9', 'Subscriptions'],
   ['#/events', 'its queue is full'],
@@ -44,7 +45,11 @@ inBrowser('each page', () => {
     for (const [view, text] of VIEWS) {
       await page.goto(`${server.url}/${view}`);
       await page.getByText(text).first().waitFor();
-      const hasOverflow = await page.evaluate(() => document.documentElement.scrollWidth > window.innerWidth);
+      const hasOverflow = await page.evaluate(() =>
+        [document.documentElement, ...document.querySelectorAll('main')].some(
+          (one) => one.scrollWidth > window.innerWidth,
+        ),
+      );
       found[view] = [...(await barriers(page)), ...(hasOverflow ? ['the page is wider than the window'] : [])];
     }
     expect(found).toEqual(Object.fromEntries(VIEWS.map(([view]) => [view, []])));
@@ -154,6 +159,132 @@ inBrowser('the dashboard', () => {
     await page.getByText('Numbers in the open branches').waitFor();
     expect(await page.getByText('Kept charts').count()).toBe(0);
     expect(faults).toEqual([]);
+    await page.context().close();
+  });
+});
+
+inBrowser('a page that is not live', () => {
+  const LIVE = '**/api/v1/live?*';
+  const opened = async (view = ''): Promise<Page> => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, { width: 1280, theme: 'light' });
+    await page.clock.install();
+    await page.goto(`${server.url}/${view}`);
+    await page.getByRole('navigation').getByText('Live').waitFor();
+    return page;
+  };
+  const refusal = (status: number, code: string, detail: string) => ({ status, json: { status, code, detail } });
+
+  test.each([
+    ['its stream ends', { contentType: 'text/event-stream', body: 'event: end\ndata: {"say":""}\n\n' }],
+    ['a request is refused', refusal(401, 'LOGIN_NEEDED', 'Nobody is logged in.')],
+  ])('shows the login form when %s, and then the same view again', async (_when, response) => {
+    const page = await opened();
+    await page.route(LIVE, (route) => route.fulfill(response), { times: 1 });
+    await page.getByRole('link', { name: 'All events' }).click();
+    await page.getByText('You were logged out').waitFor();
+    await page.getByLabel('Name').fill('ann');
+    await page.getByLabel('Password').fill('secret');
+    await Promise.all([page.waitForEvent('load'), page.keyboard.press('Enter')]);
+    await page.getByRole('heading', { name: 'What happened', level: 1 }).waitFor();
+    expect(page.url()).toMatch(/#\/events$/);
+    await page.context().close();
+  });
+
+  test('says why the server refuses its stream, and drops an old error when it is live again', async () => {
+    const page = await opened('#/topics?name=garden/north/valve');
+    await page.route(LIVE, (route) => route.fulfill(refusal(429, 'TOO_MANY', '32 pages are live on this node.')));
+    await page.route('**/api/v1/publish', (route) => route.abort());
+    await page.getByRole('button', { name: 'Busiest first' }).click();
+    await page.getByText('32 pages are live on this node.').waitFor();
+    expect(await page.getByRole('navigation').textContent()).not.toContain('Live');
+    await page.getByRole('button', { name: 'Publish' }).click();
+    await page.locator('form.form').getByRole('button', { name: 'Publish' }).click();
+    await page.getByText('Does it run?').waitFor();
+    await page.unroute(LIVE);
+    await page.clock.fastForward(10_000);
+    await page.getByText('Does it run?').waitFor({ state: 'detached' });
+    await page.context().close();
+  });
+
+  test('notices a server that has gone silent, and claims nothing about the flow meanwhile', async () => {
+    const page = await opened('#/nodes');
+    await page.route(LIVE, () => undefined);
+    await Promise.all([page.waitForRequest(LIVE), page.getByRole('link', { name: 'Overview', exact: true }).click()]);
+    await page.clock.fastForward(10_000);
+    await page.getByText('The server sends no updates.').waitFor();
+    expect(await page.locator('body').textContent()).not.toMatch(/Live|Nobody publishes|No events/);
+    await page.context().close();
+  });
+});
+
+inBrowser('the pages', () => {
+  const desk = { width: 1280, theme: 'light' } as const;
+
+  test('set a password without a role, and change no user through the form for new ones', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    const sent: unknown[] = [];
+    await page.route('**/api/v1/users', (route) => {
+      if (route.request().method() === 'GET') return route.continue();
+      sent.push(route.request().postDataJSON());
+      return route.fulfill({ json: { say: 'It is set.' } });
+    });
+    await page.goto(`${server.url}/#/access`);
+    await page.getByLabel('Name').fill('ann');
+    await page.getByLabel('Password').fill('first');
+    await page.keyboard.press('Enter');
+    await page.getByText('ann exists already').waitFor();
+    const row = page.getByRole('row', { name: /^ann/ });
+    await row.getByRole('button', { name: 'Set a password…' }).click();
+    await row.getByLabel('Password').fill('second');
+    await page.keyboard.press('Enter');
+    await page.getByText('It is set.').waitFor();
+    expect(sent).toEqual([{ name: 'ann', password: 'second' }]);
+    await page.context().close();
+  });
+
+  test('have search and order in the address, and show the sorted column beside an open client', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/clients`);
+    await page.getByRole('button', { name: 'Publishes /s' }).click();
+    await page.getByLabel('Search').fill('sensor');
+    await page.getByText('8 clients found').waitFor();
+    await page.getByRole('link', { name: 'sensor-3' }).click();
+    await page.reload();
+    await page.getByText('8 clients found').waitFor();
+    expect(await page.locator('th[aria-sort]:visible').textContent()).toBe('Publishes /s');
+    await page.context().close();
+  });
+
+  test('draw the peaks of a chart, and publish the garden at QoS 1', async () => {
+    server.show('nobody');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(server.url);
+    const [published] = await Promise.all([
+      page.waitForRequest('**/api/v1/publish'),
+      page.getByRole('button', { name: 'Start the demo garden' }).click(),
+    ]);
+    expect(published.postDataJSON()).toMatchObject({ qos: 1 });
+    server.show('garden');
+    const point = { atMs: Date.now() - 600_000, value: 21, least: 20, most: 100 };
+    await page.route('**/api/v1/history?*', (route) => route.fulfill({ json: { points: [point], messages: 9 } }));
+    await page.goto(`${server.url}/#/topics?name=garden/north/temperature`);
+    await page.getByRole('button', { name: '1 hour' }).click();
+    await page.getByRole('img', { name: /^Value: between 20 and 100,/ }).waitFor();
+    await page.context().close();
+  });
+
+  test('show a name with a direction mark and a long number as they are, within the screen of a phone', async () => {
+    server.show('odd-names');
+    const { page } = await open(browser, server.url, { width: 360, theme: 'dark' });
+    await page.goto(`${server.url}/#/topics?name=invoice%E2%80%AEfdp.exe`);
+    await page.getByText('retained messages of invoice\\u202efdp.exe').waitFor();
+    const value = page.locator('.value strong');
+    expect(await value.textContent()).toBe('12345678901234567890');
+    expect(await value.evaluate((element) => element.getBoundingClientRect().right)).toBeLessThanOrEqual(360);
+    await page.getByRole('banner').getByText('Live').waitFor();
     await page.context().close();
   });
 });

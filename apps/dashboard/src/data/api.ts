@@ -44,16 +44,25 @@ const withBody = (method: string, body: object): RequestInit => ({
 });
 
 async function ask<Answer>(path: string, init: RequestInit): Promise<Answer> {
-  const response = await fetch(`/api/v1${path}`, init).catch((error: Error) => {
+  return (await request(path, init)).json(); // the contract names the answer of each path
+}
+
+/** Tells the login that the server has refused it, whichever request found that out. */
+export const loginEnded = new EventTarget();
+
+/** Resolves to a successful response. Errors: Refusal; AbortError. */
+export async function request(path: string, init: RequestInit): Promise<Response> {
+  // Without this header a 401 asks for Basic authentication, and the browser opens a dialog of its own.
+  const headers = { ...init.headers, 'x-requested-with': 'fetch' };
+  const response = await fetch(`/api/v1${path}`, { ...init, headers }).catch((error: Error) => {
     if (error.name === 'AbortError') throw error;
     throw new Refusal({ ...NO_ANSWER, detail: 'The server does not answer. Does it run?' });
   });
-  const text = await response.text();
-  const answer = isJson(response) && text !== '' ? JSON.parse(text) : undefined;
-  if (response.ok) return answer as Answer; // the contract names the answer of each path
-  throw new Refusal(
-    answer ?? { ...NO_ANSWER, status: response.status, detail: `The server answered ${response.status}.` },
-  );
+  if (response.ok) return response;
+  const { status } = response;
+  const problem: ApiError | undefined = isJson(response) ? await response.json().catch(() => undefined) : undefined;
+  if (problem?.code === 'LOGIN_NEEDED') loginEnded.dispatchEvent(new Event('ended'));
+  throw new Refusal(problem?.detail ? problem : { ...NO_ANSWER, status, detail: `The server answered ${status}.` });
 }
 
 const NO_ANSWER = { status: 0, title: 'No answer', code: 'NO_ANSWER' };

@@ -56,7 +56,7 @@ export function stopGarden(stoppedBy?: string): void {
 }
 
 function publish({ topic, value }: Sensor): void {
-  post('/publish', { topic, text: value(Date.now()), qos: 0 }).catch((error) => {
+  post('/publish', { topic, text: value(Date.now()), qos: 1 }).catch((error) => {
     // A server that is away for a moment ends no garden; one that refuses does.
     if (error instanceof Refusal && error.status >= 400 && error.status !== 429) stopGarden(error.message);
   });

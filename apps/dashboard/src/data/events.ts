@@ -5,11 +5,11 @@ import { listen } from './live.js';
 
 const KEPT = 50;
 
-/** The newest first. */
-export const recentEvents = signal<readonly ApiEvent[]>([]);
+/** The newest first; undefined until the server has sent them. */
+export const recentEvents = signal<readonly ApiEvent[] | undefined>();
 listen({
   events: ({ items }) => {
-    const grown = new Map([...recentEvents.value, ...items].map((event) => [event.id, event]));
+    const grown = new Map([...(recentEvents.value ?? []), ...items].map((event) => [event.id, event]));
     recentEvents.value = [...grown.values()].sort((one, other) => other.lastMs - one.lastMs).slice(0, KEPT);
   },
 });

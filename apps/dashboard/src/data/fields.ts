@@ -7,41 +7,84 @@ export const BETWEEN_NAMES = ' › ';
 export interface Field {
   /** Names with BETWEEN_NAMES between them. Empty for a payload that is one value. */
   readonly path: string;
-  readonly value: string | number | boolean | null;
+  /** As it was sent: a number has all of its digits. */
+  readonly text: string;
+  /** For charts. Undefined for what is no number, and for an integer that a double does not hold exactly. */
+  readonly value: number | undefined;
 }
 
-const FIELDS_MAX = 60;
+export const FIELDS_MAX = 60;
+const DEPTH_MAX = 20;
 const VALUE_LENGTH_MAX = 60;
+const NUMBER = /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
+/** A string, a bracket, a separator, or any other value of valid JSON. */
+const JSON_TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
+
+const parsed = new WeakMap<Payload, readonly Field[]>();
 
 /** Nothing for bytes that are no text, and for long texts: the page shows those as they are. */
-export function fieldsOf(payload: Payload): Field[] {
-  const text = payload.text;
-  if (text === undefined || payload.isCut) return [];
-  const parsed = parse(text);
-  if (typeof parsed !== 'object' || parsed === null) {
-    if (text.length > VALUE_LENGTH_MAX || text.includes('\n')) return [];
-    return [{ path: '', value: typeof parsed === 'number' ? parsed : text }];
-  }
-  const fields: Field[] = [];
-  collect(parsed, '', fields);
+export function fieldsOf(payload: Payload): readonly Field[] {
+  const fields = parsed.get(payload) ?? parse(payload);
+  parsed.set(payload, fields);
   return fields;
 }
 
-function collect(value: object, above: string, fields: Field[]): void {
-  for (const [name, inner] of Object.entries(value)) {
-    if (fields.length >= FIELDS_MAX) return;
-    const path = above === '' ? name : `${above}${BETWEEN_NAMES}${name}`;
-    if (typeof inner === 'object' && inner !== null) collect(inner, path, fields);
-    else fields.push({ path, value: inner });
+function parse(payload: Payload): Field[] {
+  const { text, isCut } = payload;
+  if (text === undefined || isCut) return [];
+  if (isJson(payload)) return jsonFields(text);
+  const isShort = text.length <= VALUE_LENGTH_MAX && !text.trim().includes('\n');
+  return isShort ? [{ path: '', text, value: numberIn(text.trim()) }] : [];
+}
+
+function numberIn(text: string): number | undefined {
+  const value = NUMBER.test(text) ? Number(text) : Number.NaN;
+  const isExact = !/^[-+]?\d+$/.test(text) || Number.isSafeInteger(value);
+  return Number.isFinite(value) && isExact ? value : undefined;
+}
+
+/** A whole JSON object or array. */
+export function isJson({ text = '', isCut }: Payload): boolean {
+  if (isCut || !/^\s*[[{]/.test(text)) return false;
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
   }
 }
 
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
+/** Reads the tokens, because JSON.parse() rounds long numbers and drops the zero of 20.0. */
+function jsonFields(json: string): Field[] {
+  const fields: Field[] = [];
+  /** The present name in each open object, and the index in each open array. */
+  const path: (string | number | undefined)[] = [];
+  for (const [token] of json.matchAll(JSON_TOKENS)) {
+    const name = path.at(-1);
+    if (token === '{' || token === '[') path.push(token === '[' ? 0 : undefined);
+    else if (token === '}' || token === ']') path.pop();
+    else if (token === ',') path[path.length - 1] = typeof name === 'number' ? name + 1 : undefined;
+    else if (name === undefined) path[path.length - 1] = String(JSON.parse(token));
+    else if (token !== ':' && path.length <= DEPTH_MAX) {
+      const text = token.startsWith('"') ? String(JSON.parse(token)) : token;
+      if (fields.push({ path: path.join(BETWEEN_NAMES), text, value: numberIn(token) }) === FIELDS_MAX) break;
+    }
   }
+  return fields;
+}
+
+/** Valid JSON with one value on each line, and each value as it was sent. */
+export function indented(json: string): string {
+  let depth = 0;
+  const newLine = (): string => `\n${'  '.repeat(Math.min(depth, DEPTH_MAX))}`;
+  const written = Array.from(json.matchAll(JSON_TOKENS), ([token]) => {
+    if (token === '{' || token === '[') depth++;
+    if (token === '}' || token === ']') depth--;
+    if (token === '{' || token === '[' || token === ',') return token + newLine();
+    if (token === '}' || token === ']') return newLine() + token;
+    return token === ':' ? ': ' : token;
+  });
+  return written.join('');
 }
 
 export interface Part {

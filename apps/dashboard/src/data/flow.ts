@@ -1,7 +1,7 @@
 // From the server's answer to the flow picture.
 import { signal } from '@preact/signals';
 import type { Fate, FlowBand, FlowItem, Flow as Picture } from '../drawing/flow-layout.js';
-import { plural, short } from '../words.js';
+import { plural, short, whole } from '../words.js';
 import type { ClientState, Flow } from './contract.js';
 import { listen } from './live.js';
 import { link } from './place.js';
@@ -18,7 +18,7 @@ const FATES: Readonly<Record<ClientState, Fate>> = { now: 'arrives', slow: 'wait
 const NOBODY = 'nobody receives it yet';
 
 /** Messages that no client has published have an empty client id: the dashboard and hooks publish such. */
-const SERVER: FlowItem['id'] = 'the server';
+const SERVER: FlowItem['id'] = 'dashboard or API';
 
 export function pictureOf(flow: Flow): Picture {
   const isOne = flow.filter !== '#';
@@ -26,7 +26,8 @@ export function pictureOf(flow: Flow): Picture {
     const branch = path.replace(/\/#$/, '');
     return (isOne ? branch.slice(branch.lastIndexOf('/') + 1) : branch) || '(no name)';
   };
-  const publishers = flow.publishers.map(({ client, rate }): FlowItem => clientItem(client, `${short(rate)}/s`));
+  const publishers = flow.publishers.map(publisherItem);
+  const publisherIds = new Map(flow.publishers.map((one) => [one.client, publisherItem(one).id]));
   const topics = flow.topics.map(
     ({ path, rate }): FlowItem => ({
       id: middleOf(path),
@@ -35,25 +36,24 @@ export function pictureOf(flow: Flow): Picture {
     }),
   );
   const receivers = flow.receivers.map(
-    ({ client, rate, state, say }): FlowItem => ({
-      ...clientItem(client, say ?? `${short(rate)}/s`),
-      fate: FATES[state],
+    (one): FlowItem => ({
+      ...clientItem(one.client, one.say ?? `${short(one.rate)}/s`),
+      fate: fateOf(one),
     }),
   );
   const morePublishers = moreItem(flow.morePublishers);
   const moreReceivers = moreItem(flow.moreReceivers);
-  const states = new Map(flow.receivers.map(({ client, state }) => [client, state]));
+  const fates = new Map<string | null, Fate>(flow.receivers.map((one) => [one.client, fateOf(one)]));
   const left = flow.published.map(
     ({ client, path, rate }): FlowBand => ({
-      from: client === null ? morePublishers.id : client || SERVER,
+      from: client === null ? morePublishers.id : (publisherIds.get(client) ?? client),
       to: middleOf(path),
       rate,
       fate: 'arrives',
     }),
   );
   const right = flow.received.map(({ path, client, rate }): FlowBand => {
-    const state = client === null ? 'now' : (states.get(client) ?? 'now');
-    return { from: middleOf(path), to: client ?? moreReceivers.id, rate, fate: FATES[state] };
+    return { from: middleOf(path), to: client ?? moreReceivers.id, rate, fate: fates.get(client) ?? 'arrives' };
   });
   return {
     columns: [
@@ -71,6 +71,15 @@ export function pictureOf(flow: Flow): Picture {
 }
 
 const nobody: FlowItem = { id: NOBODY, note: '' };
+
+const fateOf = ({ state, isDiscarded }: Flow['receivers'][number]): Fate => (isDiscarded ? 'lost' : FATES[state]);
+
+/** One client, or a fleet whose ids have the same prefix. */
+function publisherItem({ client, rate, count }: Flow['publishers'][number]): FlowItem {
+  const note = `${short(rate)}/s`;
+  if (count === undefined) return clientItem(client, note);
+  return { id: `${client} (${whole(count)})`, note, href: link('clients', { q: client.slice(0, -1) }) };
+}
 
 const clientItem = (id: string, note: string): FlowItem =>
   id === '' ? { id: SERVER, note } : { id, note, href: link('clients', { id }) };

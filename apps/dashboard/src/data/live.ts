@@ -1,8 +1,9 @@
 // The live stream: one for the whole tab, while somebody looks at it. It always has the overview, and what the page in
 // sight asks for besides.
 import { effect, signal } from '@preact/signals';
-import { search } from './api.js';
+import { loginEnded, post, Refusal, request, search } from './api.js';
 import type { LiveEvents, LivePart } from './contract.js';
+import { refreshLogin } from './login.js';
 
 /** What a page wants beside the overview; the names are those of `GET /live`. */
 export interface Wish {
@@ -12,20 +13,29 @@ export interface Wish {
   readonly sort?: 'name' | 'rate';
   readonly name?: string;
   readonly filter?: string;
+  readonly group?: boolean;
   readonly id?: string;
 }
 
 type Listeners = { readonly [Name in keyof LiveEvents]?: (data: LiveEvents[Name]) => void };
 
-/** Since when the numbers in sight are old: the stream has broken. */
-export const brokenSinceMs = signal<number | undefined>();
+/** When the last overview arrived, by the browser's clock. */
+export const updatedMs = signal<number | undefined>();
+/** Why the page is not live, and since when its numbers are old. */
+export const outage = signal<{ readonly sinceMs: number; readonly why: string } | undefined>();
+/** The last time that the server could not update one part of the page. */
+export const trouble = signal<{ readonly atMs: number; readonly why: string } | undefined>();
 
 const RETRY_MS = 2000;
+const BUSY_RETRY_MS = 10_000;
+/** The overview comes once a second, and from a busy node every four. A dead connection may never report an error. */
+const SILENCE_MS = 10_000;
 const wish = signal<string>('');
 const isVisible = signal(!document.hidden);
 const listeners = new Set<Listeners>();
-let source: EventSource | undefined;
-let retry: ReturnType<typeof setTimeout> | undefined;
+let stream: AbortController | undefined;
+/** Runs out when the stream is silent, or is to be opened again. */
+let timer: ReturnType<typeof setTimeout> | undefined;
 
 document.addEventListener('visibilitychange', () => {
   isVisible.value = !document.hidden;
@@ -61,38 +71,71 @@ export function tryAgain(): void {
   if (wish.peek()) open(wish.peek());
 }
 
-const NAMES = [
-  'overview',
-  'events',
-  'topics',
-  'topic',
-  'messages',
-  'flow',
-  'trace',
-  'end',
-] as const satisfies (keyof LiveEvents)[];
-
 function open(path: string): void {
-  const stream = new EventSource(`/api/v1/live${path}`);
-  source = stream;
-  for (const name of NAMES) stream.addEventListener(name, (event) => deliver(name, JSON.parse(event.data)));
-  stream.addEventListener('error', () => {
-    brokenSinceMs.value ??= Date.now();
-    // The browser gives up after an answer that is no stream; the page goes on trying.
-    stream.close();
-    clearTimeout(retry);
-    retry = setTimeout(() => source === stream && tryAgain(), RETRY_MS);
-  });
+  const own = new AbortController();
+  stream = own;
+  watchSilence();
+  const ended = (error?: unknown): void => {
+    if (own.signal.aborted) return;
+    const isRefused = error instanceof Refusal && error.status > 0;
+    fail(isRefused ? error.message : 'The connection to the server is broken.');
+    if (error === undefined) void refreshLogin(); // the server ends the stream of a user whose role has changed
+    wait(isRefused && error.status === 429 ? BUSY_RETRY_MS : RETRY_MS, tryAgain);
+  };
+  read(path, own.signal).then(() => ended(), ended);
+}
+
+/** Uses fetch(), because EventSource hides the status and the reason of a refusal. */
+async function read(path: string, signal: AbortSignal): Promise<void> {
+  const { body } = await request(`/live${path}`, { signal });
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (let chunk = await reader?.read(); chunk && !chunk.done && !signal.aborted; chunk = await reader?.read()) {
+    const events = (rest + chunk.value).split('\n\n');
+    rest = events.pop() ?? '';
+    for (const event of events) {
+      const [, name, data] = /^event: (\w+)\ndata: (.*)$/s.exec(event) ?? [];
+      if (name && data) deliver(name as keyof LiveEvents, JSON.parse(data)); // nobody listens for an unknown name
+    }
+  }
 }
 
 function deliver<Name extends keyof LiveEvents>(name: Name, data: LiveEvents[Name]): void {
-  brokenSinceMs.value = undefined;
-  if (name === 'end') close();
   for (const callbacks of listeners) callbacks[name]?.(data);
 }
 
+listen({
+  overview: () => {
+    updatedMs.value = Date.now();
+    outage.value = undefined;
+    watchSilence();
+  },
+  trouble: ({ detail }) => {
+    trouble.value = { atMs: Date.now(), why: detail };
+  },
+  ping: (pong) => void post('/live/pong', pong).catch(() => undefined), // the stream ends then, and is opened again
+  end: () => loginEnded.dispatchEvent(new Event('ended')),
+});
+
+/** A silent stream gets some more time before it is replaced: a slow server may still answer. */
+function watchSilence(): void {
+  wait(SILENCE_MS, () => {
+    fail('The server sends no updates.');
+    wait(SILENCE_MS, tryAgain);
+  });
+}
+
+function fail(why: string): void {
+  outage.value = { sinceMs: updatedMs.peek() ?? outage.peek()?.sinceMs ?? Date.now(), why };
+}
+
+function wait(afterMs: number, then: () => void): void {
+  clearTimeout(timer);
+  timer = setTimeout(then, afterMs);
+}
+
 function close(): void {
-  clearTimeout(retry);
-  source?.close();
-  source = undefined;
+  clearTimeout(timer);
+  stream?.abort();
+  stream = undefined;
 }

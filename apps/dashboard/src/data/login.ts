@@ -1,6 +1,6 @@
 // The user who is logged in.
 import { signal } from '@preact/signals';
-import { get, post, Refusal } from './api.js';
+import { get, loginEnded, post, Refusal } from './api.js';
 import type { Login, LoginRequest, Role } from './contract.js';
 
 /** `undefined` until the server has answered, `null` when nobody is logged in. */
@@ -8,7 +8,16 @@ export const login = signal<Login | null | undefined>();
 /** Why nobody is logged in, where the server said more than that. */
 export const refusedLogin = signal<string | undefined>();
 
-const ROLES: readonly Role[] = ['view', 'operate', 'admin'];
+export const ROLES: readonly Role[] = ['view', 'read', 'operate', 'admin'];
+
+loginEnded.addEventListener('ended', () => {
+  if (!login.value) return;
+  refusedLogin.value = 'You were logged out: the login has expired, or the user has no role any more.';
+  login.value = null;
+});
+
+/** The page holds what an earlier login has seen, which the next user may not be allowed to see. */
+let wasLoggedIn = false;
 
 /** Each role may do what those before it may. */
 export function may(role: Role): boolean {
@@ -25,7 +34,17 @@ export async function begin(): Promise<void> {
   if (code && login.value === null) await ask(get<Login>('/login'), refusedLogin.value);
 }
 
-export const logIn = (request: LoginRequest): Promise<void> => ask(post<Login>('/login', request));
+export async function logIn(request: LoginRequest): Promise<void> {
+  const isSecond = wasLoggedIn;
+  await ask(post<Login>('/login', request));
+  if (isSecond && login.value) location.reload();
+}
+
+/** Asks for the role again, which an admin may have changed. */
+export async function refreshLogin(): Promise<void> {
+  const now = await get<Login>('/login').catch(() => undefined); // the live stream reports what fails
+  if (now && login.value && now.role !== login.value.role) location.reload();
+}
 
 export async function logOut(): Promise<void> {
   await post('/logout', {}).catch(() => undefined);
@@ -36,6 +55,7 @@ async function ask(answer: Promise<Login>, before?: string): Promise<void> {
   try {
     login.value = await answer;
     refusedLogin.value = undefined;
+    wasLoggedIn = true;
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     refusedLogin.value = error.code === 'LOGIN_NEEDED' ? before : error.message;

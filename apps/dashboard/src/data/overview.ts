@@ -7,22 +7,33 @@ import { listen } from './live.js';
 export const overview = signal<Overview | undefined>();
 
 const HISTORY_MS = 900_000;
+const GAP_MS = 10_000;
 
 let asked: Promise<Overview | undefined> | undefined;
 
 /** Asks for the overview before the server has said who is logged in, so that the first page is there sooner. */
 export function askOverview(): void {
-  asked = get<Overview>('/overview').catch(() => undefined); // nobody is logged in, or startOverview() tells the error
+  asked = get<Overview>('/overview').catch(() => undefined); // nobody is logged in, or startOverview() asks again
 }
 
-/** Asks once for all of it, with its history; from then on the live stream brings what changes. */
-export async function startOverview(): Promise<() => void> {
-  const answer = await asked;
-  asked = undefined; // another login asks anew
-  overview.value = answer ?? (await get<Overview>('/overview'));
+/** Asks for all of it, with its history; from then on the live stream brings what changes. Returns what ends that. */
+export function startOverview(): () => void {
+  let isLoading = false;
+  const load = async (): Promise<void> => {
+    if (isLoading) return;
+    isLoading = true;
+    const answer = (await asked) ?? (await get<Overview>('/overview').catch(() => undefined)); // the next event retries
+    asked = undefined;
+    isLoading = false;
+    if (answer) overview.value = answer;
+  };
+  void load();
   return listen({
     overview: (now) => {
-      if (overview.value) overview.value = { ...overview.value, ...now, history: grown(overview.value.history, now) };
+      const known = overview.value;
+      // After a gap the server has the history that the page missed, and it may have restarted with other addresses.
+      if (!known || now.atMs - known.atMs > GAP_MS) void load();
+      if (known) overview.value = { ...known, ...now, history: grown(known.history, now) };
     },
   });
 }

@@ -19,12 +19,40 @@ addEventListener('hashchange', () => {
   place.value = placeOf(location.hash);
 });
 
+type Query = Readonly<Record<string, string | undefined>>;
+
+/** The search, filter and order of a list: links within a page carry them along. */
+const LIST_PARAMS = ['q', 'show', 'sort'];
+
 /** The address of a view: `link('topics', { name: 'garden/valve' })`. */
-export function link(page: Page, query: Readonly<Record<string, string | undefined>> = {}): string {
-  const given = Object.entries(query).filter((entry): entry is [string, string] => entry[1] !== undefined);
+export function link(page: Page, query: Query = {}): string {
+  const here = place.value;
+  const carried = page === here.page ? [...here.query].filter(([name]) => LIST_PARAMS.includes(name)) : [];
+  const all = Object.entries({ ...Object.fromEntries(carried), ...query });
+  const given = all.filter((entry): entry is [string, string] => entry[1] !== undefined);
   return `#/${page}${given.length > 0 ? `?${new URLSearchParams(given)}` : ''}`;
 }
 
-export function go(page: Page, query?: Readonly<Record<string, string | undefined>>): void {
+/** Changes parameters of the open view, without a new entry in the history. */
+export function refine(query: Query): void {
+  const hash = link(place.value.page, { ...Object.fromEntries(place.value.query), ...query });
+  place.value = placeOf(hash);
+  history.replaceState(null, '', hash);
+}
+
+/** A parameter that is one of some choices, and its setter. The first choice is the default. */
+export function choice<Value extends string>(
+  name: 'show' | 'sort',
+  values: readonly [Value, ...Value[]],
+): [Value, (value: Value) => void] {
+  const [first] = values;
+  const chosen = values.find((value) => value === place.value.query.get(name)) ?? first;
+  return [chosen, (value) => refine({ [name]: value === first ? undefined : value })];
+}
+
+/** The text in the search field of a page with a list. */
+export const searched = (): string => place.value.query.get('q') ?? '';
+
+export function go(page: Page, query?: Query): void {
   location.hash = link(page, query);
 }

@@ -1,7 +1,9 @@
 // The topics as far as somebody has opened them. The live stream sends rows that are new or have changed.
 import { signal } from '@preact/signals';
 import { grouped } from '../grouped.js';
-import type { LiveEvents, Payload, Seen, TopicRow } from './contract.js';
+import type { LiveEvents, Seen, TopicRow } from './contract.js';
+import { type Field, fieldsOf } from './fields.js';
+import { byInterest } from './measurements.js';
 
 export interface Reading {
   readonly timeMs: number;
@@ -9,15 +11,17 @@ export interface Reading {
 }
 
 const KEPT_MS = 180_000;
-/** Readings of one topic, and topics with readings: the tab stays small however long it is open. */
+/** Readings of one number, and numbers with readings: the tab stays small however long it is open. */
 const READINGS_MAX = 120;
-const TOPICS_MAX = 5000;
+const NUMBERS_MAX = 10_000;
 
 export class TopicTree {
   /** Grows by one with each change, so that a page draws again. */
   readonly version = signal(0);
   readonly #rows = new Map<string, TopicRow>();
-  readonly #readings = new Map<string, Reading[]>();
+  /** By topic and field. */
+  readonly #readings = new Map<string, Map<string, Reading[]>>();
+  #numbers = 0;
   #more: Readonly<Record<string, number>> = {};
   #seen: Seen | undefined;
 
@@ -39,8 +43,13 @@ export class TopicTree {
   }
 
   /** The numbers of the last three minutes, as far as the page was open. */
-  readings(path: string): readonly Reading[] {
-    return this.#readings.get(path) ?? [];
+  readings(path: string, field = ''): readonly Reading[] {
+    return this.#readings.get(path)?.get(field) ?? [];
+  }
+
+  /** The fields of the last message, the most interesting first. */
+  fields({ path, value }: TopicRow): readonly Field[] {
+    return value ? byInterest(fieldsOf(value), (field) => varies(this.readings(path, field))) : [];
   }
 
   take({ items, gone, more, seen }: LiveEvents['topics'], nowMs: number): void {
@@ -50,6 +59,7 @@ export class TopicTree {
     }
     for (const path of gone) {
       this.#rows.delete(path);
+      this.#numbers -= this.#readings.get(path)?.size ?? 0;
       this.#readings.delete(path);
     }
     this.#more = more;
@@ -62,23 +72,21 @@ export class TopicTree {
     this.#rows.clear();
   }
 
-  #read(row: TopicRow, nowMs: number): void {
-    const value = numberOf(row.value);
-    if (value === undefined || row.atMs === undefined) return;
-    const before = this.#readings.get(row.path) ?? [];
-    if (before.length === 0 && this.#readings.size >= TOPICS_MAX) return;
-    const kept = before.filter((reading) => reading.timeMs > nowMs - KEPT_MS).slice(1 - READINGS_MAX);
-    this.#readings.set(row.path, [...kept, { timeMs: row.atMs, value }]);
+  #read({ path, value: payload, atMs: timeMs }: TopicRow, nowMs: number): void {
+    if (payload === undefined || timeMs === undefined) return;
+    const known = this.#readings.get(path) ?? new Map<string, Reading[]>();
+    for (const { path: field, value } of fieldsOf(payload)) {
+      const before = known.get(field);
+      if (value === undefined || (before === undefined && this.#numbers >= NUMBERS_MAX)) continue;
+      if (before === undefined) this.#numbers++;
+      const recent = before?.filter((reading) => reading.timeMs > nowMs - KEPT_MS).slice(1 - READINGS_MAX) ?? [];
+      this.#readings.set(path, known.set(field, [...recent, { timeMs, value }]));
+    }
   }
 }
 
-/** A payload that is a number and nothing else. */
-export function numberOf(payload: Payload | undefined): number | undefined {
-  const text = payload?.isCut ? '' : (payload?.text?.trim() ?? '');
-  if (!/^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i.test(text)) return undefined;
-  const value = Number(text);
-  return Number.isFinite(value) ? value : undefined;
-}
+export const varies = (readings: readonly Reading[]): boolean =>
+  readings.some(({ value }) => value !== readings[0]?.value);
 
 export interface Line {
   readonly row: TopicRow;

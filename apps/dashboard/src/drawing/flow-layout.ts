@@ -58,6 +58,10 @@ const THIN_BELOW = 540;
 const BAR_WIDTH = 4;
 /** Room for a name above its bar. */
 export const NAME_HEIGHT = 20;
+export const NOTE_HEIGHT = 16;
+
+/** A note in words stands below the name, so that it takes none of its room. */
+export const hasTwoLines = ({ fate = 'arrives' }: FlowItem): boolean => fate !== 'arrives';
 
 interface Slot {
   readonly item: FlowItem;
@@ -75,8 +79,9 @@ export function layOut(flow: Flow, width: number): FlowLayout {
   const columns = flow.columns.map((items, column) =>
     items.map((item): Slot => {
       const height = Math.max(3, ...sidesOf(flow, column, item.id).map((side) => total(side.map(widthOf))));
-      const above = column === 1 || isThin ? NAME_HEIGHT : 0;
-      const least = column === 1 ? 44 : isThin ? 38 : 28;
+      const note = hasTwoLines(item) ? NOTE_HEIGHT : 0;
+      const above = column === 1 || isThin ? NAME_HEIGHT + note : 0;
+      const least = note + (column === 1 ? 44 : isThin ? 38 : 28);
       return { item, height, above, room: Math.max(height + above + (column === 1 ? 12 : 10), least) };
     }),
   );

@@ -34,6 +34,25 @@ function scaleOf(values: readonly number[], leastSpan: number): { low: number; h
   return { low: middle - least / 2, high: middle + least / 2 };
 }
 
+/** A pause is this long at least, and this many times as long as the intervals on both sides of it. */
+const PAUSE = { ms: 30_000, times: 8 } as const;
+
+/** Splits points at each pause: a line across it would show values that nobody sent. */
+export function runsOf<Point extends { readonly timeMs: number }>(points: readonly Point[]): Point[][] {
+  const gapBefore = (index: number): number => {
+    const [before, point] = [points[index - 1], points[index]];
+    return before && point ? point.timeMs - before.timeMs : 0;
+  };
+  const runs: Point[][] = [];
+  for (const [index, point] of points.entries()) {
+    const usualMs = Math.max(gapBefore(index - 1), gapBefore(index + 1));
+    const isPause = usualMs > 0 && gapBefore(index) > Math.max(PAUSE.ms, PAUSE.times * usualMs);
+    if (index === 0 || isPause) runs.push([]);
+    runs.at(-1)?.push(point);
+  }
+  return runs;
+}
+
 /** Three or four round numbers that cover the values, and how many decimals they need. */
 export function ticksOf(values: readonly number[]): { ticks: number[]; decimals: number } {
   const lowest = Math.min(...values);

@@ -1,17 +1,19 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { get, post, Refusal, remove } from '../data/api.js';
-import type { Client, Done, EndedClient, Trace } from '../data/contract.js';
+import { get, post, Refusal, remove, search } from '../data/api.js';
+import type { Client, Done, EndedClient, Events, Trace } from '../data/contract.js';
 import { may } from '../data/login.js';
 import { go, link } from '../data/place.js';
+import { useAnswer } from '../data/use-answer.js';
 import { Confirm } from '../pieces/confirm.js';
-import { EventLog } from '../pieces/event-log.js';
+import { EventLog, EventsSince } from '../pieces/event-log.js';
 import { nowMs } from '../pieces/now.js';
 import { State } from '../pieces/state.js';
 import { Title } from '../pieces/title.js';
 import { duration, plural, short } from '../words.js';
 
 const AGAIN_MS = 2000;
+const EVENTS_MAX = 20;
 const BAN_MS = 12 * 3_600_000;
 
 /** Everything about one client, asked for again every two seconds. */
@@ -51,11 +53,12 @@ export function ClientDetail({ id }: { id: string }): JSX.Element {
       </div>
       {isGone && (
         <p>
-          It is not connected and has no session. <a href={link('why', { client: id, does: 'connect' })}>Ask why</a>.
+          {error.message} <a href={link('why', { client: id, does: 'connect' })}>Ask why</a>.
         </p>
       )}
       {error && !isGone && <p class="lost-t">{error.message}</p>}
       {client && !isGone && <Known client={client} />}
+      <ClientEvents id={id} />
     </>
   );
 }
@@ -75,13 +78,25 @@ function Known({ client }: { client: Client }): JSX.Element {
       <Facts client={client} />
       {may('operate') && <Actions client={client} />}
       <Subscriptions client={client} />
-      <section>
-        <h2>What happened</h2>
-        {client.events.length > 0 ? <EventLog events={client.events} /> : <p class="dim">Nothing.</p>}
-      </section>
     </>
   );
 }
+
+/** Also of a client that is gone: its events say why. */
+function ClientEvents({ id }: { id: string }): JSX.Element | null {
+  const { answer } = useAnswer<Events>(`/events${search({ client: id, limit: EVENTS_MAX })}`, AGAIN_MS);
+  if (!answer) return null;
+  return (
+    <section>
+      <h2>What happened</h2>
+      <EventLog events={answer.items} />
+      {!answer.next && <EventsSince events={answer} />}
+    </section>
+  );
+}
+
+const rateText = (rate: number | undefined): string | undefined =>
+  rate === undefined ? undefined : rate === 0 ? 'nothing at the moment' : `${short(rate)} a second`;
 
 function Facts({ client }: { client: Client }): JSX.Element {
   const { state, node, sinceMs, user, address, mqtt, keepAliveS, will, waiting, oldestMs, sessionEndsS } = client;
@@ -95,8 +110,8 @@ function Facts({ client }: { client: Client }): JSX.Element {
       mqtt &&
         `MQTT ${mqtt}${keepAliveS === undefined ? '' : keepAliveS ? `, keep alive ${keepAliveS} s` : ', no keep alive'}`,
     ],
-    ['Publishes', client.in === undefined ? undefined : `${short(client.in)} a second`],
-    ['Gets', client.out === undefined ? undefined : `${short(client.out)} a second`],
+    ['Publishes', rateText(client.in)],
+    ['Gets', rateText(client.out)],
     [
       'Waiting',
       waiting
@@ -172,7 +187,7 @@ function Subscriptions({ client: { subscriptions } }: { client: Client }): JSX.E
     <section>
       <h2>Subscriptions</h2>
       {subscriptions.length === 0 ? (
-        <p class="dim">None. It only publishes.</p>
+        <p class="dim">None.</p>
       ) : (
         <table>
           <tbody>

@@ -4,14 +4,13 @@ import { get } from '../data/api.js';
 import type { ClientRow, ClientState, Clients as ClientsAnswer, Overview } from '../data/contract.js';
 import { want } from '../data/live.js';
 import { overview } from '../data/overview.js';
-import { go, link, place } from '../data/place.js';
+import { choice, go, link, place, searched } from '../data/place.js';
 import { closest } from '../pieces/closest.js';
 import { Name } from '../pieces/name.js';
 import { Picks } from '../pieces/picks.js';
 import { Problems } from '../pieces/problems.js';
 import { State } from '../pieces/state.js';
 import { useWindow } from '../pieces/window.js';
-import { searched } from '../shell/search.js';
 import { plural, short, whole } from '../words.js';
 import { ClientDetail } from './client-detail.js';
 import { FirstSteps } from './overview.js';
@@ -32,25 +31,26 @@ const AGAIN_MS = 3000;
 
 export function Clients(): JSX.Element {
   const id = place.value.query.get('id') ?? undefined;
-  const [shown, show] = useState<Shown>('all');
-  const [sorted, sort] = useState<Sorted>('id');
-  const matching = searched.value.trim();
+  const [shown, show] = choice<Shown>('show', ['all', 'away', 'losing']);
+  const [sorted, sort] = choice<Sorted>('sort', ['id', 'in', 'out', 'waiting']);
+  const matching = searched().trim();
   useEffect(() => want({ parts: [] }), []);
   const list = useClients({ matching, shown, sorted });
   const state = overview.value;
-  if (state && !state.now.clients && !state.away && id === undefined && matching === '')
+  if (state && !state.now.clients && !state.away && state.missing.length === 0 && id === undefined && matching === '')
     return <NoClient state={state} />;
   return (
     <>
       <Problems />
+      <h1 class="unseen">Clients</h1>
       <div class={`split wide${id === undefined ? '' : ' open'}`}>
         <div class="list">
           <div class="tools">
             <Picks label="Show" choices={SHOWN} chosen={shown} onPick={show} />
             <p class="push count">
               {matching || shown !== 'all'
-                ? `${plural(list.total, 'client')} found`
-                : `${whole(state?.now.clients ?? 0)} connected, ${whole(state?.away ?? 0)} away`}
+                ? list.isAsked && `${plural(list.total, 'client')} found`
+                : state && `${whole(state.now.clients ?? 0)} connected, ${whole(state.away)} away`}
               {list.missing.length > 0 && `, without node ${list.missing.map(({ node }) => node).join(', ')}`}
             </p>
             <a href={link('events')}>Events</a>
@@ -119,16 +119,23 @@ function useClients({ matching, shown, sorted }: Wanted): List {
   return { ...answer, isAsked, more, ...(error && { error }) };
 }
 
-const COLUMNS: readonly { name: string; sort?: Sorted; classes: string }[] = [
-  { name: 'Client', sort: 'id', classes: '' },
-  { name: 'State', classes: '' },
-  { name: 'User', classes: 'c3' },
-  { name: 'Address', classes: 'c3' },
-  { name: 'Node', classes: 'c2 num' },
-  { name: 'Publishes /s', sort: 'in', classes: 'c3 num' },
-  { name: 'Gets /s', sort: 'out', classes: 'c2 num' },
-  { name: 'Waiting', sort: 'waiting', classes: 'num' },
+const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
+  { name: 'Client', sort: 'id' },
+  { name: 'State' },
+  { name: 'User' },
+  { name: 'Address' },
+  { name: 'Node' },
+  { name: 'Publishes /s', sort: 'in' },
+  { name: 'Gets /s', sort: 'out' },
+  { name: 'Waiting', sort: 'waiting' },
 ];
+
+/** The classes of the columns. A narrow list hides `c3`, then `c2`, and never the column that it is sorted by. */
+function classesFor(sorted: Sorted): readonly string[] {
+  const shown = sorted === 'id' ? 'waiting' : sorted;
+  const number = (column: Sorted, hidden: string): string => (column === shown ? 'num' : `num ${hidden}`);
+  return ['', '', 'c3', 'c3', 'num c3', number('in', 'c3'), number('out', 'c2'), number('waiting', 'c2')];
+}
 
 interface ClientTableProps {
   readonly list: List;
@@ -140,6 +147,7 @@ interface ClientTableProps {
 function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const { items, total } = list;
+  const classes = classesFor(sorted);
   const { from, to, focus } = useWindow(box, items.length, ROW);
   // `more` is new with each answer.
   useEffect(() => {
@@ -159,11 +167,11 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
       <table class="clients" aria-rowcount={total}>
         <thead>
           <tr>
-            {COLUMNS.map(({ name, sort, classes }) => (
+            {COLUMNS.map(({ name, sort }, column) => (
               <th
                 key={name}
                 scope="col"
-                class={classes}
+                class={classes[column]}
                 aria-sort={sort && sort === sorted ? (sort === 'id' ? 'ascending' : 'descending') : undefined}
               >
                 {sort ? (
@@ -180,7 +188,13 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
         <tbody>
           <Gap rows={from} />
           {items.slice(from, to).map((client, offset) => (
-            <Row key={client.id} client={client} index={from + offset} isChosen={client.id === chosen} />
+            <Row
+              key={client.id}
+              client={client}
+              classes={classes}
+              index={from + offset}
+              isChosen={client.id === chosen}
+            />
           ))}
           <Gap rows={items.length - to} />
         </tbody>
@@ -189,7 +203,7 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
         <p class="tools">and {whole(total - items.length)} more: search for an id, a user or an address</p>
       )}
       {list.isAsked && items.length === 0 && (
-        <p class="tools">No client has this in its id, user or address. Clients who never connected are not listed.</p>
+        <p class="tools">No client matches. Only clients that are connected or have a session are listed.</p>
       )}
       {list.error && <p class="tools lost-t">{list.error}</p>}
     </div>
@@ -205,7 +219,14 @@ function Gap({ rows }: { rows: number }): JSX.Element | null {
   );
 }
 
-function Row({ client, index, isChosen }: { client: ClientRow; index: number; isChosen: boolean }): JSX.Element {
+interface RowProps {
+  readonly client: ClientRow;
+  readonly classes: readonly string[];
+  readonly index: number;
+  readonly isChosen: boolean;
+}
+
+function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
   const { id, node, user, address, waiting } = client;
   return (
     <tr data-row={index} class={isChosen ? 'on' : ''} onClick={() => go('clients', { id })}>
@@ -218,18 +239,18 @@ function Row({ client, index, isChosen }: { client: ClientRow; index: number; is
         {/* Another column says how many messages wait. */}
         <State client={client.state === 'away' ? { ...client, say: 'away' } : client} />
       </td>
-      <td class="c3">{user}</td>
-      <td class="c3" title={address}>
+      <td class={classes[2]}>{user}</td>
+      <td class={classes[3]} title={address}>
         {address ?? '–'}
       </td>
-      <td class="num c2">{node}</td>
-      <td class="num c3">
+      <td class={classes[4]}>{node}</td>
+      <td class={classes[5]}>
         <Rate value={client.in} />
       </td>
-      <td class="num c2">
+      <td class={classes[6]}>
         <Rate value={client.out} />
       </td>
-      <td class="num">{waiting ? whole(waiting) : ''}</td>
+      <td class={classes[7]}>{waiting ? whole(waiting) : ''}</td>
     </tr>
   );
 }
@@ -243,7 +264,7 @@ function NoClient({ state }: { state: Overview }): JSX.Element {
     <>
       <Problems />
       <div class="first">
-        <h1>No client yet</h1>
+        <h1>No client is connected</h1>
         <FirstSteps state={state} />
       </div>
     </>

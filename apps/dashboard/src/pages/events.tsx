@@ -3,8 +3,9 @@ import { useEffect, useState } from 'preact/hooks';
 import { get } from '../data/api.js';
 import type { ApiEvent, EventKind, Events as EventsAnswer } from '../data/contract.js';
 import { recentEvents } from '../data/events.js';
-import { want } from '../data/live.js';
-import { link } from '../data/place.js';
+import { outage, want } from '../data/live.js';
+import { choice, link } from '../data/place.js';
+import { EventsSince } from '../pieces/event-log.js';
 import { Name } from '../pieces/name.js';
 import { Picks } from '../pieces/picks.js';
 import { Problems } from '../pieces/problems.js';
@@ -23,20 +24,25 @@ const KINDS: readonly (readonly [Kind, string])[] = [
 const PORTION = 100;
 
 export function Events(): JSX.Element {
-  const [kind, setKind] = useState<Kind>('all');
+  const [kind, setKind] = choice<Kind>('show', ['all', ...KINDS.map(([value]) => value)]);
   const [answer, setAnswer] = useState<EventsAnswer>();
   const [error, setError] = useState<string>();
-  const newest = recentEvents.value[0]?.id;
+  const newest = recentEvents.value?.[0]?.id;
+  const isDown = outage.value !== undefined;
   useEffect(() => want({ parts: ['events'] }), []);
-  // A new event is a reason to ask again.
+  // A new event, or the end of an outage, is a reason to ask again.
   useEffect(() => {
     const abort = new AbortController();
     const query = { limit: PORTION, ...(kind !== 'all' && { kind }) };
-    get<EventsAnswer>('/events', query, abort.signal).then(setAnswer, (failed) => {
+    const show = (answered: EventsAnswer): void => {
+      setAnswer(answered);
+      setError(undefined);
+    };
+    get<EventsAnswer>('/events', query, abort.signal).then(show, (failed) => {
       if (!abort.signal.aborted) setError(failed.message);
     });
     return () => abort.abort();
-  }, [kind, newest]);
+  }, [kind, newest, isDown]);
   const more = async (): Promise<void> => {
     if (!answer?.next) return;
     const query = { limit: PORTION, after: answer.next, ...(kind !== 'all' && { kind }) };
@@ -52,34 +58,20 @@ export function Events(): JSX.Element {
       </div>
       <Picks label="Kind" choices={KINDS} chosen={kind} onPick={setKind} />
       {error && <p class="lost-t">{error}</p>}
-      {answer && (answer.items.length > 0 ? <EventTable events={answer.items} /> : <Nothing kind={kind} />)}
-      {answer?.missing.map(({ node }) => (
-        <p key={node} class="row after">
-          Node {node} does not respond: its events are missing here.
-        </p>
-      ))}
-      {answer?.begins?.map(({ node, atMs }) => (
-        <p key={node} class="row after">
-          Node {node} started at {clockSeconds(atMs)}: its earlier events are not known.
-        </p>
-      ))}
-      <p class="row after">
+      {answer && answer.items.length > 0 && <EventTable events={answer.items} />}
+      <div class="row after">
         {answer?.next && (
           <button type="button" onClick={more}>
             Older events
           </button>
         )}
-        <span class="dim">Each node keeps its last 20,000 events, until it is restarted.</span>
-      </p>
+        {answer && <EventsSince events={answer} />}
+      </div>
     </>
   );
 }
 
-const Nothing = ({ kind }: { kind: string }): JSX.Element => (
-  <p class="row after">{kind === 'all' ? 'Nothing has happened yet: no client has come.' : 'Nothing of this kind.'}</p>
-);
-
-function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Element {
+export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Element {
   return (
     <table class="stack brief">
       <thead>

@@ -1,5 +1,6 @@
 import type { JSX, TargetedPointerEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { clientOptions } from '../data/client-options.js';
 import type { ApiEvent, Figures, Overview as State } from '../data/contract.js';
 import { garden, startGarden, stopGarden } from '../data/demo-garden.js';
 import { recentEvents } from '../data/events.js';
@@ -23,10 +24,14 @@ import { clockTime, plural, short, whole } from '../words.js';
 export function Overview(): JSX.Element {
   const state = overview.value;
   const isGarden = garden.value.isRunning;
-  useEffect(() => want({ parts: ['events', 'flow'], filter: isGarden ? 'demo/#' : '#' }), [isGarden]);
+  useEffect(() => {
+    flow.value = undefined; // it is that of another page, or old
+    want({ parts: ['events', 'flow'], filter: isGarden ? 'demo/#' : '#', group: true });
+  }, [isGarden]);
   if (!state) return <Problems />;
-  const isQuiet = !isGarden && !state.now.clients && !state.away && !state.now.in;
-  return isQuiet ? <FirstMinute state={state} /> : <Busy state={state} />;
+  const wasUsed = [...state.history.points, state.now].some((point) => point.clients || point.in);
+  const isUnused = !isGarden && !wasUsed && !state.away && state.missing.length === 0;
+  return isUnused ? <FirstMinute state={state} /> : <Busy state={state} />;
 }
 
 /** What somebody sees who has just started a broker. */
@@ -35,7 +40,7 @@ function FirstMinute({ state }: { state: State }): JSX.Element {
     <>
       <Problems all />
       <div class="first">
-        <h1>The broker runs. Nobody has connected yet.</h1>
+        <h1>{state.nodes.some(({ isReady }) => isReady) && 'The broker runs. '}No client is connected.</h1>
         <FirstSteps state={state} />
         <h2>What you will see here</h2>
         <FlowPicture flow={EXAMPLE} label="An example: who publishes and who receives" />
@@ -46,23 +51,30 @@ function FirstMinute({ state }: { state: State }): JSX.Element {
 
 /** Where clients connect, and two ways to see something at once. */
 export function FirstSteps({ state: { mqtt, anonymous } }: { state: State }): JSX.Element {
+  const [url] = mqtt;
+  if (url === undefined) return <p>This node takes no clients now. The dashboard of a broker shows its address.</p>;
   return (
     <>
       <p>
-        Clients connect to <code>{mqtt[0]}</code>. Who may connect: {anonymous}.
+        Clients connect to <code>{url}</code>. Who may connect: {anonymous}.
       </p>
       <div class="two">
         <div>
           <h2>Send the first message</h2>
-          <p>Wait for it in one terminal, send it from another.</p>
-          <Command text="npx mqtt sub -t 'hello/#' -v" />
-          <Command text="npx mqtt pub -t hello/world -m 'it works'" />
+          <p>Wait for it in one terminal, send it from another{whereToType(url)}.</p>
+          <Command text={`npx mqtt sub ${clientOptions(url)} -t 'hello/#' -v`} />
+          <Command text={`npx mqtt pub ${clientOptions(url)} -t hello/world -m 'it works'`} />
         </div>
         <GardenOffer />
       </div>
     </>
   );
 }
+
+const LOOPBACK = /^\w+:\/\/(127\.|localhost\b|\[::1\])/;
+
+const whereToType = (url: string): string =>
+  LOOPBACK.test(url) && !LOOPBACK.test(location.href) ? ', on the machine of the server' : '';
 
 export function GardenOffer(): JSX.Element | null {
   if (!may('operate')) return null;
@@ -97,24 +109,14 @@ function Busy({ state }: { state: State }): JSX.Element {
         {hasFlow ? (
           <FlowPicture flow={pictureOf(shown)} label="Who publishes and who receives" />
         ) : (
-          <>
-            <p>
-              {state.now.clients === 1 ? '1 client is' : `${plural(state.now.clients ?? 0, 'client')} are`} connected.
-              Nobody publishes now. <a href={link('topics')}>Publish a message</a> to see who gets it
-              {may('operate') && (
-                <>
-                  , or{' '}
-                  <button type="button" class="plain" onClick={startGarden}>
-                    start a demo garden
-                  </button>
-                </>
-              )}
-              .
-            </p>
-            <FlowPicture flow={EXAMPLE} label="An example: who publishes and who receives" />
-          </>
+          <NoFlow state={state} />
         )}
-        {isGarden && <GardenGuide />}
+        {isGarden && state.mqtt[0] && <GardenGuide url={state.mqtt[0]} />}
+        {hasFlow && !isGarden && shown.topics.every(({ path }) => path === 'demo') && may('operate') && (
+          <button type="button" class="plain" onClick={startGarden}>
+            Start the demo garden
+          </button>
+        )}
       </section>
       <div class="two">
         <NodesInShort state={state} />
@@ -124,11 +126,39 @@ function Busy({ state }: { state: State }): JSX.Element {
   );
 }
 
-function GardenGuide(): JSX.Element {
+/** The nodes find out who publishes only while somebody looks, so an empty flow alone proves nothing. */
+function NoFlow({ state: { now } }: { state: State }): JSX.Element {
+  if (flow.value === undefined || now.in !== 0 || garden.value.isRunning)
+    return <p class="dim pending">Waiting for the next messages, to see who publishes them …</p>;
+  return (
+    <>
+      <p>
+        {now.clients === 1 ? '1 client is' : `${plural(now.clients ?? 0, 'client')} are`} connected. Nobody publishes
+        now.{' '}
+        {may('operate') && (
+          <>
+            <a href={link('topics')}>Publish a message</a> to see who gets it, or{' '}
+            <button type="button" class="plain" onClick={startGarden}>
+              start the demo garden
+            </button>
+            .{' '}
+          </>
+        )}
+        The picture below is an example.
+      </p>
+      <FlowPicture flow={EXAMPLE} label="An example: who publishes and who receives" />
+    </>
+  );
+}
+
+function GardenGuide({ url }: { url: string }): JSX.Element {
   return (
     <div class="first">
-      <p>Receive the garden yourself, and watch your line appear. Stop your program: what it misses waits for it.</p>
-      <Command text="npx mqtt sub -t 'demo/#' -v -q 1 -i my-program --no-clean" />
+      <p>
+        Receive the garden yourself{whereToType(url)}, and watch your line appear. Stop your program: what it misses
+        waits for it.
+      </p>
+      <Command text={`npx mqtt sub ${clientOptions(url)} -t 'demo/#' -v -q 1 -i my-program --no-clean`} />
       <div class="row after">
         <button type="button" onClick={() => stopGarden()}>
           End the demo garden
@@ -288,7 +318,7 @@ function NodesInShort({ state }: { state: State }): JSX.Element {
   );
 }
 
-function WhatHappened({ events }: { events: readonly ApiEvent[] }): JSX.Element {
+function WhatHappened({ events }: { events: readonly ApiEvent[] | undefined }): JSX.Element {
   return (
     <section>
       <div class="title">
@@ -297,8 +327,8 @@ function WhatHappened({ events }: { events: readonly ApiEvent[] }): JSX.Element 
           All events
         </a>
       </div>
-      <EventLog events={events.slice(0, 6)} />
-      {events.length === 0 && <p class="dim">Nothing yet.</p>}
+      <EventLog events={events?.slice(0, 6) ?? []} />
+      {events?.length === 0 && <p class="dim">No events since the nodes started.</p>}
     </section>
   );
 }

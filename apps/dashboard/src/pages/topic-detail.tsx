@@ -1,23 +1,25 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Payload, Topic, TopicMessage, TopicRow } from '../data/contract.js';
-import { BETWEEN_NAMES, changed, type Field, fieldsOf } from '../data/fields.js';
+import type { Topic, TopicMessage, TopicRow } from '../data/contract.js';
+import { BETWEEN_NAMES, changed, FIELDS_MAX, type Field, fieldsOf, isJson } from '../data/fields.js';
 import { flow, pictureOf } from '../data/flow.js';
 import { listen } from '../data/live.js';
 import { may } from '../data/login.js';
-import { link } from '../data/place.js';
+import { byInterest, unitOf } from '../data/measurements.js';
+import { link, place, refine } from '../data/place.js';
+import { varies } from '../data/topic-tree.js';
 import type { Point } from '../pieces/chart.js';
 import { FlowKey, FlowPicture } from '../pieces/flow-picture.js';
 import { KeptCharts } from '../pieces/kept-charts.js';
-import { Name } from '../pieces/name.js';
 import { nowMs } from '../pieces/now.js';
 import { NumberChart } from '../pieces/number-chart.js';
+import { PayloadActions, PayloadView } from '../pieces/payload-view.js';
 import { PublishForm } from '../pieces/publish-form.js';
 import { Retained } from '../pieces/retained.js';
 import { Spark } from '../pieces/spark.js';
 import { Title } from '../pieces/title.js';
-import { ago, bytes, clockSeconds, plural, short } from '../words.js';
+import { ago, bytes, clockSeconds, plural, short, shortened } from '../words.js';
 
 const SPAN_MS = 180_000;
 const MESSAGES_MAX = 2000;
@@ -26,11 +28,14 @@ const MESSAGES_SHOWN = 12;
 /** The topic in sight: what the broker knows of it, and its messages since it was opened, the newest first. */
 const topic = signal<Topic | undefined>();
 const messages = signal<readonly TopicMessage[]>([]);
+/** Messages that came too fast for the live stream. */
+const skipped = signal(0);
 listen({
   topic: (now) => {
     topic.value = now;
   },
-  messages: ({ items }) => {
+  messages: ({ items, more }) => {
+    skipped.value += more;
     const oldest = Date.now() - SPAN_MS;
     messages.value = [...items.toReversed(), ...messages.value]
       .filter((message) => message.atMs > oldest)
@@ -42,7 +47,7 @@ interface TopicDetailProps {
   readonly name: string;
   readonly row: TopicRow | undefined;
   /** What the tree has of the numbers of this topic: the chart begins with them. */
-  readonly readings: readonly Point[];
+  readonly readings: (field: string) => readonly Point[];
 }
 
 /** One topic or branch: its value, its chart, who publishes and receives it, its messages. */
@@ -51,10 +56,11 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
   useEffect(() => {
     topic.value = undefined;
     messages.value = [];
+    skipped.value = 0;
     flow.value = undefined;
   }, []);
   const known = topic.value?.name === name ? topic.value : undefined;
-  const last = known?.last ?? known?.retained;
+  const last = known && newestOf(known);
   const picture = flow.value;
   const isBranch = row?.isBranch ?? false;
   return (
@@ -75,11 +81,16 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
           </a>
         </div>
       </div>
-      {isPublishing && <PublishForm topic={isBranch && !last ? `${name}/` : name} text={last?.payload.text ?? ''} />}
+      {isPublishing && (
+        <PublishForm
+          topic={isBranch && !last ? `${name}/` : name}
+          text={last?.payload.isCut ? '' : (last?.payload.text ?? '')}
+        />
+      )}
       {last ? (
         <Value topicName={name} message={last} isRetained={known?.retained !== undefined} readings={readings} />
       ) : (
-        <Silent row={row} />
+        <Silent row={row} isKnown={known !== undefined} />
       )}
       <KeptCharts besides={name} />
       <div class="beside">
@@ -92,11 +103,17 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
             <FlowPicture flow={pictureOf(picture)} label={`Who publishes and who receives ${name}`} />
           </section>
         )}
-        {messages.value.length > 0 && <Messages items={messages.value} />}
-        <Retained filter={isBranch ? `${name}/#` : name} />
+        {messages.value.length > 0 && <Messages items={messages.value} skipped={skipped.value} />}
+        {may('read') && <Retained filter={isBranch ? `${name}/#` : name} />}
       </div>
     </>
   );
+}
+
+/** The node may have only the beginning of the last message, and all of it as the retained one. */
+function newestOf({ last, retained }: Topic): TopicMessage | undefined {
+  const isSame = last?.isRetained && last.payload.bytes === retained?.payload.bytes;
+  return isSame && last.payload.isCut ? { ...last, payload: retained.payload } : (last ?? retained);
 }
 
 function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): JSX.Element {
@@ -123,7 +140,8 @@ function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): J
 }
 
 /** A branch without a message of its own, or a topic that nobody has published since the nodes count. */
-function Silent({ row }: { row: TopicRow | undefined }): JSX.Element {
+function Silent({ row, isKnown }: { row: TopicRow | undefined; isKnown: boolean }): JSX.Element | null {
+  if (!row && !isKnown) return null;
   if (!row) return <p>Nobody has published this topic since the page was opened, and nothing of it is retained.</p>;
   return (
     <div class="value">
@@ -141,20 +159,20 @@ interface ValueProps {
   readonly topicName: string;
   readonly message: TopicMessage;
   readonly isRetained: boolean;
-  readonly readings: readonly Point[];
+  readonly readings: (field: string) => readonly Point[];
 }
 
 function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.Element {
-  const [chosen, choose] = useState<string>();
-  const fields = fieldsOf(message.payload);
-  const numbers = fields.filter((field) => typeof field.value === 'number');
-  const field = numbers.find((one) => one.path === chosen) ?? numbers[0];
-  const points = field ? pointsOf(field.path, readings) : [];
-  const isSingle = fields.length === 1 && fields[0]?.path === '';
+  const { payload } = message;
+  const fields = fieldsOf(payload);
+  const isChanging = (path: string): boolean => varies([...readings(path), ...pointsOf(path)]);
+  const numbers = byInterest(fields, isChanging).filter(({ value }) => value !== undefined);
+  const field = numbers.find(({ path }) => path === place.value.query.get('field')) ?? numbers[0];
+  const single = isJson(payload) ? undefined : fields[0];
   return (
     <>
       <div class="value">
-        {isSingle && <strong>{String(fields[0]?.value)}</strong>}
+        {single && <strong class={single.text.length > 12 ? 'many' : ''}>{single.text}</strong>}
         <p>
           {ago(message.atMs, nowMs.value)}
           {message.publisher && (
@@ -162,47 +180,57 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
               {' '}
               by{' '}
               <a href={link('clients', { id: message.publisher })}>
-                <Name text={message.publisher} />
+                <bdi>{shortened(message.publisher, 100)}</bdi>
               </a>
             </>
           )}
           <br />
           QoS {message.qos}
-          {isRetained && ', retained'}, {bytes(message.payload.bytes)}
+          {isRetained && ', retained'}, {bytes(payload.bytes)}
         </p>
+        <PayloadActions payload={payload} topic={topicName} />
       </div>
-      {!isSingle && fields.length > 0 && <Fields fields={fields} chosen={field?.path} onChoose={choose} />}
-      {fields.length === 0 && <Raw payload={message.payload} />}
+      {fields.length === 0 && <PayloadView payload={payload} />}
+      {!single && fields.length > 0 && (
+        <>
+          <Fields topicName={topicName} fields={fields} chosen={field?.path} />
+          <details class="astable">
+            <summary>
+              {fields.length < FIELDS_MAX ? 'As JSON' : `These are the first ${FIELDS_MAX} fields. All of it as JSON`}
+            </summary>
+            <PayloadView payload={payload} />
+          </details>
+        </>
+      )}
       {field && (
         <NumberChart
           key={field.path}
           chart={{ topic: topicName, field: field.path === '' ? [] : field.path.split(BETWEEN_NAMES) }}
-          live={points}
+          earlier={readings(field.path)}
+          live={pointsOf(field.path)}
         />
       )}
     </>
   );
 }
 
-/** The numbers of a field in the messages that came since the topic was opened, behind those that the tree has. */
-function pointsOf(path: string, readings: readonly Point[] = []): Point[] {
-  const points = messages.value
+/** The numbers of a field in the messages that came since the topic was opened. */
+function pointsOf(path: string): Point[] {
+  return messages.value
     .flatMap(({ atMs, payload }) => {
       const value = fieldsOf(payload).find((field) => field.path === path)?.value;
-      return typeof value === 'number' ? [{ timeMs: atMs, value }] : [];
+      return value === undefined ? [] : [{ timeMs: atMs, value }];
     })
     .reverse();
-  const begunMs = points[0]?.timeMs ?? Number.POSITIVE_INFINITY;
-  return [...(path === '' ? readings.filter((reading) => reading.timeMs < begunMs) : []), ...points];
 }
 
 interface FieldsProps {
+  readonly topicName: string;
   readonly fields: readonly Field[];
   readonly chosen: string | undefined;
-  readonly onChoose: (path: string) => void;
 }
 
-function Fields({ fields, chosen, onChoose }: FieldsProps): JSX.Element {
+function Fields({ topicName, fields, chosen }: FieldsProps): JSX.Element {
   return (
     <table class="fields">
       <thead>
@@ -217,20 +245,28 @@ function Fields({ fields, chosen, onChoose }: FieldsProps): JSX.Element {
         </tr>
       </thead>
       <tbody>
-        {fields.map(({ path, value }) => (
-          <tr key={path}>
+        {fields.map((field) => (
+          <tr key={field.path}>
             <td>
-              {typeof value === 'number' ? (
-                <button type="button" aria-pressed={path === chosen} onClick={() => onChoose(path)}>
-                  {path}
-                </button>
+              {field.value === undefined ? (
+                field.path
               ) : (
-                path
+                <button
+                  type="button"
+                  aria-pressed={field.path === chosen}
+                  onClick={() => refine({ field: field.path })}
+                >
+                  {field.path}
+                </button>
               )}
             </td>
-            <td class="num">{String(value)}</td>
             <td class="num">
-              {typeof value === 'number' && <Spark values={pointsOf(path).map((point) => point.value)} width={90} />}
+              <bdi>{shortened(field.text, 200)}</bdi> <span class="dim">{unitOf(field, topicName, fields)}</span>
+            </td>
+            <td class="num">
+              {field.value !== undefined && (
+                <Spark values={pointsOf(field.path).map(({ value }) => value)} width={90} />
+              )}
             </td>
           </tr>
         ))}
@@ -239,23 +275,16 @@ function Fields({ fields, chosen, onChoose }: FieldsProps): JSX.Element {
   );
 }
 
-function Raw({ payload }: { payload: Payload }): JSX.Element {
-  return (
-    <>
-      <pre dir="auto">{payload.text ?? payload.hex}</pre>
-      {payload.isCut && <p class="dim">Only the beginning is shown: it has {bytes(payload.bytes)}.</p>}
-      {payload.hex !== undefined && <p class="dim">These bytes are no text, so they are shown in hexadecimal.</p>}
-    </>
-  );
-}
-
-function Messages({ items }: { items: readonly TopicMessage[] }): JSX.Element {
+function Messages({ items, skipped }: { items: readonly TopicMessage[]; skipped: number }): JSX.Element {
+  // A plain value changes as a whole, which an underline would not tell better than the value does.
+  const isCompared = items[0] !== undefined && isJson(items[0].payload);
   return (
     <section>
       <div class="title">
         <h2>Messages</h2>
-        <span class="dim push">what changed is underlined</span>
+        {isCompared && <span class="dim push">what changed is underlined</span>}
       </div>
+      {skipped > 0 && <p class="dim">{plural(skipped, 'message')} came too fast for this list and for the chart.</p>}
       <table class="msgs">
         <tbody>
           {items.slice(0, MESSAGES_SHOWN).map((message, index) => (
@@ -264,8 +293,8 @@ function Messages({ items }: { items: readonly TopicMessage[] }): JSX.Element {
                 {clockSeconds(message.atMs)}.{Math.floor((message.atMs % 1000) / 100)}
               </td>
               <td>
-                {changed(message.payload, items[index + 1]?.payload).map((part, place) => (
-                  <span key={place}>{part.isNew ? <mark>{part.text}</mark> : part.text}</span>
+                {changed(message.payload, isCompared ? items[index + 1]?.payload : undefined).map((part, position) => (
+                  <span key={position}>{part.isNew ? <mark>{part.text}</mark> : part.text}</span>
                 ))}
               </td>
             </tr>

@@ -1,13 +1,15 @@
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { Payload } from '../data/contract.js';
+import type { TopicRow } from '../data/contract.js';
+import type { Field } from '../data/fields.js';
+import { summaryOf } from '../data/measurements.js';
 import { go } from '../data/place.js';
-import { type Line, type MoreLine, numberOf, parentOf, type TopicTree } from '../data/topic-tree.js';
+import { type Line, type MoreLine, parentOf, type TopicTree } from '../data/topic-tree.js';
 import { closest } from '../pieces/closest.js';
 import { Name } from '../pieces/name.js';
 import { Spark } from '../pieces/spark.js';
 import { forFingers, scrollToRow, useWindow } from '../pieces/window.js';
-import { plural, short, whole } from '../words.js';
+import { bytes, plural, short, whole } from '../words.js';
 
 const ROW = forFingers ? 40 : 28;
 const PAGE = 15;
@@ -75,7 +77,7 @@ export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProp
                 key={line.row.path}
                 line={line}
                 index={from + offset}
-                readings={tree.readings(line.row.path).map((reading) => reading.value)}
+                tree={tree}
                 isOpen={open.has(line.row.path)}
                 isChosen={line.row.path === chosen}
                 isTabbed={from + offset === tabbed}
@@ -95,7 +97,7 @@ export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProp
 interface LeafProps {
   readonly line: Line;
   readonly index: number;
-  readonly readings: readonly number[];
+  readonly tree: TopicTree;
   readonly isOpen: boolean;
   readonly isChosen: boolean;
   readonly isTabbed: boolean;
@@ -103,8 +105,11 @@ interface LeafProps {
   readonly onPress: (event: KeyboardEvent, line: Line, index: number) => void;
 }
 
-function Leaf({ line, index, readings, isOpen, isChosen, isTabbed, onOpen, onPress }: LeafProps): JSX.Element {
+function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }: LeafProps): JSX.Element {
   const { row, name, level } = line;
+  const fields = tree.fields(row);
+  const isNumber = !row.isBranch && fields[0]?.path === '' && fields[0].value !== undefined;
+  const value = inShort(row, fields);
   const click = (event: MouseEvent): void => {
     const isArrow = closest(event, 'i') !== null;
     const isToggled = row.isBranch && (isArrow || isChosen);
@@ -123,17 +128,18 @@ function Leaf({ line, index, readings, isOpen, isChosen, isTabbed, onOpen, onPre
       onClick={click}
       onKeyDown={(event) => onPress(event, line, index)}
     >
-      <span class="n" style={{ paddingLeft: `${(level - 1) * 16}px` }}>
+      <span class="n" style={{ paddingLeft: `${indentOf(level)}px` }}>
+        {level > INDENTED_MAX && <small title={`Level ${level}`}>{level}</small>}
         <i class={row.isBranch ? '' : 'none'} />
         <Name text={name === '' ? '(no name)' : name} />
       </span>
-      {!row.isBranch && <Spark values={numberOf(row.value) === undefined ? [] : readings} />}
+      {isNumber && <Spark values={tree.readings(row.path).map((reading) => reading.value)} />}
       {row.isBranch && !row.value ? (
         <span class="v dim">{plural(row.topics, 'topic')}</span>
       ) : (
         // A new element for each message, so that the new value is blue for a moment.
-        <span class="v new" key={row.atMs}>
-          {inShort(row.value)}
+        <span class="v new" key={row.atMs} title={value}>
+          {value}
         </span>
       )}
       <span class="rt">{short(row.rate)}</span>
@@ -141,27 +147,21 @@ function Leaf({ line, index, readings, isOpen, isChosen, isTabbed, onOpen, onPre
   );
 }
 
-/** A payload in the room of a few characters. */
-function inShort(payload: Payload | undefined): string {
-  if (!payload) return '';
-  if (payload.text === undefined) return plural(payload.bytes, 'byte');
-  if (!/^\s*[[{]/.test(payload.text)) return payload.text;
-  const fields = payload.isCut ? undefined : fieldsOf(payload.text);
-  return fields === undefined ? plural(payload.bytes, 'byte') : plural(fields, 'field');
-}
+/** Deeper levels show their number, or the indent would push the names out of their column. */
+const INDENTED_MAX = 6;
+const indentOf = (level: number): number => (Math.min(level, INDENTED_MAX) - 1) * 16;
 
-function fieldsOf(text: string): number | undefined {
-  try {
-    return Object.keys(JSON.parse(text)).length;
-  } catch {
-    return undefined;
-  }
+/** A payload in the room of a few characters. */
+function inShort({ path, value }: TopicRow, fields: readonly Field[]): string {
+  if (!value) return '';
+  if (fields.some((field) => field.path !== '')) return summaryOf(path, fields);
+  return value.text === undefined || (value.isCut && /^\s*[[{]/.test(value.text)) ? bytes(value.bytes) : value.text;
 }
 
 function More({ line }: { line: MoreLine }): JSX.Element {
   return (
     <div class="leaf more">
-      <span class="n dim" style={{ paddingLeft: `${line.level * 16 + 4}px` }}>
+      <span class="n dim" style={{ paddingLeft: `${indentOf(line.level) + 20}px` }}>
         and {whole(line.more)} more: search for a name
       </span>
     </div>

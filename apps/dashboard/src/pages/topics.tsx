@@ -1,18 +1,19 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
+import { BETWEEN_NAMES, type Field } from '../data/fields.js';
 import { listen, want } from '../data/live.js';
 import { may } from '../data/login.js';
+import { isDiagnostic, unitOf } from '../data/measurements.js';
 import { overview } from '../data/overview.js';
-import { link, place } from '../data/place.js';
-import { foundLines, linesOf, numberOf, parentOf, TopicTree } from '../data/topic-tree.js';
+import { choice, link, place, searched } from '../data/place.js';
+import { foundLines, linesOf, parentOf, TopicTree } from '../data/topic-tree.js';
 import { KeptCharts } from '../pieces/kept-charts.js';
 import { Name } from '../pieces/name.js';
 import { Picks } from '../pieces/picks.js';
 import { Problems } from '../pieces/problems.js';
 import { PublishForm } from '../pieces/publish-form.js';
 import { Spark } from '../pieces/spark.js';
-import { searched } from '../shell/search.js';
 import { plural, short, whole } from '../words.js';
 import { GardenOffer } from './overview.js';
 import { TopicDetail } from './topic-detail.js';
@@ -23,7 +24,7 @@ listen({ topics: (change) => tree.take(change, Date.now()) });
 
 /** The branches that somebody has opened; they stay open while the tab is. */
 const open = signal<ReadonlySet<string>>(new Set());
-const sort = signal<'name' | 'rate'>('name');
+const sorting = () => choice('sort', ['name', 'rate']);
 
 function setOpen(path: string, isOpen: boolean): void {
   const changed = new Set(open.value);
@@ -36,12 +37,18 @@ function setOpen(path: string, isOpen: boolean): void {
 const FIRST_LINES = 24;
 const FIRST_MS = 4000;
 let firstMs: number | undefined;
+let isToggled = false;
 
 /** Opens small branches in the first seconds, so that somebody who comes here sees values and not only names. */
 function openFirst(lines: ReturnType<typeof linesOf>): void {
+  if (isToggled) return;
+  const rows = lines.flatMap((line) => ('row' in line ? [line.row] : []));
+  // A branch that is alone on its level is opened whatever its size: there is nothing else to look at.
+  const last = rows.at(-1);
+  const isChain = lines.every(({ level }, index) => level === index + 1);
+  if (isChain && last?.isBranch && !open.value.has(last.path)) setOpen(last.path, true);
   firstMs ??= Date.now();
   if (Date.now() - firstMs > FIRST_MS) return;
-  const rows = lines.flatMap((line) => ('row' in line ? [line.row] : []));
   const closed = rows.filter(({ path, isBranch }) => isBranch && !open.value.has(path));
   let room = FIRST_LINES - lines.length;
   for (const { path, topics } of closed.sort((one, other) => one.topics - other.topics)) {
@@ -52,9 +59,9 @@ function openFirst(lines: ReturnType<typeof linesOf>): void {
 
 export function Topics(): JSX.Element {
   const name = place.value.query.get('name') ?? undefined;
-  const matching = searched.value.trim() || undefined;
+  const matching = searched().trim() || undefined;
   const branches = open.value;
-  const order = sort.value;
+  const [order] = sorting();
   useEffect(() => {
     if (name !== undefined) openAbove(name);
   }, [name]);
@@ -64,8 +71,9 @@ export function Topics(): JSX.Element {
     const chosen = name === undefined ? {} : { name, filter: tree.row(name)?.isBranch ? `${name}/#` : name };
     want({
       parts:
-        name === undefined ? ['topics'] : may('operate') ? ['topics', 'flow', 'topic', 'messages'] : ['topics', 'flow'],
+        name === undefined ? ['topics'] : may('read') ? ['topics', 'flow', 'topic', 'messages'] : ['topics', 'flow'],
       sort: order,
+      group: true,
       ...(matching ? { matching } : { open: [...branches].slice(0, OPEN_MAX) }),
       ...chosen,
     });
@@ -83,13 +91,14 @@ export function Topics(): JSX.Element {
   return (
     <>
       <Problems />
+      <h1 class="unseen">Topics</h1>
       <div class={`split${name === undefined ? '' : ' open'}`}>
         <TopicList lines={lines} matching={matching} chosen={name} />
         <div class="detail">
           {name === undefined ? (
             <Wall lines={lines} />
           ) : (
-            <TopicDetail key={name} name={name} row={tree.row(name)} readings={tree.readings(name)} />
+            <TopicDetail key={name} name={name} row={tree.row(name)} readings={(field) => tree.readings(name, field)} />
           )}
         </div>
       </div>
@@ -105,6 +114,7 @@ interface TopicListProps {
 }
 
 function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
+  const [order, sort] = sorting();
   return (
     <div class="list">
       <div class="tools">
@@ -114,10 +124,8 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
             ['name', 'By name'],
             ['rate', 'Busiest first'],
           ]}
-          chosen={sort.value}
-          onPick={(picked) => {
-            sort.value = picked;
-          }}
+          chosen={order}
+          onPick={sort}
         />
         <p class="push">{matching ? `${plural(lines.length, 'topic')} found` : <SeenNow />}</p>
       </div>
@@ -143,7 +151,7 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
 
 /** Called when a person opens or closes a branch: from then on no branch opens by itself. */
 function toggle(path: string, isOpen: boolean): void {
-  firstMs = 0;
+  isToggled = true;
   setOpen(path, isOpen);
 }
 
@@ -173,19 +181,16 @@ function SeenNow(): JSX.Element | null {
 }
 
 function NoTopic(): JSX.Element {
-  const clients = overview.value?.now.clients ?? 0;
+  const clients = overview.value?.now.clients;
   return (
     <>
       <Problems />
       <div class="first">
-        <h1>No message yet</h1>
+        <h1>Waiting for a message</h1>
         <p>
-          {clients === 0
-            ? 'Nobody is connected.'
-            : clients === 1
-              ? '1 client is connected and silent.'
-              : `${whole(clients)} clients are connected and silent.`}{' '}
-          A topic exists as soon as somebody publishes to it. {may('operate') && 'The first can come from here.'}
+          Nothing is retained, and other topics appear with their next message.{' '}
+          {clients != null && `${clients === 1 ? '1 client is' : `${whole(clients)} clients are`} connected. `}
+          {may('operate') && 'A message can come from here.'}
         </p>
         <div class="two">
           {may('operate') && (
@@ -201,29 +206,47 @@ function NoTopic(): JSX.Element {
   );
 }
 
-const WALL_MAX = 12;
+const WALL_MAX = 24;
+const WALL_FIELDS_MAX = 3;
 
 /** The numbers of the open branches, as long as no topic is chosen. */
 function Wall({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Element {
-  const numbers = lines.flatMap((line) => ('row' in line && numberOf(line.row.value) !== undefined ? [line.row] : []));
+  const numbers: { path: string; field: Field; unit: string | undefined }[] = [];
+  for (const line of lines) {
+    if (!('row' in line) || numbers.length >= WALL_MAX) continue;
+    const { path } = line.row;
+    const fields = tree.fields(line.row);
+    const measured = fields.filter((field) => field.value !== undefined && !isDiagnostic(field));
+    for (const field of measured.slice(0, WALL_FIELDS_MAX))
+      numbers.push({ path, field, unit: unitOf(field, path, fields) });
+  }
+  const hint =
+    numbers.length === 0 ? 'Open a branch to see its numbers.' : 'Choose one for its chart, and who gets it.';
   return (
     <>
       <KeptCharts />
-      <h1>Numbers in the open branches</h1>
-      <p class="dim">
-        {numbers.length === 0 ? 'Open a branch to see its numbers.' : 'Choose one for its chart, and who gets it.'}
-      </p>
-      <div class="wall">
-        {numbers.slice(0, WALL_MAX).map((row) => (
-          <a class="figure" key={row.path} href={link('topics', { name: row.path })}>
-            <span class="label">
-              <Name text={row.path} />
-            </span>
-            <strong>{row.value?.text}</strong>
-            <Spark values={tree.readings(row.path).map((reading) => reading.value)} width={300} height={40} />
-          </a>
-        ))}
-      </div>
+      <section>
+        <h2>Numbers in the open branches</h2>
+        <p class="dim">{may('read') ? hint : 'Values need the role read.'}</p>
+        <div class="wall">
+          {numbers.slice(0, WALL_MAX).map(({ path, field, unit }) => (
+            <a
+              class="figure"
+              key={`${path}\n${field.path}`}
+              href={link('topics', { name: path, field: field.path || undefined })}
+            >
+              <span class="label">
+                <Name text={path} />
+              </span>
+              <strong title={field.text}>
+                {field.text}
+                <small>{[unit, field.path.split(BETWEEN_NAMES).at(-1)].filter(Boolean).join(' ')}</small>
+              </strong>
+              <Spark values={tree.readings(path, field.path).map((reading) => reading.value)} width={300} height={40} />
+            </a>
+          ))}
+        </div>
+      </section>
     </>
   );
 }

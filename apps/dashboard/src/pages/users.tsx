@@ -1,66 +1,42 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { post, remove } from '../data/api.js';
-import type { Done, User, Users as UsersAnswer } from '../data/contract.js';
+import { get, post, remove } from '../data/api.js';
+import type { Done, Role, User, Users as UsersAnswer } from '../data/contract.js';
+import { login, ROLES } from '../data/login.js';
 import { useAnswer } from '../data/use-answer.js';
 import { ChangeForm, typed } from '../pieces/change-form.js';
 import { Confirm } from '../pieces/confirm.js';
 
-const ROLES = ['none', 'view', 'operate', 'admin'] as const;
+const MAY: Readonly<Record<Role | 'none', string>> = {
+  none: 'MQTT only',
+  view: 'sees no payloads',
+  read: 'sees payloads, changes nothing',
+  operate: 'publishes, disconnects, bans',
+  admin: 'everything',
+};
+
+/** Sends a change, and resolves to what the server says of it. */
+type Change = (work: Promise<Done>) => Promise<string>;
 
 export function Users(): JSX.Element {
   const { answer, error, again } = useAnswer<UsersAnswer>('/users');
-  const add = async (form: FormData): Promise<string> => {
-    const user = { name: typed(form, 'name'), password: form.get('password') || undefined, role: form.get('role') };
-    const { say } = await post<Done>('/users', user);
+  const change: Change = async (work) => {
+    const { say } = await work;
     again();
     return say;
+  };
+  const add = async (form: FormData): Promise<string> => {
+    const name = typed(form, 'name');
+    const { items } = await get<UsersAnswer>('/users');
+    if (items.some((user) => user.name === name))
+      throw new RangeError(`${name} exists already, and was not changed. Use "Set a password…" in that row.`);
+    return await change(post<Done>('/users', { name, password: form.get('password'), role: form.get('role') }));
   };
   return (
     <>
       <p>People and devices that log in with a password. The role says what they may do in this dashboard.</p>
       {error && <p class="lost-t">{error}</p>}
-      <UserTable users={answer?.items ?? []} onChange={again} />
-      {answer?.items.length === 0 && <p class="dim">No user yet.</p>}
-      <section>
-        <h2>Add a user, or set another password</h2>
-        <ChangeForm verb="Save" act={add}>
-          <label>
-            Name
-            <input name="name" autocomplete="off" required />
-          </label>
-          <label>
-            Password
-            <input name="password" type="password" autocomplete="new-password" required />
-          </label>
-          <label>
-            Role
-            <select name="role">
-              {ROLES.map((role) => (
-                <option key={role}>{role}</option>
-              ))}
-            </select>
-          </label>
-        </ChangeForm>
-      </section>
-    </>
-  );
-}
-
-function UserTable({ users, onChange }: { users: readonly User[]; onChange: () => void }): JSX.Element {
-  const change = async (work: Promise<Done>): Promise<string> => {
-    const { say } = await work;
-    onChange();
-    return say;
-  };
-  const [failed, fail] = useState('');
-  const setRole = (name: string, role: string): void => {
-    fail('');
-    change(post<Done>('/users', { name, role })).catch((error: Error) => fail(error.message));
-  };
-  return (
-    <>
-      <table class="stack">
+      <table class="stack users">
         <thead>
           <tr>
             <th scope="col">User</th>
@@ -71,42 +47,90 @@ function UserTable({ users, onChange }: { users: readonly User[]; onChange: () =
           </tr>
         </thead>
         <tbody>
-          {users.map(({ name, role = 'none' }) => (
-            <tr key={name}>
-              <td>
-                <b>
-                  <bdi>{name}</bdi>
-                </b>
-              </td>
-              <td data-t="Role here">
-                <select
-                  class="narrow"
-                  aria-label={`Role of ${name}`}
-                  value={role}
-                  onChange={({ currentTarget }) => setRole(name, currentTarget.value)}
-                >
-                  {ROLES.map((one) => (
-                    <option key={one}>{one}</option>
-                  ))}
-                </select>
-              </td>
-              <td class="num">
-                <Confirm
-                  label="Remove…"
-                  isPlain
-                  question={`${name} cannot log in any more. Clients that are connected as ${name} are disconnected.`}
-                  verb="Remove the user"
-                  act={() => change(remove<Done>('/users', { name }))}
-                  isGrave
-                />
-              </td>
-            </tr>
+          {answer?.items.map((user) => (
+            <UserRow key={user.name} user={user} change={change} />
           ))}
         </tbody>
       </table>
-      <p class="lost-t" role="status">
-        {failed}
-      </p>
+      {answer?.items.length === 0 && <p class="dim">No user yet.</p>}
+      <section>
+        <h2>Add a user</h2>
+        <ChangeForm verb="Save" act={add}>
+          <label>
+            Name
+            <input name="name" autocomplete="off" required />
+          </label>
+          <PasswordField />
+          <RoleField first="none" />
+        </ChangeForm>
+      </section>
     </>
+  );
+}
+
+function UserRow({ user: { name, role }, change }: { user: User; change: Change }): JSX.Element {
+  const set = (field: 'password' | 'role') => (form: FormData) =>
+    change(post<Done>('/users', { name, [field]: form.get(field) }));
+  const own = name === login.value?.name ? ' This is your own name: without the role admin you cannot undo it.' : '';
+  return (
+    <tr>
+      <td>
+        <b>
+          <bdi>{name}</bdi>
+        </b>
+      </td>
+      <td data-t="Role here">{role ?? 'none'}</td>
+      <td>
+        <div class="row">
+          <Confirm
+            label="Set a password…"
+            isPlain
+            question={`${name} gets another password. The role stays.`}
+            more={<PasswordField />}
+            verb="Set the password"
+            act={set('password')}
+          />
+          <Confirm
+            label="Change the role…"
+            isPlain
+            question={`${name} gets another role, at once.${own}`}
+            more={<RoleField first={role ?? 'none'} />}
+            verb="Change the role"
+            act={set('role')}
+          />
+          <Confirm
+            label="Remove…"
+            isPlain
+            question={`${name} cannot log in any more. Clients that are connected as ${name} are disconnected.`}
+            verb="Remove the user"
+            act={() => change(remove<Done>('/users', { name }))}
+            isGrave
+          />
+        </div>
+      </td>
+    </tr>
+  );
+}
+
+const PasswordField = (): JSX.Element => (
+  <label>
+    Password
+    <input name="password" type="password" autocomplete="new-password" required />
+  </label>
+);
+
+function RoleField({ first }: { first: string }): JSX.Element {
+  const [chosen, choose] = useState(first);
+  return (
+    <label>
+      Role
+      <select name="role" value={chosen} onChange={({ currentTarget }) => choose(currentTarget.value)}>
+        {(['none', ...ROLES] as const).map((one) => (
+          <option key={one} value={one}>
+            {one}: {MAY[one]}
+          </option>
+        ))}
+      </select>
+    </label>
   );
 }

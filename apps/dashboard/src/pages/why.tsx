@@ -2,6 +2,7 @@ import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { post } from '../data/api.js';
 import type { ToDo, Why as WhyAnswer, WhyRequest, WhyStep } from '../data/contract.js';
+import { recentEvents } from '../data/events.js';
 import { want } from '../data/live.js';
 import { may } from '../data/login.js';
 import { go, link, place } from '../data/place.js';
@@ -9,6 +10,7 @@ import { Command, CopyButton } from '../pieces/command.js';
 import { EventLog } from '../pieces/event-log.js';
 import { Problems } from '../pieces/problems.js';
 import { clockTime } from '../words.js';
+import { EventTable } from './events.js';
 
 const DOES = [
   ['get', 'get'],
@@ -35,7 +37,7 @@ export function Why(): JSX.Element {
     topic: query.get('topic') ?? '',
   };
   const isAsked = question.client !== '' || question.topic !== '';
-  useEffect(() => want({ parts: [] }), []);
+  useEffect(() => want({ parts: isAsked ? [] : ['events'] }), [isAsked]);
   return (
     <>
       <Problems />
@@ -51,9 +53,22 @@ export function Why(): JSX.Element {
               To see each packet of a client, begin a <a href={link('traces')}>trace</a>.
             </p>
           )}
+          <RecentTrouble />
         </>
       )}
     </>
+  );
+}
+
+/** Recent drops and refusals, each with a link that asks why. */
+function RecentTrouble(): JSX.Element | null {
+  const events = recentEvents.value?.filter(({ kind }) => kind === 'dropped' || kind === 'refused') ?? [];
+  if (events.length === 0) return null;
+  return (
+    <section>
+      <h2>Recently dropped or refused</h2>
+      <EventTable events={events.slice(0, 10)} />
+    </section>
   );
 }
 
@@ -125,7 +140,7 @@ function Answer({ question }: { question: Question }): JSX.Element | null {
             {answer.happened.length > 0 ? (
               <EventLog events={answer.happened} />
             ) : (
-              <p>Nothing was dropped or refused in the last hour.</p>
+              <p>{nothingSince(answer.completeSinceMs, askedMs)}</p>
             )}
           </div>
         </section>
@@ -146,6 +161,15 @@ function Answer({ question }: { question: Question }): JSX.Element | null {
       </div>
     </>
   );
+}
+
+const HOUR_MS = 3_600_000;
+
+/** The answer looks back an hour, or as far as the nodes have events. */
+function nothingSince(sinceMs: number | undefined, askedMs: number): string {
+  if (sinceMs === undefined) return 'The nodes have no event of a drop or a refusal.';
+  if (sinceMs < askedMs - HOUR_MS) return 'Nothing was dropped or refused in the last hour.';
+  return `Nothing was dropped or refused since ${clockTime(sinceMs, askedMs)}. Earlier events may be gone.`;
 }
 
 const STEPS: Readonly<Record<WhyStep['outcome'], string>> = { yes: '', waits: 'hold', no: 'stop' };

@@ -1,5 +1,5 @@
 import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact';
-import { useState } from 'preact/hooks';
+import { useResult } from './use-result.js';
 
 interface ChangeFormProps {
   /** What the button says. */
@@ -14,7 +14,7 @@ interface ChangeFormProps {
 
 /** A line of fields with a button, which are empty again when the server has done it. */
 export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Element {
-  const [said, say] = useState<{ readonly text: string; readonly isError: boolean }>();
+  const [said, say] = useResult<{ readonly text: string; readonly isError: boolean }>();
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = event.currentTarget;

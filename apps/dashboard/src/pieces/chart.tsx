@@ -1,12 +1,15 @@
 import type { ComponentChildren, JSX, TargetedPointerEvent } from 'preact';
 import { useState } from 'preact/hooks';
-import { ticksOf } from '../drawing/line.js';
+import { runsOf, ticksOf } from '../drawing/line.js';
 import { clockSeconds, clockTime } from '../words.js';
 import { useSize } from './size.js';
 
 export interface Point {
   readonly timeMs: number;
+  /** The mean, where the point stands for several messages. */
   readonly value: number;
+  readonly least?: number;
+  readonly most?: number;
 }
 
 interface ChartProps {
@@ -22,7 +25,8 @@ interface ChartBoxProps extends ChartProps {
   readonly children: ComponentChildren;
 }
 
-const RIGHT = 52;
+/** Room for the labels of the axis: at least, and for each of their characters. */
+const RIGHT = { min: 52, character: 7 } as const;
 const BELOW = 22;
 
 /** The chart of one number over time, with a reading at the pointer. */
@@ -35,7 +39,7 @@ export function Chart({ label, points, fromMs, toMs, children }: ChartBoxProps):
     <div class="chart" ref={ref} onPointerMove={move} onPointerLeave={() => setPointerX(undefined)}>
       {points.length < 2 && <p>{children}</p>}
       {width > 0 && points.length > 1 && (
-        <Drawing {...{ label, points, fromMs, toMs, pointerX, width: width - RIGHT, height: height - BELOW }} />
+        <Drawing {...{ label, points, fromMs, toMs, pointerX, width, height: height - BELOW }} />
       )}
     </div>
   );
@@ -47,21 +51,28 @@ interface DrawingProps extends ChartProps {
   readonly height: number;
 }
 
-function Drawing({ label, points, fromMs, toMs, pointerX, width, height }: DrawingProps): JSX.Element {
-  const { ticks, decimals } = ticksOf(points.map((point) => point.value));
+function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }: DrawingProps): JSX.Element {
+  const values = points.flatMap(({ value, least = value, most = value }) => [least, most]);
+  const { ticks, decimals } = ticksOf(values);
+  const width =
+    whole - Math.max(RIGHT.min, ...ticks.map((tick) => 10 + tick.toFixed(decimals).length * RIGHT.character));
+  const parts = width < 260 ? 1 : 3;
   const lowest = ticks[0] ?? 0;
   const span = (ticks.at(-1) ?? 1) - lowest;
   const y = (value: number): number => 6 + (height - 12) * (1 - (value - lowest) / span);
   const x = (timeMs: number): number => (width * (timeMs - fromMs)) / (toMs - fromMs);
-  const path = points.map(
-    (point, index) => `${index ? 'L' : 'M'}${x(point.timeMs).toFixed(1)} ${y(point.value).toFixed(1)}`,
-  );
+  const line = (of: readonly Point[], pick: (point: Point) => number): string =>
+    of.map((point) => `${x(point.timeMs).toFixed(1)} ${y(pick(point)).toFixed(1)}`).join('L');
+  const upper = (run: readonly Point[]): string => line(run, ({ value, most = value }) => most);
+  const lower = (run: readonly Point[]): string => line(run.toReversed(), ({ value, least = value }) => least);
+  const runs = runsOf(points);
+  const band = runs.map((run) => `M${upper(run)}L${lower(run)}Z`).join('');
+  const means = runs.map((run) => `M${line(run, ({ value }) => value)}h0`).join(''); // h0: a single point is a dot
   const last = points.at(-1);
   const read = pointerX === undefined ? undefined : nearest(points, (point) => Math.abs(x(point.timeMs) - pointerX));
   const shown = read ?? last;
   const time = toMs - fromMs < 600_000 ? clockSeconds : (timeMs: number) => clockTime(timeMs, toMs);
-  const values = points.map((point) => point.value);
-  const summary = `${label}: between ${Math.min(...values).toFixed(decimals)} and ${Math.max(...values).toFixed(decimals)}, now ${last?.value.toFixed(decimals)}`;
+  const summary = `${label}: between ${Math.min(...values)} and ${Math.max(...values)}, now ${last && readingOf(last)}`;
   return (
     <svg role="img" aria-label={summary}>
       {ticks.map((tick) => (
@@ -72,32 +83,32 @@ function Drawing({ label, points, fromMs, toMs, pointerX, width, height }: Drawi
           </text>
         </g>
       ))}
-      {[0, 1, 2, 3].map((part) => (
+      {[0, 1, 2, 3].slice(0, parts + 1).map((part) => (
         <text
           key={part}
-          x={(width * part) / 3}
+          x={(width * part) / parts}
           y={height + BELOW - 4}
-          text-anchor={part === 0 ? 'start' : part === 3 ? 'end' : 'middle'}
+          text-anchor={part === 0 ? 'start' : part === parts ? 'end' : 'middle'}
         >
-          {time(fromMs + ((toMs - fromMs) * part) / 3)}
+          {time(fromMs + ((toMs - fromMs) * part) / parts)}
         </text>
       ))}
-      <path class="spark" d={path.join('')} />
+      {points.some(({ least, most }) => least !== most) && <path class="range" d={band} />}
+      <path class="spark" d={means} />
       {shown && <circle cx={x(shown.timeMs)} cy={y(shown.value)} r="3.5" />}
       {read && (
-        <Reading
-          x={x(read.timeMs)}
-          width={width}
-          height={height}
-          text={`${Number(read.value.toPrecision(6))} at ${time(read.timeMs)}`}
-        />
+        <Reading x={x(read.timeMs)} width={width} height={height} text={`${readingOf(read)} at ${time(read.timeMs)}`} />
       )}
     </svg>
   );
 }
 
+function readingOf({ value, least = value, most = value }: Point): string {
+  return least === most ? String(least) : `${least} to ${most}, mean ${Number(value.toPrecision(6))}`;
+}
+
 function Reading({ x, width, height, text }: { x: number; width: number; height: number; text: string }): JSX.Element {
-  const isRight = x > width * 0.66;
+  const isRight = x > width / 2;
   return (
     <>
       <line class="hair" x1={x} x2={x} y1={0} y2={height} />

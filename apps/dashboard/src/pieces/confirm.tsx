@@ -1,5 +1,6 @@
-import type { JSX } from 'preact';
+import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { useResult } from './use-result.js';
 
 interface ConfirmProps {
   /** What the button says that opens the question; it ends in "…". */
@@ -9,15 +10,15 @@ interface ConfirmProps {
   /** The verb again: "Disconnect it". */
   readonly verb: string;
   /** Says what came of it, or throws an error with a sentence for people. */
-  readonly act: () => Promise<string>;
-  /** Stands below the question. */
+  readonly act: (form: FormData) => Promise<string>;
+  /** Stands below the question. Its fields are given to `act`. */
   readonly more?: JSX.Element;
   readonly isGrave?: boolean;
   /** Without a frame, for the rows of a table. */
   readonly isPlain?: boolean;
 }
 
-/** A button that asks first. The question stands where the button was; "Cancel" has the focus. */
+/** A button that asks first. The question stands where the button was; a field or "Cancel" has the focus. */
 export function Confirm({
   label,
   question,
@@ -28,14 +29,17 @@ export function Confirm({
   isPlain = false,
 }: ConfirmProps): JSX.Element {
   const [state, setState] = useState<'closed' | 'asked' | 'busy'>('closed');
-  const [said, say] = useState<{ text: string; isError: boolean }>();
+  const [said, say] = useResult<{ text: string; isError: boolean }>();
   const cancel = useRef<HTMLButtonElement>(null);
   useEffect(() => {
-    if (state === 'asked') cancel.current?.focus();
+    if (state === 'asked')
+      (cancel.current?.form?.querySelector<HTMLElement>('input, select') ?? cancel.current)?.focus();
   }, [state]);
-  const run = async (): Promise<void> => {
+  const run = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget);
     setState('busy');
-    say(await act().then(sentence, (error: Error) => ({ text: error.message, isError: true })));
+    say(await act(form).then(sentence, (error: Error) => ({ text: error.message, isError: true })));
     setState('closed');
   };
   if (state === 'closed') {
@@ -58,19 +62,18 @@ export function Confirm({
     setState('closed');
   };
   return (
-    // biome-ignore lint/a11y/useSemanticElements: a fieldset would add a frame that browsers draw differently
-    <div class="sure" role="group" aria-label="Confirm" onKeyDown={leave}>
+    <form class="sure" aria-label="Confirm" onKeyDown={leave} onSubmit={run}>
       <p>{question}</p>
       {more}
       <div class="row">
-        <button type="button" class={isGrave ? 'grave' : 'main'} disabled={state === 'busy'} onClick={run}>
+        <button type="submit" class={isGrave ? 'grave' : 'main'} disabled={state === 'busy'}>
           {verb}
         </button>
         <button type="button" ref={cancel} onClick={() => setState('closed')}>
           Cancel
         </button>
       </div>
-    </div>
+    </form>
   );
 }
 

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
-import type { ApiEvent } from '../data/contract.js';
+import type { ApiEvent, Events } from '../data/contract.js';
 import { clockTime } from '../words.js';
+import { nowMs } from './now.js';
 
 export function EventLog({ events }: { events: readonly ApiEvent[] }): JSX.Element {
   return (
@@ -12,5 +13,22 @@ export function EventLog({ events }: { events: readonly ApiEvent[] }): JSX.Eleme
         </li>
       ))}
     </ol>
+  );
+}
+
+/** How far back the events go. Without it an empty list would claim that nothing happened. */
+export function EventsSince({ events }: { events: Events }): JSX.Element {
+  const { items, completeSinceMs, begins = [], missing } = events;
+  const time = (atMs: number): string => clockTime(atMs, nowMs.value);
+  const since = completeSinceMs === undefined ? undefined : time(completeSinceMs);
+  const isEmpty = items.length === 0;
+  return (
+    <p class="dim">
+      {isEmpty && (since ? `No events since ${since}. ` : 'No events are in the memory of the nodes. ')}
+      {missing.map(({ node }) => `Node ${node} does not respond: its events are missing here. `)}
+      {begins.map(({ node, atMs }) => `Node ${node} started at ${time(atMs)}. `)}
+      {!isEmpty && since && missing.length === 0 && `Complete since ${since}. `}
+      {since && 'Earlier events may be gone: each node holds up to 20,000, until it restarts.'}
+    </p>
   );
 }

@@ -3,12 +3,14 @@ import { useMemo, useState } from 'preact/hooks';
 import {
   type Flow,
   type FlowLayout,
+  hasTwoLines,
   layOut,
   NAME_HEIGHT,
+  NOTE_HEIGHT,
   type PlacedBand,
   type PlacedItem,
 } from '../drawing/flow-layout.js';
-import { short } from '../words.js';
+import { short, shortened } from '../words.js';
 import { useSize } from './size.js';
 
 const FATES = { arrives: 'arrives', waits: 'waits', lost: 'is lost', nobody: 'nobody receives it' };
@@ -124,12 +126,18 @@ interface ItemNameProps {
   readonly onLook: (item: PlacedItem | undefined) => void;
 }
 
+/** A little more than the mean, in pixels: the style sheet cuts what is still too long. */
+const CHARACTER_WIDTH = 7.2;
+
 function ItemName({ item, layout, width, onLook }: ItemNameProps): JSX.Element {
-  const side = ['l', 'm', 'r'][item.column];
+  const side = `${['l', 'm', 'r'][item.column]}${hasTwoLines(item) ? ' tall' : ''}`;
   const style = nameBox(item, layout, width);
+  const isBeside = !hasTwoLines(item) && (!layout.isThin || item.column === 2);
+  const room = Number.parseFloat(style['width'] ?? '0') / CHARACTER_WIDTH - (isBeside ? item.note.length : 0);
   const content = (
     <>
-      <bdi>{item.id}</bdi> <small class={CLASSES[item.fate ?? 'arrives']}>{item.note}</small>
+      <bdi title={item.id}>{item.href ? shortened(item.id, room) : item.id}</bdi>{' '}
+      <small class={CLASSES[item.fate ?? 'arrives']}>{item.note}</small>
     </>
   );
   if (!item.href) {
@@ -155,7 +163,8 @@ function ItemName({ item, layout, width, onLook }: ItemNameProps): JSX.Element {
 }
 
 function nameBox(item: PlacedItem, { isThin, x, items }: FlowLayout, width: number): Record<string, string> {
-  const top = item.column === 1 || isThin ? item.y - 23 : item.y + item.height / 2 - 12;
+  const note = hasTwoLines(item) ? NOTE_HEIGHT : 0;
+  const top = item.column === 1 || isThin ? item.y - 23 - note : item.y + (item.height - note) / 2 - 12;
   const box = (sides: Record<string, number>): Record<string, string> =>
     Object.fromEntries(Object.entries({ top: Math.round(top), ...sides }).map(([side, size]) => [side, `${size}px`]));
   // In a narrow picture publishers and topics share the room between them where their names are in one line.

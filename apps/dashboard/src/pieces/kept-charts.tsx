@@ -10,7 +10,7 @@ import { type Span, SpanPicks, TimeChart } from './number-chart.js';
 export function KeptCharts({ besides }: { besides?: string }): JSX.Element | null {
   const [span, setSpan] = useState<Span>('live');
   const charts = keptCharts.value.filter(({ topic }) => topic !== besides);
-  if (charts.length === 0 || !may('operate')) return null;
+  if (charts.length === 0 || !may('read')) return null;
   return (
     <section>
       <div class="title">

@@ -7,8 +7,9 @@ export function NodeState({ row: { isReady, isDrained, state, sinceMs } }: { row
   if (isDrained) return <span class="st wait">drained: it takes no clients</span>;
   if (isReady) return <span class="st">{state}</span>;
   return (
-    <span class="st lost lost-t">
-      {state}
+    <span class="st lost lost-t" title={state}>
+      {/* The error of the connection is in the tooltip: the problem above the table says what it means. */}
+      {state.startsWith('silent: ') ? 'silent' : state}
       {sinceMs !== undefined && ` since ${clockTime(sinceMs, nowMs.value)}`}
     </span>
   );

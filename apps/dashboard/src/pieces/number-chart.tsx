@@ -34,10 +34,12 @@ interface NumberChartProps {
   readonly chart: KeptChart;
   /** What came since the topic was opened. */
   readonly live: readonly Point[];
+  /** Samples from the tree, for the time before the nodes read every message. */
+  readonly earlier: readonly Point[];
 }
 
 /** The number of a topic that is open: its chart, and a button that keeps the chart on the page. */
-export function NumberChart({ chart, live }: NumberChartProps): JSX.Element {
+export function NumberChart({ chart, live, earlier }: NumberChartProps): JSX.Element {
   const [span, setSpan] = useState<Span>('live');
   return (
     <section>
@@ -45,7 +47,7 @@ export function NumberChart({ chart, live }: NumberChartProps): JSX.Element {
         <SpanPicks span={span} onPick={setSpan} />
         <KeepButton chart={chart} />
       </div>
-      <TimeChart chart={chart} span={span} live={live} />
+      <TimeChart chart={chart} span={span} live={live} earlier={earlier} />
     </section>
   );
 }
@@ -67,20 +69,18 @@ interface TimeChartProps {
   readonly span: Span;
   /** Messages that the page has received itself; without them the chart asks for new numbers more often. */
   readonly live?: readonly Point[];
+  readonly earlier?: readonly Point[];
 }
 
 /** A number over time, as the nodes or a stream have it, and behind that what the page has received. */
-export function TimeChart({ chart, span, live = [] }: TimeChartProps): JSX.Element {
+export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartProps): JSX.Element {
   const lengthMs = LENGTH_MS[span];
   const sinceMs = Math.floor(nowMs.value / MINUTE_MS) * MINUTE_MS - lengthMs; // a new question each minute
   const everyMs = span === 'live' && live.length === 0 ? 5000 : MINUTE_MS;
   const { answer, error } = useAnswer<TopicHistory>(`/history${search({ ...chart, since: sinceMs })}`, everyMs);
   const toMs = Math.max(nowMs.value, live.at(-1)?.timeMs ?? 0);
-  const liveMs = live[0]?.timeMs ?? Number.POSITIVE_INFINITY;
-  const before = answer?.points.map(({ atMs, value }) => ({ timeMs: atMs, value })) ?? [];
-  const points = [...before.filter(({ timeMs }) => timeMs < liveMs), ...live].filter(
-    ({ timeMs }) => timeMs > toMs - lengthMs,
-  );
+  const stored = answer?.points.map(({ atMs, ...point }) => ({ ...point, timeMs: atMs })) ?? [];
+  const points = joined(earlier, joined(stored, live)).filter(({ timeMs }) => timeMs > toMs - lengthMs);
   const rememberedMs = span === 'live' ? 0 : (answer?.sinceMs ?? 0);
   return (
     <>
@@ -93,7 +93,14 @@ export function TimeChart({ chart, span, live = [] }: TimeChartProps): JSX.Eleme
           more.
         </p>
       )}
+      {answer?.isSampled && <p class="dim">The nodes read only a part of these messages: peaks may be missing.</p>}
       {answer?.untilMs !== undefined && <p class="dim">Only the first part is shown: there are too many messages.</p>}
     </>
   );
+}
+
+/** The later points, after those of the earlier ones that precede them. */
+function joined(earlier: readonly Point[], later: readonly Point[]): Point[] {
+  const beginMs = later[0]?.timeMs ?? Number.POSITIVE_INFINITY;
+  return [...earlier.filter(({ timeMs }) => timeMs < beginMs), ...later];
 }

@@ -1,34 +1,44 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Problem } from '../data/contract.js';
-import { brokenSinceMs, tryAgain } from '../data/live.js';
+import { outage, trouble, tryAgain } from '../data/live.js';
 import { overview } from '../data/overview.js';
 import { link } from '../data/place.js';
-import { clockSeconds, clockTime, duration } from '../words.js';
+import { clockTime, duration } from '../words.js';
 import { Command } from './command.js';
 import { nowMs } from './now.js';
+
+/** The server repeats the error of a part at least this often while it lasts. */
+const TROUBLE_MS = 6000;
 
 /**
  * Shows the present problems, the gravest first. Each problem says what to do. Minor ones stand on the overview only.
  */
 export function Problems({ all = false }: { all?: boolean }): JSX.Element | null {
-  const broken = brokenSinceMs.value;
+  const broken = outage.value;
+  const failed = !broken && trouble.value && nowMs.value - trouble.value.atMs < TROUBLE_MS ? trouble.value : undefined;
   const problems = (overview.value?.problems ?? []).filter((problem) => all || problem.grave);
-  if (!broken && problems.length === 0) return null;
+  if (!broken && !failed && problems.length === 0) return null;
   return (
     <section class="problems" aria-label="Problems">
       {broken && (
         <div class="problem soft">
           <span class="st wait" />
           <p>
-            <b>These numbers are {duration(nowMs.value - broken)} old.</b>{' '}
-            <span class="more">
-              The connection to the server broke at {clockSeconds(broken)}. The page tries again every 2 s.
-            </span>
+            <b>These numbers are {duration(nowMs.value - broken.sinceMs)} old.</b>{' '}
+            <span class="more">{broken.why} The page keeps trying.</span>
           </p>
           <button type="button" class="plain" onClick={tryAgain}>
             Try now
           </button>
+        </div>
+      )}
+      {failed && (
+        <div class="problem soft">
+          <span class="st wait" />
+          <p>
+            <b>A part of this page is not up to date.</b> <span class="more">{failed.why}</span>
+          </p>
         </div>
       )}
       {problems.map((problem) => (
@@ -39,8 +49,9 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
 }
 
 function ProblemLine({ problem }: { problem: Problem }): JSX.Element {
-  const { grave, say, sinceMs, more, todo, client, topic } = problem;
+  const { grave, say, sinceMs, atMs, more, todo, client, topic } = problem;
   const since = sinceMs === undefined ? '' : ` since ${clockTime(sinceMs, nowMs.value)}`;
+  const at = atMs === undefined ? '' : `, at ${clockTime(atMs, nowMs.value)}`;
   const [isOpen, setOpen] = useState(false);
   return (
     <div class={`problem${grave ? '' : ' minor'}`}>
@@ -48,7 +59,7 @@ function ProblemLine({ problem }: { problem: Problem }): JSX.Element {
       <p>
         <b>
           {say}
-          {since}.
+          {since || at}.
         </b>{' '}
         <span class="more">{more}</span>
       </p>

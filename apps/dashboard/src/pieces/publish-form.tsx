@@ -1,8 +1,8 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
-import { useState } from 'preact/hooks';
 import { post } from '../data/api.js';
 import type { Outcome, Published } from '../data/contract.js';
 import { link } from '../data/place.js';
+import { useResult } from './use-result.js';
 
 interface PublishFormProps {
   readonly topic: string;
@@ -15,7 +15,7 @@ type Answer = { readonly published: Published } | { readonly error: string };
 
 /** Publishes a message, and says who got it. */
 export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX.Element {
-  const [answer, setAnswer] = useState<Answer>();
+  const [answer, setAnswer] = useResult<Answer>();
   const publish = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);

@@ -20,7 +20,7 @@ export function Retained({ filter }: { filter: string }): JSX.Element | null {
   return (
     <section>
       <h2>Retained</h2>
-      <p>
+      <div>
         {messages} of <code>{filter}</code> {total === 1 ? 'waits' : 'wait'} for who subscribes later.{' '}
         {may('operate') && (
           <Confirm
@@ -32,7 +32,7 @@ export function Retained({ filter }: { filter: string }): JSX.Element | null {
             isGrave
           />
         )}
-      </p>
+      </div>
     </section>
   );
 }

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
-import { brokenSinceMs, startLive } from '../data/live.js';
+import { outage, startLive } from '../data/live.js';
 import { login } from '../data/login.js';
 import { startOverview } from '../data/overview.js';
 import { type Page, place } from '../data/place.js';
@@ -55,7 +55,7 @@ function Console(): JSX.Element {
     const overviewEnded = startOverview();
     return () => {
       ended();
-      overviewEnded.then((end) => end()).catch(() => undefined);
+      overviewEnded();
     };
   }, []);
   // Before the page is painted, so that no key of somebody who sees it is lost.
@@ -65,7 +65,7 @@ function Console(): JSX.Element {
   }, [page, query]);
   useLayoutEffect(() => main.current?.focus({ preventScroll: true }), [page]);
   return (
-    <div class={`console${brokenSinceMs.value ? ' old' : ''}`}>
+    <div class={`console${outage.value ? ' old' : ''}`}>
       <Mark />
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
         To the content

@@ -5,6 +5,7 @@ import type { Page } from '../data/place.js';
 import { Picks } from '../pieces/picks.js';
 import { openKeys } from './keys.js';
 import { Brand } from './mark.js';
+import { Pulse } from './pulse.js';
 import { Search } from './search.js';
 import { setTheme, THEMES, theme } from './theme.js';
 
@@ -13,14 +14,16 @@ export function Head({ page }: { page: Page }): JSX.Element {
     <header class="head">
       <Brand isSmall />
       <Search page={page} />
+      <Pulse />
       <Menu />
     </header>
   );
 }
 
 const MAY = {
-  view: 'You see names and numbers. Payloads and changes need the role operate.',
-  operate: 'You may also see payloads, publish, and disconnect clients.',
+  view: 'You see names and numbers. Payloads need the role read.',
+  read: 'You see names, numbers and payloads. Changes need the role operate.',
+  operate: 'You may see payloads, publish, and disconnect clients.',
   admin: 'You may do everything here.',
 };
 

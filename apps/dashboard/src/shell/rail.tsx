@@ -1,10 +1,9 @@
 import type { JSX } from 'preact';
-import { brokenSinceMs } from '../data/live.js';
 import { overview } from '../data/overview.js';
 import { link, type Page } from '../data/place.js';
-import { nowMs } from '../pieces/now.js';
-import { clockSeconds, duration, short, whole } from '../words.js';
+import { short, whole } from '../words.js';
 import { Brand } from './mark.js';
+import { Pulse } from './pulse.js';
 
 const NAMES: readonly (readonly [Page, string])[] = [
   ['overview', 'Overview'],
@@ -52,21 +51,5 @@ function Beside({ page }: { page: Page }): JSX.Element | null {
     <small class="lost">
       {ready} of {nodes.length}
     </small>
-  );
-}
-
-function Pulse(): JSX.Element {
-  const broken = brokenSinceMs.value;
-  if (broken) {
-    return (
-      <p class="pulse">
-        <span class="st wait wait-t">{duration(nowMs.value - broken)} old</span>
-      </p>
-    );
-  }
-  return (
-    <p class="pulse">
-      <span class="st">Live</span>, {clockSeconds(nowMs.value)}
-    </p>
   );
 }

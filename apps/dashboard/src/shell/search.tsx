@@ -1,13 +1,9 @@
-import { signal } from '@preact/signals';
 import type { JSX, TargetedKeyboardEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../data/api.js';
 import type { Clients, Topics } from '../data/contract.js';
-import { link, type Page } from '../data/place.js';
+import { link, type Page, refine, searched } from '../data/place.js';
 import { Name } from '../pieces/name.js';
-
-/** The text in the search field. It filters the list of the pages that have one. */
-export const searched = signal('');
 
 const HINTS: Partial<Readonly<Record<Page, string>>> = {
   topics: 'Find topics: words, or garden/#',
@@ -28,11 +24,11 @@ export function Search({ page }: { page: Page }): JSX.Element {
   const filters = HINTS[page] !== undefined;
   const [found, setFound] = useState<readonly Found[] | undefined>();
   const [chosen, choose] = useState(0);
-  const text = searched.value;
+  const [typed, setTyped] = useState('');
+  const text = filters ? searched() : typed;
+  const setText = (value: string): void => (filters ? refine({ q: value || undefined }) : setTyped(value));
   // Another page is another search.
-  useEffect(() => {
-    searched.value = '';
-  }, [page]);
+  useEffect(() => setTyped(''), [page]);
   useEffect(() => {
     setFound(undefined);
     if (filters || text.trim() === '') return;
@@ -44,7 +40,7 @@ export function Search({ page }: { page: Page }): JSX.Element {
     };
   }, [text, filters]);
   const leave = (): void => {
-    searched.value = '';
+    setText('');
     setFound(undefined);
   };
   const press = (event: TargetedKeyboardEvent<HTMLInputElement>): void => {
@@ -76,7 +72,7 @@ export function Search({ page }: { page: Page }): JSX.Element {
         placeholder={HINTS[page] ?? 'Find a client or topic'}
         value={text}
         onInput={(event) => {
-          searched.value = event.currentTarget.value;
+          setText(event.currentTarget.value);
           choose(0);
         }}
         onKeyDown={press}

@@ -1,0 +1,24 @@
+import type { JSX } from 'preact';
+import { outage, updatedMs } from '../data/live.js';
+import { nowMs } from '../pieces/now.js';
+import { clockSeconds, duration } from '../words.js';
+
+/** Whether the page is live. The time is that of the last update, so it stops when the updates do. */
+export function Pulse(): JSX.Element {
+  const sinceMs = outage.value?.sinceMs;
+  const atMs = updatedMs.value;
+  return (
+    <p class="pulse">
+      {sinceMs !== undefined ? (
+        <span class="st wait wait-t">{duration(nowMs.value - sinceMs)} old</span>
+      ) : atMs === undefined ? (
+        <span class="st off">Connecting</span>
+      ) : (
+        <>
+          <span class="st">Live</span>
+          <time>, {clockSeconds(atMs)}</time>
+        </>
+      )}
+    </p>
+  );
+}
