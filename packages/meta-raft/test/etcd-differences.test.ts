@@ -326,3 +326,21 @@ if (!hasEtcdctl)
     await client.put('a', bytes('2'));
   });
 });
+
+describeEtcd('an etcd that goes back in time', () => {
+  it('ends a watch that has come further, so that its reader lists again', async () => {
+    const etcd = await EtcdServer.start();
+    closing.push(() => etcd.close());
+    const client = connect({ endpoints: [etcd.address] });
+    const changes = client.watch({ prefix: 'users/' }, { fromRevision: 1 })[Symbol.asyncIterator]();
+    await client.put('users/ann', bytes('1'));
+    await changes.next();
+    await etcd.kill();
+    await etcd.wipe();
+    etcd.spawn();
+    await expect(changes.next()).rejects.toMatchObject({
+      code: 'COMPACTED',
+      message: expect.stringContaining('restored'),
+    });
+  }, 60_000);
+});

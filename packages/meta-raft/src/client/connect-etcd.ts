@@ -41,6 +41,7 @@ export function connectEtcd(options: ConnectEtcdOptions, deps: ConnectMetaDeps =
     group: 'metadata', // a real etcd has one store
     endpoints: new Endpoints({
       addresses,
+      backend: 'etcd',
       secret: undefined,
       credentials: credentialsOf(tls),
       channelOptions: CHANNEL_OPTIONS,

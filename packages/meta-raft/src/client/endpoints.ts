@@ -6,6 +6,7 @@ import { AuthClient, ClusterClient, KVClient, LeaseClient, WatchClient } from '.
 import { MetaProposalServiceClient } from '../gen/robustmq/raft/v1/proposal.js';
 import { channelCredentials } from './channel-credentials.js';
 import type { EtcdLogin } from './etcd-login.js';
+import type { Backend } from './rpc-status.js';
 
 /** One address and the stubs that speak to it. They share one HTTP/2 connection. */
 export interface Endpoint {
@@ -30,6 +31,8 @@ export interface EndpointsOptions {
   /** Headers that are sent with every call. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly login?: EtcdLogin;
+  /** Default: `nodes`. */
+  readonly backend?: Backend;
 }
 
 export const CHANNEL_OPTIONS = {
@@ -66,6 +69,7 @@ export class Endpoints {
   readonly #opening: { readonly credentials: ChannelCredentials; readonly options: ChannelOptions };
   readonly #headers: Readonly<Record<string, string>>;
   readonly login: EtcdLogin | undefined;
+  readonly backend: Backend;
 
   /** Throws INVALID when no address is given, or one is malformed. */
   constructor(options: EndpointsOptions) {
@@ -80,6 +84,7 @@ export class Endpoints {
     const { secret, login, headers, channelOptions } = options;
     this.#headers = { ...headers, ...(secret === undefined ? {} : { authorization: `Bearer ${secret}` }) };
     this.login = login;
+    this.backend = options.backend ?? 'nodes';
     this.#opening = {
       credentials: channelCredentials(options.credentials),
       options: { ...CHANNEL_OPTIONS, ...channelOptions },

@@ -109,7 +109,7 @@ export class EtcdLogin {
           logger.warn({ endpoint: address, user: user.name }, 'etcd asks for no login: everybody may read and write');
           resolve({ kind: 'not wanted' });
         } else {
-          reject(asLogin(fromRpcFailure(failure, address)));
+          reject(asLogin(fromRpcFailure(failure, address, 'etcd')));
         }
       });
     });

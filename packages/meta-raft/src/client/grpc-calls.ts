@@ -105,7 +105,7 @@ export class GrpcCalls {
       const onAbort = () => end(signal?.reason);
       const call = stub(endpoint)(request, metadata, { deadline }, (failure, response) => {
         settle();
-        if (failure) reject(fromRpcFailure(failure, endpoint.address));
+        if (failure) reject(fromRpcFailure(failure, endpoint.address, endpoints.backend));
         else resolve(response);
       });
       signal?.addEventListener('abort', onAbort, { once: true });

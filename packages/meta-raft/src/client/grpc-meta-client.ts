@@ -184,6 +184,7 @@ export class GrpcMetaClient implements MetaClient {
       clock,
       prng,
       logger,
+      newestRevision: async () => (await this.range(selector, { limit: 1 })).revision,
       onClose: (closed) => this.#watches.delete(closed),
     });
     this.#watches.add(watch);

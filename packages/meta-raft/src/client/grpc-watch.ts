@@ -24,6 +24,8 @@ export interface GrpcWatchInit {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
+  /** Returns the newest revision of the service, by a linearizable read. */
+  readonly newestRevision: () => Promise<number>;
   readonly onClose: (watch: GrpcWatch) => void;
 }
 
@@ -69,6 +71,8 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   #waiting: (() => void)[] = [];
   /** How many refusals came one after the other. */
   #denials = 0;
+  /** False for the first stream: a caller may ask for a revision that is yet to come. */
+  #isResumed = false;
 
   constructor(init: GrpcWatchInit) {
     this.#init = init;
@@ -132,7 +136,9 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     metadata.set(REQUIRE_LEADER_KEY, 'true');
     const call = endpoint.watch.watch(metadata);
     call.on('data', (response: WatchResponse) => this.#receive(call, response));
-    call.on('error', (failure: ServiceError) => this.#lost(call, fromRpcFailure(failure, endpoint.address)));
+    call.on('error', (failure: ServiceError) =>
+      this.#lost(call, fromRpcFailure(failure, endpoint.address, endpoints.backend)),
+    );
     call.on('end', () => this.#lost(call, new MetaError('UNAVAILABLE', `${endpoint.address} ended the watch.`)));
     call.write({
       requestUnion: {
@@ -165,6 +171,8 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
       this.#denials = 0;
       // A watch from "now" learns here where it begins: after this revision.
       this.#nextRevision ??= revision + 1;
+      if (this.#isResumed && revision + 1 < this.#nextRevision) void this.#checkRollback(call, this.#nextRevision - 1);
+      this.#isResumed = true;
       return;
     }
     for (const event of response.events) this.#fragments.push(versionOf(event));
@@ -179,6 +187,20 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     this.#batches.push(toWatchBatch(versions, last.modRevision));
     if (this.#batches.length >= BATCHES_MAX) call.pause();
     this.#wake();
+  }
+
+  /**
+   * The member is behind this watch: it lags, or the service was restored from a snapshot. After a restore the watch
+   * would miss all changes until the revision has caught up.
+   */
+  async #checkRollback(call: WatchCall, reached: number): Promise<void> {
+    const newest = await this.#init.newestRevision().catch(() => undefined);
+    if (newest === undefined)
+      call.cancel(); // the next stream checks again
+    else if (newest < reached) {
+      const text = `The metadata went back from revision ${reached} to ${newest}: it was restored. List the keys again and watch from the revision of that list plus one.`;
+      this.fail(new MetaError('COMPACTED', text));
+    }
   }
 
   #canceled(call: WatchCall, response: WatchResponse): void {

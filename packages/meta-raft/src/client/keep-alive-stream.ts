@@ -60,7 +60,9 @@ export class KeepAliveStream {
       if (waiting?.length === 0) open.waiting.delete(response.ID);
       first?.resolve(response.TTL * 1000);
     });
-    open.call.on('error', (failure: ServiceError) => this.#broken(open, fromRpcFailure(failure, endpoint.address)));
+    open.call.on('error', (failure: ServiceError) =>
+      this.#broken(open, fromRpcFailure(failure, endpoint.address, this.#endpoints.backend)),
+    );
     open.call.on('end', () =>
       this.#broken(
         open,

@@ -1,5 +1,6 @@
+import { Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
-import { reasonOf } from './rpc-status.js';
+import { fromRpcFailure, reasonOf } from './rpc-status.js';
 
 it.each([
   ['connect ECONNREFUSED 127.0.0.1:1228', 'no connection (connect ECONNREFUSED 127.0.0.1:1228)'],
@@ -9,4 +10,16 @@ it.each([
   const details = `No connection established. Last error: Error: ${last}. Resolution note: `;
   expect(reasonOf({ details })).toEqual(reason);
   expect(reasonOf({ details: 'starting meta' })).toBe('starting meta');
+});
+
+it.each([
+  [status.UNAVAILABLE, 'No connection established. Last error: self-signed certificate. Resolution note: ', 'ca'],
+  [status.UNAVAILABLE, 'No connection established. Last error: Failed to connect. Resolution note: ', 'endpoints'],
+  [status.PERMISSION_DENIED, 'denied', 'username'],
+  [status.UNIMPLEMENTED, 'unknown service', 'endpoints'],
+])('names the settings of etcd in its advice: %s %s', (code, details, setting) => {
+  const failure = Object.assign(new Error(details), { code, details, metadata: new Metadata() });
+  const { message } = fromRpcFailure(failure, 'etcd:2379', 'etcd');
+  expect(message).toContain(`meta.etcd.${setting}`);
+  expect(message).not.toMatch(/grpc\.tls|shared secret/);
 });

@@ -88,8 +88,30 @@ export function toRpcFailure(error: unknown): RpcFailure {
   return { code, details: typeof error.cause === 'string' ? error.cause : text, metadata };
 }
 
+/** The service behind an endpoint: the metadata nodes, or an external etcd, which has other settings. */
+export type Backend = keyof typeof ADVICE;
+
+const ADVICE = {
+  nodes: {
+    certificate:
+      "both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca)",
+    tls: 'only one side uses grpc.tls',
+    login: 'Give the shared secret the cluster was started with.',
+    majority: 'Is a majority of the nodes running?',
+    address: 'Is this the gRPC address of a metadata node?',
+  },
+  etcd: {
+    certificate:
+      'the certificate of etcd must be valid for the host, and signed by a public authority or the one in meta.etcd.ca; if etcd asks for a client certificate, set meta.etcd.cert and key',
+    tls: 'http:// or https:// in meta.etcd.endpoints does not match, or etcd asks for a client certificate (meta.etcd.cert and key)',
+    login: 'Check meta.etcd.username and password, and the permissions of that user.',
+    majority: 'Is a majority of the members of etcd running?',
+    address: 'Does meta.etcd.endpoints name the client port of an etcd 3.4 or later?',
+  },
+} as const;
+
 /** Returns the MetaError behind a failed call, ours or etcd's. `endpoint` is named in the message. */
-export function fromRpcFailure(failure: ServiceError, endpoint: string): MetaError {
+export function fromRpcFailure(failure: ServiceError, endpoint: string, backend: Backend = 'nodes'): MetaError {
   const [code] = failure.metadata?.get(CODE_KEY) ?? [];
   if (typeof code === 'string' && code in META_ERRORS) {
     const [text] = failure.metadata.get(MESSAGE_KEY);
@@ -109,17 +131,18 @@ export function fromRpcFailure(failure: ServiceError, endpoint: string): MetaErr
   const found = Object.entries(STATUS).find(([, known]) => known.text === failure.details);
   // a key of STATUS
   if (found) return new MetaError(found[0] as MetaErrorCode, `${endpoint}: ${failure.details}.`, { cause: failure });
-  return fromStatusCode(failure, endpoint);
+  return fromStatusCode(failure, endpoint, backend);
 }
 
-function fromStatusCode(failure: ServiceError, endpoint: string): MetaError {
+function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backend): MetaError {
+  const advice = ADVICE[backend];
   const said = `${endpoint} answered: ${failure.details || failure.message}.`;
   switch (failure.code) {
     case status.UNAVAILABLE:
       if (failure.details.startsWith(NEVER_SENT)) {
         return new MetaError(
           'UNAVAILABLE',
-          `${endpoint} cannot be reached${whyNot(failure.details)}; nothing was done.`,
+          `${endpoint} cannot be reached${whyNot(failure.details, backend)}; nothing was done.`,
           {
             cause: failure,
           },
@@ -131,16 +154,14 @@ function fromStatusCode(failure: ServiceError, endpoint: string): MetaError {
       if (NEVER_PICKED.test(failure.details)) {
         return new MetaError('UNAVAILABLE', `${endpoint} cannot be reached; nothing was done.`, { cause: failure });
       }
-      return new MetaError(
-        'DEADLINE',
-        `No answer from ${endpoint} within the time limit. Is a majority of the nodes running?`,
-        { cause: failure },
-      );
+      return new MetaError('DEADLINE', `No answer from ${endpoint} within the time limit. ${advice.majority}`, {
+        cause: failure,
+      });
     case status.CANCELLED:
       return new MetaError('OUTCOME_UNKNOWN', said, { cause: failure });
     case status.UNAUTHENTICATED:
     case status.PERMISSION_DENIED:
-      return new MetaError('UNAUTHENTICATED', `${said} Give the shared secret the cluster was started with.`, {
+      return new MetaError('UNAUTHENTICATED', `${said} ${advice.login}`, {
         cause: failure,
       });
     case status.RESOURCE_EXHAUSTED:
@@ -153,7 +174,7 @@ function fromStatusCode(failure: ServiceError, endpoint: string): MetaError {
     case status.ALREADY_EXISTS:
       return new MetaError('INVALID', said, { cause: failure });
     case status.UNIMPLEMENTED:
-      return new MetaError('NOT_SUPPORTED', `${said} Is this the gRPC address of a metadata node?`, { cause: failure });
+      return new MetaError('NOT_SUPPORTED', `${said} ${advice.address}`, { cause: failure });
     default:
       return new MetaError('OUTCOME_UNKNOWN', said, { cause: failure });
   }
@@ -161,18 +182,17 @@ function fromStatusCode(failure: ServiceError, endpoint: string): MetaError {
 
 /** Returns why a call failed, for people: without the terms of grpc-js where there was no connection. */
 export function reasonOf({ details }: Pick<ServiceError, 'details'>): string {
-  return details.startsWith(NEVER_SENT) ? `no connection${whyNot(details)}` : details;
+  return details.startsWith(NEVER_SENT) ? `no connection${whyNot(details, 'nodes')}` : details;
 }
 
 /** Returns what grpc-js says of its last attempt, where it says more than that nobody listens. */
-function whyNot(details: string): string {
+function whyNot(details: string, backend: Backend): string {
   const [, said = ''] = /Last error: (?:Error: )?([\s\S]*?)\. Resolution note/.exec(details) ?? [];
   // OpenSSL's line has codes and function names; only its last part says the reason.
   const last = /SSL routines:[^:]*:([^:]*):/.exec(said)?.[1] ?? said;
-  if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(last))
-    return ` (${last}): both sides need a certificate of the cluster's authority, for the host that is called (grpc.tls.cert, key and ca)`;
+  if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(last)) return ` (${last}): ${ADVICE[backend].certificate}`;
   if (last.startsWith('Failed to connect'))
-    return ' (the connection ended before it spoke gRPC: the other side stands still, or only one side uses grpc.tls)';
+    return ` (the connection ended before it spoke gRPC: the other side stands still, or ${ADVICE[backend].tls})`;
   return last === '' ? '' : ` (${last})`;
 }
 

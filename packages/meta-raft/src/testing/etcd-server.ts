@@ -78,6 +78,11 @@ export class EtcdServer {
     this.#process = spawn('etcd', this.#flags, { stdio: 'ignore' });
   }
 
+  /** Deletes its data after kill(), which takes it back in time as a restore does. */
+  async wipe(): Promise<void> {
+    await rm(join(this.#directory, 'data'), { recursive: true });
+  }
+
   async answers(): Promise<void> {
     const client = connectEtcd({ endpoints: [this.address], requestTimeoutMs: START_MS_MAX });
     try {
