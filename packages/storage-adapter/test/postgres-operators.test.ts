@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { Client } from 'pg';
-import { openPostgresStorage } from '../src/external/index.js';
+import { openPostgresStorage, RollbackError } from '../src/external/index.js';
 import { parseOffset } from '../src/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
 import { hasPgBouncer, PgBouncer } from './pgbouncer-server.js';
@@ -81,6 +81,72 @@ withPostgres('postgres as operators run it', () => {
     await appended;
     expect(texts((await storage.read(shard, all)).records)).toEqual(['once']);
     await storage.close();
+  });
+
+  it('confirms no commit whose wait for a synchronous standby was cancelled, not even to a reader', async () => {
+    await using storage = await open('unconfirmed', { giveUpMs: 1 });
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    await storage.append(shard, [record('confirmed')]);
+    const setStandby = async (name: string) => {
+      await server.ask(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`);
+      await server.ask('SELECT pg_reload_conf()');
+      await until(
+        async () => (await server.ask('SHOW synchronous_standby_names'))[0]?.['synchronous_standby_names'] === name,
+      );
+    };
+    const cancelling = async (work: Promise<unknown>) => {
+      let code: string | undefined;
+      void codeOf(work).then((outcome) => {
+        code = outcome;
+      });
+      const cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+      await until(async () => (await server.ask(cancel)) && code !== undefined);
+      return code;
+    };
+    await setStandby('absent');
+    try {
+      await server.ask('CHECKPOINT'); // the checkpointer puts the setting in force
+      expect(await cancelling(storage.append(shard, [record('unconfirmed')]))).toBe('UNKNOWN_OUTCOME');
+      expect(await cancelling(storage.read(shard, all))).toBe('UNAVAILABLE');
+      expect(texts((await storage.read(shard, { ...all, maxRecords: 1 })).records)).toEqual(['confirmed']);
+    } finally {
+      await setStandby('');
+    }
+    expect(texts((await storage.read(shard, all)).records)).toEqual(['confirmed', 'unconfirmed']);
+  });
+
+  it.each([
+    ['rewound', 'DELETE FROM rewound.record WHERE off > 0; UPDATE rewound.shard SET next = 1', 1],
+    ['reused', 'UPDATE reused.attempt SET sequence = 1', 1],
+    ['emptied', 'DROP SCHEMA emptied CASCADE', 0],
+  ])('fences its writer when it goes back in time: %s', async (schema, rollBack, from) => {
+    await using storage = await open(schema);
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    let refusal: unknown;
+    await storage.claim(1, (error) => {
+      refusal = error;
+    });
+    await storage.append(shard, [record('kept')]);
+    await storage.append(shard, [record('lost')]);
+    await server.ask(rollBack);
+    expect(await codeOf(storage.append(shard, [record('in its place')]))).not.toBe('resolved');
+    await until(async () => refusal instanceof RollbackError);
+    expect(storage.rollbacks).toEqual([{ shard, from, to: 2 }]);
+  });
+
+  it('continues a shard where resumeAt says, and reads across the gap', async () => {
+    const { storage: before, shard } = await openShard('gap');
+    await before.append(shard, [record('before')]);
+    await before.close();
+    const resumeAt = async () => 500;
+    await using storage = await openPostgresStorage(
+      { url: server.url, schema: 'gap' },
+      { clock: systemClock, resumeAt },
+    );
+    await storage.createShard('shard', { cleanup: 'keep' });
+    expect(await storage.read(shard, { ...all, from: parseOffset(7) })).toMatchObject({ records: [], next: 500 });
+    expect((await storage.append(shard, [record('after')])).firstOffset).toBe(500);
+    expect(texts((await storage.read(shard, all)).records)).toEqual(['before', 'after']);
   });
 
   it('is followed to another server when the name leads there', async () => {

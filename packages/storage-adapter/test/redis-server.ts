@@ -28,10 +28,20 @@ export class RedisServer implements AsyncDisposable {
     return server;
   }
 
+  /** A Sentinel with this configuration, which it rewrites. */
+  static async startSentinel(configuration: string): Promise<RedisServer> {
+    const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'sentinel-'));
+    const file = path.join(directory, 'sentinel.conf');
+    await fs.writeFile(file, `${configuration}\n`);
+    const server = new RedisServer({ port: await freePort(), directory, settings: [file, '--sentinel'] });
+    await server.run();
+    return server;
+  }
+
   /** Starts the process; after kill() on what it left. */
   async run(): Promise<void> {
     const address = ['--bind', '127.0.0.1', '--port', String(this.port), '--dir', this.#directory, '--save', ''];
-    this.#process = spawn('redis-server', [...address, ...this.#settings], { stdio: 'ignore' });
+    this.#process = spawn('redis-server', [...this.#settings, ...address], { stdio: 'ignore' });
     await whenItListens(this.port, () => {
       const pong = execFileSync('redis-cli', ['-p', String(this.port), 'ping'], {
         stdio: ['ignore', 'pipe', 'ignore'],

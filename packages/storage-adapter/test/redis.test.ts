@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import { openRedisStorage } from '../src/external/index.js';
+import { openRedisStorage, ROLLBACK_MARGIN, RollbackError } from '../src/external/index.js';
 import { parseOffset, type ShardStorage } from '../src/index.js';
 import { describeShardStorage } from '../src/suite/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
@@ -58,31 +58,137 @@ withRedis('redis', () => {
     expect(await heard).toBe(1);
   });
 
-  it('has those who write side by side begin anew when the newest records are lost', async () => {
-    await using writer = await open('lossy:');
-    await using reader = await open('lossy:');
-    const shard = await writer.createShard('shard', { cleanup: 'keep' });
-    await writer.claim({ writer: 'broker/1', epoch: 1 });
-    const refusal = new Promise<Error>((resolve) => void reader.claim({ writer: 'broker/2', epoch: 1 }, resolve));
-    writer.onEnd(shard, () => {});
-    const heard = new Promise<void>((resolve) => {
-      reader.onEnd(shard, (end) => {
-        if (end === 2) resolve();
+  describe('when it goes back in time', () => {
+    /** Returns what puts the shard back to its present state, as a failover to a replica with that state does. */
+    function snapshot(prefix: string): () => void {
+      const copy = (from: string, to: string) => {
+        const script = `for _, part in ipairs({'h', 'r', 'w'}) do
+          redis.call('COPY', ARGV[1]..':'..part, ARGV[2]..':'..part, 'REPLACE') end`;
+        server.cli('EVAL', script, '0', `${prefix}${from}`, `${prefix}${to}`);
+      };
+      copy('{shard}', 'replica');
+      return () => copy('replica', '{shard}');
+    }
+    async function claim(storage: ShardStorage, as: Parameters<ShardStorage['claim']>[0]) {
+      let onFenced: (error: Error) => void = () => {};
+      const fenced = new Promise<Error>((resolve) => {
+        onFenced = resolve;
       });
+      await storage.claim(as, onFenced);
+      return { fenced };
+    }
+
+    it.each([
+      ['alone', 1],
+      ['beside others', { writer: 'broker/1', epoch: 1 }],
+    ])('fences a process that writes %s before it reuses an offset', async (name, as) => {
+      const prefix = `${name}:`;
+      await using storage = await open(prefix);
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+      const { fenced } = await claim(storage, as);
+      await storage.append(shard, [record('kept')]);
+      const rollBack = snapshot(prefix);
+      await storage.append(shard, [record('lost'), record('lost')]);
+      rollBack();
+      expect(await codeOf(storage.append(shard, [record('in its place')]))).toBe('CLAIM_FENCED');
+      expect(await fenced).toBeInstanceOf(RollbackError);
+      expect(storage.rollbacks).toEqual([{ shard, from: 1, to: 3 }]);
+      expect((await storage.describeShard(shard)).end).toBe(1);
     });
-    await writer.append(shard, [record('kept')]);
-    const copy = (from: string, to: string) => {
-      for (const part of ['h', 'r', 'w']) server.cli('COPY', `lossy:${from}:${part}`, `lossy:${to}:${part}`, 'REPLACE');
-    };
-    copy('{shard}', 'replica');
-    await writer.append(shard, [record('lost')]);
-    await heard;
-    copy('replica', '{shard}');
-    expect(await codeOf(writer.append(shard, [record('in its place')]))).toBe('CLAIM_FENCED');
-    copy('replica', '{shard}');
-    expect((await refusal).message).toBe(
-      'redis has lost the newest records of shard shard, which ended at 2 and then at 1',
-    );
+
+    it('fences a process that has only read the lost records', async () => {
+      await using writer = await open('read:');
+      await using reader = await open('read:');
+      const shard = await writer.createShard('shard', { cleanup: 'keep' });
+      const { fenced } = await claim(reader, { writer: 'broker/2', epoch: 1 });
+      const rollBack = snapshot('read:');
+      await writer.append(shard, [record('lost')]);
+      await writer.close();
+      await new Promise((resolve) => reader.onEnd(shard, resolve));
+      rollBack();
+      expect((await fenced).message).toBe(
+        'redis has lost the newest records of shard shard, which ended at 1 and then at 0',
+      );
+    });
+
+    it('notices the loss although another process has reused the offsets', async () => {
+      await using storage = await open('reused:');
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+      const { fenced } = await claim(storage, { writer: 'broker/1', epoch: 1 });
+      await storage.append(shard, [record('kept')]);
+      server.cli('COPY', 'reused:{shard}:w', 'reused:replica');
+      await storage.append(shard, [record('lost')]);
+      await storage.append(shard, [record('lost')]);
+      server.cli('COPY', 'reused:replica', 'reused:{shard}:w', 'REPLACE'); // the end stays
+      await fenced;
+      expect(storage.rollbacks).toEqual([{ shard, from: 1, to: 3 }]);
+    });
+
+    it('fences a process when the server comes back empty', async () => {
+      await using storage = await open('empty:');
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+      const { fenced } = await claim(storage, 1);
+      await storage.append(shard, [record('lost')]);
+      server.cli('FLUSHALL');
+      await fenced;
+      expect(storage.rollbacks).toEqual([{ shard, from: 0, to: 1 }]);
+    });
+
+    it('reports no loss for a shard that the successor of the process has deleted', async () => {
+      await using storage = await open('replaced:');
+      await using successor = await open('replaced:');
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+      const { fenced } = await claim(storage, 1);
+      await storage.append(shard, [record('taken over')]);
+      await successor.claim(2);
+      await successor.deleteShard(shard);
+      expect((await fenced).message).toContain('another process has claimed');
+      expect(storage.rollbacks).toEqual([]);
+    });
+
+    it('continues after a gap for a process without a claim', async () => {
+      await using storage = await open('unclaimed:');
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+      await storage.append(shard, [record('kept')]);
+      const rollBack = snapshot('unclaimed:');
+      await storage.append(shard, [record('lost')]);
+      rollBack();
+      expect((await storage.append(shard, [record('after')])).firstOffset).toBe(2 + ROLLBACK_MARGIN);
+      const { records } = await storage.read(shard, { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 });
+      expect(texts(records)).toEqual(['kept', 'after']);
+    });
+
+    it('continues a shard where resumeAt says', async () => {
+      const resumeAt = async () => 500;
+      await using storage = await openRedisStorage(
+        { url: server.url, prefix: 'gap:' },
+        { clock: systemClock, resumeAt },
+      );
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+      expect((await storage.append(shard, [record('first')])).firstOffset).toBe(500);
+      await storage.createShard('shard', { cleanup: 'keep' });
+      expect([...storage.confirmedEnds]).toEqual([[shard, 501]]);
+    });
+  });
+
+  it('works with the rights that it advises to a user who lacks them', async () => {
+    const url = server.url.replace('//', '//app:secret@');
+    server.cli('ACL', 'SETUSER', 'app', 'on', '>secret', '+@connection');
+    const openAs = (settingsCheck: 'required' | 'skipped' = 'required') =>
+      openRedisStorage({ url, prefix: 'acl:', settingsCheck }, { clock: systemClock });
+    const refusal = () => openAs().then(String, (error: Error) => error.message);
+    const [, rights = ''] = /ACL SETUSER NAME ~PREFIX\* (.*)$/.exec(await refusal()) ?? [];
+    server.cli('ACL', 'SETUSER', 'app', '+info');
+    expect(await refusal()).toContain('storage.redis.settings_check');
+    server.cli('ACL', 'SETUSER', 'app', 'reset', 'on', '>secret', '~acl:*', ...rights.split(' '));
+    await using storage = await openAs();
+    await storage.claim({ writer: 'broker/1', epoch: 1 });
+    const shard = await storage.createShard('shard', { cleanup: 'compact' });
+    await storage.append(shard, [{ ...record('one'), key: 'key', tags: ['tag'] }]);
+    await storage.commitOffsets('group', [{ shard, offset: parseOffset(1) }]);
+    await storage.trim(shard, parseOffset(1));
+    await storage.deleteShard(shard);
+    expect(await storage.listShards()).toEqual([]);
   });
 
   it('loses and doubles nothing when the server is killed between appends that go on', async () => {
@@ -231,6 +337,65 @@ withRedis('redis', () => {
     expect(await storage.diagnose(10_000)).toBeUndefined();
     expect(await codeOf(storage.append(shard, [record('fits')]))).toBe('resolved');
   });
+
+  it('lets a broker start, consume and trim when the server has no memory left', async () => {
+    await using storage = await open('room:');
+    const messages = await storage.createShard('messages', { cleanup: 'keep' });
+    const retained = await storage.createShard('retained', { cleanup: 'compact' });
+    await storage.append(messages, [record('queued')]);
+    await storage.append(retained, [{ ...record('retained'), key: 'topic' }]);
+    server.cli('config', 'set', 'maxmemory', '1');
+    try {
+      await storage.claim({ writer: 'broker/1', epoch: 2 });
+      await storage.fence({ writer: 'broker/2', epoch: 2 });
+      const log = await storage.createShard('log', { cleanup: 'keep' });
+      await storage.append(log, [record('step')], { priority: 'reclaim' });
+      await storage.commitOffsets('session', [{ shard: messages, offset: parseOffset(1) }], { generation: 1 });
+      await storage.trim(messages, parseOffset(1));
+      await storage.append(retained, [{ ...record(''), key: 'topic' }]);
+      expect(await codeOf(storage.append(messages, [record('too much')]))).toBe('DISK_FULL');
+    } finally {
+      server.cli('config', 'set', 'maxmemory', '0');
+    }
+  });
+
+  it('follows Sentinel, and leaves a replaced master that still takes writes', async () => {
+    const replicated = [...SAFE, '--repl-diskless-sync-delay', '0'];
+    await using old = await RedisServer.start(...replicated);
+    await using next = await RedisServer.start(...replicated, '--replicaof', '127.0.0.1', `${old.port}`);
+    await until(async () => next.cli('info', 'replication').includes('master_link_status:up'));
+    await using sentinel = await RedisServer.startSentinel(`sentinel monitor Main 127.0.0.1 ${old.port} 1`);
+    const addresses = [{ host: '127.0.0.1', port: sentinel.port }];
+    const openAt = (url: string) => openRedisStorage({ url, sentinel: { addresses } }, { clock: systemClock });
+    await expect(openAt('redis://other')).rejects.toThrow('No such master with that name');
+    await expect(openRedisStorage({ url: sentinel.url })).rejects.toThrow(
+      'list the Sentinels in storage.redis.sentinels',
+    );
+
+    await using storage = await openAt('redis://Main/0');
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    await storage.append(shard, [record('before')]);
+    await until(async () => next.cli('xlen', 'robustmq:{shard}:r') === '1');
+    await until(async () => sentinel.cli('sentinel', 'failover', 'Main') === 'OK');
+    await until(async () =>
+      /cmd=(eval|info)/.test(
+        next
+          .cli('client', 'list')
+          .split('\n')
+          .filter((line) => !/name=sentinel/.test(line))
+          .join(),
+      ),
+    );
+    await storage.append(shard, [record('after')]);
+    expect(next.cli('xlen', 'robustmq:{shard}:r')).toBe('2');
+
+    await sentinel.kill();
+    next.cli('client', 'kill', 'type', 'normal');
+    await until(async () => /sentinels are unreachable/.test(await storage.probe(1_000).then(String, String)));
+    const appended = storage.append(shard, [record('when a Sentinel is back')]);
+    await sentinel.run();
+    expect((await appended).firstOffset).toBe(2);
+  }, 120_000);
 });
 
 describe('a redis that is not there', () => {

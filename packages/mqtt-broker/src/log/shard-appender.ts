@@ -21,7 +21,15 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { AppendRecord, AppendResult, Offset, Producer, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type {
+  AppendOptions,
+  AppendRecord,
+  AppendResult,
+  Offset,
+  Producer,
+  ShardId,
+  ShardStorage,
+} from '@robustmq/storage-adapter';
 import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { LogFollower } from './log-follower.js';
@@ -84,6 +92,8 @@ export interface ShardAppenderDeps<P> {
   readonly follower?: Pick<LogFollower, 'onStored' | 'pass'>;
   /** Default: each record is kept or not, whatever became of those before it. */
   readonly behindRefused?: 'refused';
+  /** Given to storage with each append that has no producer. */
+  readonly priority?: AppendOptions['priority'];
   /** Makes the backlog of a storage. Default: it is never full. */
   readonly newBacklog?: () => Backlog;
 }
@@ -100,6 +110,7 @@ export class ShardAppender<P> {
   readonly #successorOf: SearchedStorage['successorOf'];
   readonly #follower: ShardAppenderDeps<P>['follower'];
   readonly #behindRefused: ShardAppenderDeps<P>['behindRefused'];
+  readonly #options: AppendOptions;
   readonly #shards: readonly LogShard<P>[];
   #dirty: LogShard<P>[] = [];
   readonly #backlogs = new Map<string, Backlog>();
@@ -120,6 +131,7 @@ export class ShardAppender<P> {
     this.#successorOf = deps.successorOf;
     this.#follower = deps.follower;
     this.#behindRefused = deps.behindRefused;
+    this.#options = deps.priority === undefined ? {} : { priority: deps.priority };
     const { newBacklog = () => new Backlog(backlogKinds(deps.clock).storage, NO_LIMITS) } = deps;
     for (const { storage = '' } of shards) if (!this.#backlogs.has(storage)) this.#backlogs.set(storage, newBacklog());
     this.#shards = shards.map(({ id, end, storage = '' }) => ({
@@ -284,7 +296,7 @@ export class ShardAppender<P> {
 
   #send(target: LogShard<P>, batch: Batch<P>): void {
     const { producer } = batch;
-    this.#storage.append(target.id, batch.records, producer === undefined ? {} : { producer }).then(
+    this.#storage.append(target.id, batch.records, producer === undefined ? this.#options : { producer }).then(
       (result) => {
         // Storage may answer a repeated append, which it had done before, while earlier appends are under way.
         if (target.underWay[0] === batch) this.#stored(target, batch, result);

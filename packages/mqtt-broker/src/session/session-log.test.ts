@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
@@ -48,4 +48,17 @@ it('An entry that is pending when a snapshot is taken is stored before it: a res
   await Promise.all([log.snapshot({ ends: [0], delayedEnd: 0 }, []), superseded]);
   expect(await storage.describeShard(id)).toMatchObject({ logStart: 1, end: 2 });
   await storage.close();
+});
+
+it('asks a full storage to accept its entries and snapshots', async () => {
+  const clock = new ManualClock();
+  await using storage = new MemoryShardStorage({ clock });
+  const id = await storage.createShard('log', { cleanup: 'keep' });
+  const { end } = await storage.describeShard(id);
+  const append = jest.spyOn(storage, 'append');
+  const deps = { storage, clock, logger: nullLogger, entriesMax: 10 };
+  const log = new SessionLog(deps, { id, end, snapshotAt: 0, messageEnds: 0 });
+  const noted = log.noteState({ kind: 'state', clientId: 'c', epoch: 1, kept: [] });
+  await Promise.all([noted, log.snapshot({ ends: [0], delayedEnd: 0 }, [])]);
+  expect(append.mock.calls.map(([, , options]) => options?.priority)).toEqual(['reclaim', 'reclaim']);
 });

@@ -57,6 +57,9 @@ const STATES_MAX = 65_535;
  */
 const TOO_MANY_REST_MS = 60_000;
 
+/** Subscribers cannot consume at QoS 2 without this log, and consuming is what frees a full storage. */
+const RECLAIM = { priority: 'reclaim' } as const;
+
 /** Notes the steps of all QoS 2 handshakes of one broker. */
 export class SessionLog {
   readonly #deps: SessionLogDeps;
@@ -82,7 +85,7 @@ export class SessionLog {
       onReleased: ({ outcome }: PendingStep) => outcome?.then(),
       onFailed: (step: PendingStep, error: unknown) => this.#onFailed(step, error),
     };
-    this.#log = new ShardAppender({ ...deps, handler }, [{ id: from.id, end: from.end }]);
+    this.#log = new ShardAppender({ ...deps, handler, ...RECLAIM }, [{ id: from.id, end: from.end }]);
   }
 
   /** `outcome.then` runs when the step is kept. When it cannot be, the client is disconnected and comes back. */
@@ -163,7 +166,7 @@ export class SessionLog {
       records.push({ payload: encodeState(state) });
     }
     this.#log.flush(0); // steps up to this moment are in the states, and must lie before them
-    const { firstOffset } = await this.#deps.storage.append(this.#id, records);
+    const { firstOffset } = await this.#deps.storage.append(this.#id, records, RECLAIM);
     assert(firstOffset >= this.#snapshotAt, 'a snapshot takes the place of the one before');
     this.#snapshotAt = firstOffset;
     this.#snapshotEnds = sum(ends);

@@ -1,7 +1,7 @@
 // The table `storage`: where messages are kept, and how the external engines are reached.
 
 import * as z from 'zod';
-import { bucketName, objectStore, setting } from './setting.js';
+import { address, bucketName, objectStore, setting } from './setting.js';
 
 const url = (schemes: readonly string[]) =>
   z.string().refine((text) => schemes.some((scheme) => text.startsWith(`${scheme}://`)), {
@@ -12,7 +12,16 @@ const redis = z
   .strictObject({
     url: setting(url(['redis', 'rediss']).optional(), {
       description:
-        'With storage.type redis, or a rule that names it: the server, redis://user:password@host:port/database, or rediss:// for TLS. A single server or the master behind Sentinel; no Redis Cluster.',
+        'With storage.type redis, or a rule that names it: the server, redis://user:password@host:port/database, or rediss:// for TLS. With sentinels, the name of the master takes the place of host and port. Redis Cluster is not supported.',
+      secret: true,
+    }),
+    sentinels: setting(
+      z.array(address).max(16).prefault([]),
+      'The Sentinels that are asked for the master, each as host:port. The host of url is then the name of the master.',
+    ),
+    sentinel_username: setting(z.string().optional(), 'The user at the Sentinels, if they have ACL users.'),
+    sentinel_password: setting(z.string().optional(), {
+      description: 'The password at the Sentinels, if they require one. That of the master is in url.',
       secret: true,
     }),
     prefix: setting(

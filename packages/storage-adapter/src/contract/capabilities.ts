@@ -27,6 +27,6 @@ export interface Capabilities {
    * these are refused.
    */
   readonly manyWriters?: boolean;
-  /** True when offsets have no gaps. Readers still have to tolerate gaps: compaction makes them. */
+  /** True when offsets have no gaps. Readers still have to tolerate gaps: compaction and lost records make them. */
   readonly denseOffsets: boolean;
 }

@@ -32,11 +32,6 @@ export class EndListeners {
     return this.#listened.has(shard);
   }
 
-  /** The end that listeners were told last; 0 for a shard without listeners. */
-  toldOf(shard: ShardId): number {
-    return this.#listened.get(shard)?.told ?? 0;
-  }
-
   /** Returns what ends the listening. */
   listen(shard: ShardId, listener: EndListener): () => void {
     const known = this.#listened.get(shard);

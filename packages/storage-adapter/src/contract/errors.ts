@@ -9,7 +9,7 @@ export const STORAGE_ERRORS = {
   PRODUCER_FENCED: { next: 'never', when: 'a producer of the same id with a higher epoch has appeared' },
   CLAIM_FENCED: {
     next: 'never',
-    when: 'another process has claimed the storage with a higher epoch, or the storage has lost records that one of several writers had seen; this one must stop',
+    when: 'another process has claimed the storage with a higher epoch, or the storage has lost records that it had confirmed; this one must stop',
   },
   GENERATION_FENCED: {
     next: 'never',

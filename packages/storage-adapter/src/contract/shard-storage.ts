@@ -57,6 +57,11 @@ export interface AppendOptions {
    * time.
    */
   readonly ifEnd?: Offset;
+  /**
+   * `reclaim`: a small record without which other records cannot be deleted. Redis accepts it even when it is out of
+   * memory.
+   */
+  readonly priority?: 'reclaim' | undefined;
 }
 
 export interface AppendResult {

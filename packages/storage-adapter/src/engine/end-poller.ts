@@ -1,4 +1,3 @@
-import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -11,8 +10,8 @@ interface EndPollerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly pollEveryMs: number;
-  /** The engine has a smaller end than it had before: it has lost records. */
-  readonly onLost: (shard: ShardId, ends: { readonly before: number; readonly now: number }) => void;
+  /** Called with each end that the engine reports, before listeners hear of it. */
+  readonly onPolled: (shard: ShardId, end: number) => void;
 }
 
 /** Asks the engine for the ends of shards that have listeners: other processes may have appended. */
@@ -21,7 +20,7 @@ export class EndPoller {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #pollEveryMs: number;
-  readonly #onLost: EndPollerDeps['onLost'];
+  readonly #onPolled: EndPollerDeps['onPolled'];
   readonly #listeners = new EndListeners();
   #timer: Timer | undefined;
   #asking: Promise<void> = Promise.resolve();
@@ -32,7 +31,7 @@ export class EndPoller {
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#pollEveryMs = deps.pollEveryMs;
-    this.#onLost = deps.onLost;
+    this.#onPolled = deps.onPolled;
   }
 
   listen(shard: ShardId, listener: EndListener): () => void {
@@ -44,11 +43,6 @@ export class EndPoller {
   /** Tells an end that is known without asking: that of an append of this process. */
   grew(shard: ShardId, end: number): void {
     this.#listeners.grew(shard, end);
-  }
-
-  /** An end that the shard has reached, or 0 for a shard without listeners. */
-  knownEndOf(shard: ShardId): number {
-    return this.#listeners.toldOf(shard);
   }
 
   async stop(): Promise<void> {
@@ -69,16 +63,15 @@ export class EndPoller {
 
   async #ask(): Promise<void> {
     const { shards } = this.#listeners;
-    const before = shards.map((shard) => this.knownEndOf(shard));
     try {
       const ends = await this.#engine.endsOf(shards);
       if (this.#state === 'stopped') return;
       for (const [i, shard] of shards.entries()) {
         const now = ends[i];
         if (now === undefined) continue; // it was deleted
-        if (now < at(before, i)) this.#onLost(shard, { before: at(before, i), now });
+        this.#onPolled(shard, now);
         // The first answer may tell what the listener knows already: that is better than to miss earlier records.
-        else this.#listeners.grew(shard, now);
+        this.#listeners.grew(shard, now);
       }
     } catch (error) {
       this.#logger.debug({ engine: this.#engine.name }, `ends could not be asked for: ${errorMessage(error)}`);

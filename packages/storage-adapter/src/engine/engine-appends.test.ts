@@ -23,7 +23,8 @@ it('refuses with a group what was appended behind it until its callers heard, bu
     writer: 'writer',
     giveUpMs: 1_000,
     newBackoff: () => new Backoff({ firstMs: 20, longestMs: 250 }, createPrng('queue')),
-    onEnd: () => {},
+    expected: () => ({ end: 0, sequence: 0 }),
+    onAppended: () => {},
     onSettled: () => {},
   });
   const append = (text: string, producerId?: string) =>

@@ -3,9 +3,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { retry } from '@robustmq/stdx/retry';
 import { StorageError } from '../contract/errors.js';
-import type { Offset, ShardId } from '../contract/record.js';
+import type { ShardId } from '../contract/record.js';
 import type { AppendResult } from '../contract/shard-storage.js';
-import type { AppendOutcome, ExternalEngine, GroupedAppend } from './external-engine.js';
+import type { AppendOutcome, ExternalEngine, GroupedAppend, ShardProgress } from './external-engine.js';
 
 /** The size of a group: an engine holds it in memory as a whole. A single larger append is a group of its own. */
 const GROUP_BYTES_MAX = 4 * 1024 * 1024;
@@ -24,7 +24,14 @@ export interface EngineAppendsDeps {
   readonly writer: string;
   readonly giveUpMs: number;
   readonly newBackoff: () => Backoff;
-  readonly onEnd: (shard: ShardId, end: Offset) => void;
+  /** What the engine has confirmed of the shard. Throws when no more appends may be sent. */
+  readonly expected: () => ShardProgress;
+  /** Called with the records that an attempt has appended. */
+  readonly onAppended: (attempt: {
+    readonly sequence: number;
+    readonly firstOffset: number;
+    readonly end: number;
+  }) => void;
   /** Called when this many bytes no longer wait. */
   readonly onSettled: (bytes: number) => void;
 }
@@ -91,7 +98,7 @@ export class EngineAppends {
    * which the engine does once: a lost answer neither loses nor doubles a record.
    */
   async #send(group: readonly WaitingAppend[]): Promise<readonly AppendOutcome[]> {
-    const { engine, clock, writer, giveUpMs, newBackoff } = this.#deps;
+    const { engine, clock, writer, giveUpMs, newBackoff, expected } = this.#deps;
     const attempt = { writer, sequence: ++this.#sequence };
     const giveUpAtMs = clock.now() + giveUpMs;
     let isUnknown = false;
@@ -100,7 +107,7 @@ export class EngineAppends {
       return isSilence(error) && clock.now() < giveUpAtMs;
     };
     try {
-      return await retry(() => engine.appendGroup(this.#shard, group, attempt), {
+      return await retry(async () => engine.appendGroup(this.#shard, group, attempt, expected()), {
         clock,
         delays: newBackoff(),
         isRetryable,
@@ -114,15 +121,17 @@ export class EngineAppends {
   #settle(group: readonly WaitingAppend[], outcomes: readonly AppendOutcome[]): void {
     this.#countOut(group);
     let end = -1;
+    let firstOffset = Number.POSITIVE_INFINITY;
     group.forEach(({ resolve, reject }, i) => {
       const outcome = outcomes[i];
       if (outcome?.kind === 'appended') {
         end = Math.max(end, outcome.result.lastOffset + 1);
+        firstOffset = Math.min(firstOffset, outcome.result.firstOffset);
         resolve(outcome.result);
       } else
         reject(outcome?.error ?? new StorageError('FAILED', `${this.#deps.engine.name} left an append unanswered`));
     });
-    if (end >= 0) this.#deps.onEnd(this.#shard, end as Offset); // behind the last offset
+    if (end >= 0) this.#deps.onAppended({ sequence: this.#sequence, firstOffset, end });
   }
 
   #reject(group: readonly WaitingAppend[], error: unknown): void {

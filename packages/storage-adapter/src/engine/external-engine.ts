@@ -20,6 +20,15 @@ export interface GroupedAppend {
   readonly producer: Producer | undefined;
   /** Given only where the engine has manyWriters. */
   readonly ifEnd: Offset | undefined;
+  /** See AppendOptions. */
+  readonly priority?: 'reclaim' | undefined;
+}
+
+/** How far a shard has come, as one writer sees it. */
+export interface ShardProgress {
+  readonly end: number;
+  /** The sequence of the writer's last attempt; 0 if there was none. */
+  readonly sequence: number;
 }
 
 /**
@@ -29,6 +38,19 @@ export interface GroupedAppend {
 export interface Attempt {
   readonly writer: string;
   readonly sequence: number;
+}
+
+/** Refuses an append that could get the offset of a lost record. It is retried until the rollback is confirmed. */
+export function behindExpected(engine: string, shard: ShardId): StorageError {
+  return new StorageError('UNAVAILABLE', `${engine} lacks records of shard ${shard} that it had confirmed`);
+}
+
+/** For engines whose data can go back in time while a process is connected (rollback-detector.ts). */
+export interface RollbackSupport {
+  /** Returns the progress of shards, in their order; undefined for one that does not exist. */
+  progressOf(shards: readonly ShardId[], writer: string): Promise<readonly (ShardProgress | undefined)[]>;
+  /** Raises the end of a shard to at least this offset, which leaves a gap. */
+  advanceEnd(shard: ShardId, end: number): Promise<void>;
 }
 
 /**
@@ -69,6 +91,7 @@ export interface ExternalEngine {
   readonly groupGenerations: boolean;
   /** Undefined for an engine to which one process writes at a time. */
   readonly manyWriters?: ManyWriters | undefined;
+  readonly rollbacks?: RollbackSupport | undefined;
   /**
    * Makes this instance write as the holder of the epoch. When it resolves, no other one that claimed a lower epoch
    * changes anything any more: the engine decides, in the same step as the change. CLAIM_FENCED.
@@ -78,8 +101,16 @@ export interface ExternalEngine {
   deleteShard(shard: ShardId): Promise<void>;
   listShards(prefix: string): Promise<ShardId[]>;
   describeShard(shard: ShardId): Promise<ShardDescription>;
-  /** Appends in one atomic step. The outcomes are in the order of the group. */
-  appendGroup(shard: ShardId, group: readonly GroupedAppend[], attempt: Attempt): Promise<readonly AppendOutcome[]>;
+  /**
+   * Appends in one atomic step. The outcomes are in the order of the group. `expected` is what the engine has confirmed
+   * before: one with RollbackSupport refuses the attempt if it has less.
+   */
+  appendGroup(
+    shard: ShardId,
+    group: readonly GroupedAppend[],
+    attempt: Attempt,
+    expected: ShardProgress,
+  ): Promise<readonly AppendOutcome[]>;
   read(shard: ShardId, options: ReadOptions): Promise<ReadResult>;
   readByTag(shard: ShardId, query: TagQuery): Promise<ReadResult>;
   readByKey(shard: ShardId, query: KeyQuery): Promise<StoredRecord | undefined>;

@@ -29,10 +29,17 @@ import { EndPoller } from './end-poller.js';
 import { EngineAppends } from './engine-appends.js';
 import type { ExternalEngine } from './external-engine.js';
 import type { ResolvedExternalStorageOptions } from './external-options.js';
+import { ROLLBACK_MARGIN, type Rollback, RollbackDetector, RollbackError } from './rollback-detector.js';
 
 export interface ExternalStorageDeps {
   readonly clock: Clock;
   readonly logger?: Logger;
+  /**
+   * Redis and PostgreSQL call it when `createShard()` has opened a shard that ends at `end`, and continue the shard at
+   * the offset it returns, if that is higher. A program that stores `confirmedEnds` elsewhere uses it to skip the
+   * offsets of lost records.
+   */
+  readonly resumeAt?: (shard: ShardId, end: number) => Promise<number>;
 }
 
 /** For programs that give no dependencies. */
@@ -52,8 +59,11 @@ export class ExternalShardStorage extends ShardStorage {
   /** Names this instance, because two processes that share an engine must not confuse their attempts. */
   readonly #writer = randomUUID();
   #pendingBytes = 0;
-  /** Whether this instance has claimed to write beside others. */
-  #writers: 'one' | 'several' = 'one';
+  readonly #detector: RollbackDetector | undefined;
+  readonly #resumeAt: ExternalStorageDeps['resumeAt'];
+  #rollback: RollbackError | undefined;
+  /** Repeats the claim of this instance, if it has one. */
+  #claimAgain: (() => Promise<void>) | undefined;
   readonly #retention: Rounds;
 
   constructor(engine: ExternalEngine, options: ResolvedExternalStorageOptions, deps: ExternalStorageDeps) {
@@ -77,12 +87,28 @@ export class ExternalShardStorage extends ShardStorage {
       clock,
       logger,
       pollEveryMs: options.pollEveryMs,
-      onLost: (shard, ends) => {
-        if (this.#writers === 'several') this.fenced(this.#lostRecords(shard, ends));
-      },
+      onPolled: (shard, end) => this.#detector?.noteEnd(shard, end),
     });
+    this.#resumeAt = deps.resumeAt;
+    this.#detector =
+      engine.rollbacks &&
+      new RollbackDetector({
+        ...{ clock, logger, engine: engine.rollbacks, writer: this.#writer },
+        probe: () => engine.probe(),
+        onRollback: (rollbacks, missing) => this.#onRollback(rollbacks, missing),
+      });
     this.#retention = new Rounds(() => this.#housekeep(), { clock, intervalMs: options.retentionEveryMs });
     this.#retention.start();
+  }
+
+  /** By shard, the highest end that Redis or PostgreSQL has confirmed to this instance. */
+  get confirmedEnds(): ReadonlyMap<ShardId, number> {
+    return this.#detector?.ends ?? new Map();
+  }
+
+  /** The lost records for which this instance was fenced. */
+  get rollbacks(): readonly Rollback[] {
+    return this.#rollback?.rollbacks ?? [];
   }
 
   /** Asks the engine once. StorageError UNAVAILABLE when it does not answer in time, or what it says. */
@@ -105,25 +131,33 @@ export class ExternalShardStorage extends ShardStorage {
     return (await waitAtMost(this.#clock, timeoutMs, diagnosis)) === 'done' ? await diagnosis : undefined;
   }
 
-  protected override _claim(epoch: number): Promise<void> {
-    return this.#engine.claim(epoch);
+  protected override async _claim(epoch: number): Promise<void> {
+    await this.#engine.claim(epoch);
+    this.#claimAgain = () => this._claim(epoch);
   }
 
   protected override async _claimAs(claim: WriterClaim): Promise<void> {
     await this.#engine.manyWriters?.claimAs(claim);
-    this.#writers = 'several';
+    this.#claimAgain = () => this._claimAs(claim);
   }
 
   protected override async _fence(claim: WriterClaim): Promise<void> {
     await this.#engine.manyWriters?.fence(claim);
   }
 
-  protected override _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
-    return this.#engine.createShard(shard, config);
+  protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
+    await this.#engine.createShard(shard, config);
+    const { rollbacks } = this.#engine;
+    if (rollbacks === undefined || this.#resumeAt === undefined) return;
+    const { end } = await this.#engine.describeShard(shard);
+    const resumeAt = await this.#resumeAt(shard, end);
+    if (resumeAt > end) await rollbacks.advanceEnd(shard, resumeAt);
+    this.#detector?.noteEnd(shard, Math.max(end, resumeAt));
   }
 
   protected override async _deleteShard(shard: ShardId): Promise<void> {
     await this.#appends.get(shard)?.drain();
+    this.#detector?.forget(shard);
     await this.#engine.deleteShard(shard);
   }
 
@@ -138,7 +172,7 @@ export class ExternalShardStorage extends ShardStorage {
   protected override _append(
     shard: ShardId,
     records: readonly AppendRecord[],
-    { producer, ifEnd }: AppendOptions,
+    { producer, ifEnd, priority }: AppendOptions,
   ): Promise<AppendResult> {
     let bytes = 0;
     for (const { payload } of records) bytes += payload.length + RECORD_OVERHEAD_BYTES;
@@ -148,30 +182,31 @@ export class ExternalShardStorage extends ShardStorage {
       return Promise.reject(new StorageError('OVERLOADED', text));
     }
     this.#pendingBytes += bytes;
-    const appended = this.#queue(shard).append({ records, producer, ifEnd }, bytes);
-    // An append that a producer repeats was done before.
-    return this.#writers === 'several' && producer === undefined ? this.#behindAll(shard, appended) : appended;
+    return this.#queue(shard).append({ records, producer, ifEnd, priority }, bytes);
   }
 
-  /**
-   * Refuses an append that was given an offset which other records had: readers that have seen these would never look
-   * for it.
-   */
-  #behindAll(shard: ShardId, appended: Promise<AppendResult>): Promise<AppendResult> {
-    const before = this.#ends.knownEndOf(shard);
-    return appended.then((result) => {
-      if (result.firstOffset < before) throw this.#lostRecords(shard, { before, now: result.firstOffset });
-      return result;
-    });
-  }
-
-  /**
-   * The error after a failover that has lost records. Several brokers have seen them, and remember places beyond the
-   * end. As if they were replaced, each begins anew.
-   */
-  #lostRecords(shard: ShardId, { before, now }: { readonly before: number; readonly now: number }): StorageError {
-    const text = `${this.#engine.name} has lost the newest records of shard ${shard}, which ended at ${before} and then at ${now}`;
-    return new StorageError('CLAIM_FENCED', text);
+  /** The holder of a claim is fenced, and restarts. Without a claim nobody could be told, so the shards continue. */
+  async #onRollback(rollbacks: readonly Rollback[], missing: ReadonlySet<ShardId>): Promise<void> {
+    if (this.#claimAgain) {
+      // A process that has replaced this one may have deleted its shards.
+      const refusal: unknown = missing.size > 0 && (await this.#claimAgain().catch((error: unknown) => error));
+      if (refusal instanceof StorageError && refusal.code === 'CLAIM_FENCED') this.fenced(refusal);
+      else {
+        this.#rollback ??= new RollbackError(this.#engine.name, rollbacks);
+        this.fenced(this.#rollback);
+      }
+      return;
+    }
+    for (const { shard, from, to } of rollbacks) {
+      if (!missing.has(shard)) {
+        await this.#engine.rollbacks?.advanceEnd(shard, to + ROLLBACK_MARGIN);
+        this.#logger.error(
+          { shard, from, to: to - 1 },
+          `${this.#engine.name} has lost records: their offsets are skipped`,
+        );
+      }
+      this.#detector?.forget(shard);
+    }
   }
 
   #queue(shard: ShardId): EngineAppends {
@@ -184,7 +219,14 @@ export class ExternalShardStorage extends ShardStorage {
         writer: this.#writer,
         giveUpMs: this.#options.giveUpMs,
         newBackoff: () => new Backoff({ firstMs: 20, longestMs: 1000 }, prng),
-        onEnd: (grown, end) => this.#ends.grew(grown, end),
+        expected: () => {
+          if (this.#rollback) throw this.#rollback;
+          return this.#detector?.expectedOf(shard) ?? { end: 0, sequence: 0 };
+        },
+        onAppended: (attempt) => {
+          this.#detector?.noteAttempt(shard, attempt);
+          this.#ends.grew(shard, attempt.end);
+        },
         onSettled: (bytes) => {
           this.#pendingBytes -= bytes;
         },
@@ -232,7 +274,7 @@ export class ExternalShardStorage extends ShardStorage {
 
   protected override async _close(): Promise<void> {
     await Promise.all([this.#retention.stop(), ...[...this.#appends.values()].map((queue) => queue.drain())]);
-    await this.#ends.stop();
+    await Promise.all([this.#ends.stop(), this.#detector?.stop()]);
     await this.#engine.close();
   }
 

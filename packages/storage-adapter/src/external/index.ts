@@ -1,5 +1,6 @@
 export type { ExternalStorageDeps } from '../engine/external-shard-storage.js';
 export { ExternalShardStorage } from '../engine/external-shard-storage.js';
+export { ROLLBACK_MARGIN, type Rollback, RollbackError } from '../engine/rollback-detector.js';
 export { checkServerUrl } from '../engine/server-url.js';
 export type { PostgresStorageOptions } from '../postgres/postgres-options.js';
 export { openPostgresStorage } from '../postgres/postgres-shard-storage.js';

@@ -10,7 +10,14 @@ import { admitBatch, type ProducerState } from '../contract/producer-table.js';
 import type { AppendRecord, ShardId } from '../contract/record.js';
 import { assertEnd } from '../contract/refusals.js';
 import type { AppendResult, ShardConfig } from '../contract/shard-storage.js';
-import { type AppendOutcome, type Attempt, type GroupedAppend, lateAttempt } from '../engine/external-engine.js';
+import {
+  type AppendOutcome,
+  type Attempt,
+  behindExpected,
+  type GroupedAppend,
+  lateAttempt,
+  type ShardProgress,
+} from '../engine/external-engine.js';
 import { compareClaim, type OwnClaim } from './postgres-claim.js';
 import type { Ask, Row } from './postgres-connections.js';
 
@@ -57,17 +64,19 @@ export async function appendInTransaction(
   work: {
     readonly group: readonly GroupedAppend[];
     readonly attempt: Attempt;
+    readonly expected: ShardProgress;
     readonly wallTimeMs: number;
     readonly claim: OwnClaim;
   },
 ): Promise<readonly AppendOutcome[]> {
-  const { group, attempt, wallTimeMs, claim } = work;
+  const { group, attempt, expected, wallTimeMs, claim } = work;
   const row = await lockShard(ask, shard, claim);
   const [newest] = await ask('SELECT sequence, outcomes FROM attempt WHERE shard = $1 AND writer = $2', [
     row.id,
     attempt.writer,
   ]);
   const newestSequence = Number(newest?.['sequence'] ?? 0);
+  if (row.next < expected.end || newestSequence < expected.sequence) throw behindExpected('postgres', shard);
   if (newest && newestSequence === attempt.sequence) return decodeOutcomes(String(newest['outcomes']));
   if (newestSequence > attempt.sequence) throw lateAttempt(attempt);
   const producers = await loadProducers(ask, row.id, group);

@@ -44,9 +44,9 @@ export class PostgresConnections {
     // All of it is said in each transaction, because a pooler takes no such start-up parameters, and may give the next
     // one another connection. READ COMMITTED: who has waited for the lock of a row must see what was committed
     // meanwhile. Who waits for a lock would not notice that nobody waits for him: the server ends that by itself,
-    // before query_timeout.
+    // before query_timeout. Warnings are needed by commit().
     this.#begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = "${schema}"; SET LOCAL synchronous_commit = on;
-      SET LOCAL lock_timeout = ${Math.ceil(connectTimeoutMs / 2)};
+      SET LOCAL client_min_messages = warning; SET LOCAL lock_timeout = ${Math.ceil(connectTimeoutMs / 2)};
       SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX}`;
   }
 
@@ -92,7 +92,7 @@ export class PostgresConnections {
           await client.query('ROLLBACK').catch(() => this.#trusted.delete(client)); // its end rolls back
         throw failure;
       }
-      await client.query('COMMIT');
+      await commit(client);
       return result;
     });
   }
@@ -160,6 +160,28 @@ export class PostgresConnections {
 }
 
 /**
+ * When the wait for a synchronous standby is cancelled, PostgreSQL reports success with a warning, and only the primary
+ * may have the transaction. The warning is recognised by its source, because its text depends on `lc_messages`.
+ */
+async function commit(client: PoolClient): Promise<void> {
+  let isUnconfirmed = false;
+  const onNotice = ({ routine }: { readonly routine?: string | undefined }) => {
+    isUnconfirmed ||= routine === 'SyncRepWaitForLSN';
+  };
+  client.on('notice', onNotice);
+  try {
+    await client.query('COMMIT');
+  } finally {
+    client.off('notice', onNotice);
+  }
+  if (isUnconfirmed)
+    throw new StorageError(
+      'UNKNOWN_OUTCOME',
+      'postgres: the wait for a synchronous standby was cancelled, so the standby may not have the commit',
+    );
+}
+
+/**
  * Rolled back, and may work later: serialization failures, deadlocks, want of resources, locks, a server that starts, a
  * statement that was cancelled or waited too long, and a server that takes no writes (25006).
  */
@@ -185,6 +207,8 @@ export function meaningOf(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME
   if (state === '' || /^(08|57P)/.test(state)) return new StorageError(lost, text, { cause });
   return new StorageError('FAILED', text, { cause });
 }
+
+export const isMissingTable = (error: unknown): boolean => error instanceof Error && stateOf(error.cause) === '42P01';
 
 /** Returns the SQLSTATE of an error; empty for what is no answer of the server, such as EPIPE from the system. */
 function stateOf(cause: unknown): string {

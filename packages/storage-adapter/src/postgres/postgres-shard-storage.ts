@@ -18,11 +18,19 @@ import {
   type TagQuery,
   TOMBSTONE_MS,
 } from '../contract/shard-storage.js';
-import type { AppendOutcome, Attempt, ExternalEngine, GroupedAppend, ManyWriters } from '../engine/external-engine.js';
+import type {
+  AppendOutcome,
+  Attempt,
+  ExternalEngine,
+  GroupedAppend,
+  ManyWriters,
+  RollbackSupport,
+  ShardProgress,
+} from '../engine/external-engine.js';
 import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
 import { appendInTransaction, hashOf, lockShard, type ShardRow, shardOf } from './postgres-append.js';
 import { claimAll, claimAs, fenceWriter, holdClaim, type OwnClaim } from './postgres-claim.js';
-import { type Ask, PostgresConnections, type Row, type TimeLimit } from './postgres-connections.js';
+import { type Ask, isMissingTable, PostgresConnections, type Row, type TimeLimit } from './postgres-connections.js';
 import { diagnosePostgres } from './postgres-diagnosis.js';
 import { type PostgresStorageOptions, resolvePostgresStorageOptions } from './postgres-options.js';
 import { createTables, createWriterClaim, judgeServer } from './postgres-tables.js';
@@ -58,6 +66,30 @@ class PostgresEngine implements ExternalEngine {
   readonly name = 'postgres';
   readonly groupGenerations = true;
   readonly manyWriters: ManyWriters;
+  readonly rollbacks: RollbackSupport = {
+    progressOf: async (shards, writer) => {
+      const rows = await this.#connections
+        .ask(
+          `SELECT name, next, sequence FROM ${this.#schema}.shard s
+         LEFT JOIN ${this.#schema}.attempt a ON a.shard = s.id AND a.writer = $2 WHERE name = ANY($1::text[])`,
+          [shards, writer],
+        )
+        .catch((error: unknown) => {
+          if (isMissingTable(error)) return []; // the server came back empty
+          throw error;
+        });
+      const byName = new Map(rows.map((row) => [String(row['name']), row]));
+      return shards.map((shard) => {
+        const row = byName.get(shard);
+        return row && { end: Number(row['next']), sequence: Number(row['sequence'] ?? 0) };
+      });
+    },
+    advanceEnd: (shard, end) =>
+      this.#connections.transact(async (ask) => {
+        const { id } = await lockShard(ask, shard, this.#claim);
+        await ask('UPDATE shard SET next = greatest(next, $2) WHERE id = $1', [id, end]);
+      }),
+  };
   readonly durability: Durability;
   readonly #connections: PostgresConnections;
   readonly #diagnostics: PostgresConnections;
@@ -65,6 +97,11 @@ class PostgresEngine implements ExternalEngine {
   /** The schema in quotes, for statements outside of a transaction. */
   readonly #schema: string;
   #claim: OwnClaim;
+  /**
+   * By shard, the offset from which on records may be committed on the primary only: an append ended with an unknown
+   * outcome. A reader that finds such records takes them for durable, so they are confirmed first.
+   */
+  readonly #unconfirmed = new Map<ShardId, { readonly from: number }>();
 
   constructor(parts: {
     readonly connections: PostgresConnections;
@@ -134,9 +171,18 @@ class PostgresEngine implements ExternalEngine {
     shard: ShardId,
     group: readonly GroupedAppend[],
     attempt: Attempt,
+    expected: ShardProgress,
   ): Promise<readonly AppendOutcome[]> {
-    const work = { group, attempt, wallTimeMs: this.#clock.wallTime(), claim: this.#claim };
-    return await this.#connections.transact((ask) => appendInTransaction(ask, shard, work));
+    const work = { group, attempt, expected, wallTimeMs: this.#clock.wallTime(), claim: this.#claim };
+    try {
+      const outcomes = await this.#connections.transact((ask) => appendInTransaction(ask, shard, work));
+      this.#unconfirmed.delete(shard); // a standby that has this commit has all earlier ones
+      return outcomes;
+    } catch (error) {
+      if (error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME')
+        this.#unconfirmed.set(shard, { from: this.#unconfirmed.get(shard)?.from ?? expected.end });
+      throw error;
+    }
   }
 
   async read(shard: ShardId, options: ReadOptions): Promise<ReadResult> {
@@ -177,8 +223,22 @@ class PostgresEngine implements ExternalEngine {
     const records = rows.filter(({ off }) => off !== null).map(recordOf);
     const bytes = records.reduce((sum, { payload }) => sum + payload.length, 0);
     const last = records.at(-1);
+    if (last !== undefined) await this.#confirm(shard, last.offset);
     const isCut = last !== undefined && (records.length >= maxRecords || bytes >= maxBytes);
     return { records, next: (isCut ? last.offset + 1 : end) as Offset, end: end as Offset }; // behind one, and one
+  }
+
+  /** Resolves when the record is on the synchronous standbys: locking a row is a write, whose commit waits for them. */
+  async #confirm(shard: ShardId, offset: Offset): Promise<void> {
+    const unconfirmed = this.#unconfirmed.get(shard);
+    if (unconfirmed === undefined || offset < unconfirmed.from) return;
+    try {
+      await this.#connections.transact((ask) => lockShard(ask, shard));
+    } catch (cause) {
+      if (!(cause instanceof StorageError) || cause.code !== 'UNKNOWN_OUTCOME') throw cause;
+      throw new StorageError('UNAVAILABLE', `records of ${shard} are not confirmed yet: ${cause.message}`, { cause });
+    }
+    if (this.#unconfirmed.get(shard) === unconfirmed) this.#unconfirmed.delete(shard);
   }
 
   async readByKey(shard: ShardId, { key }: KeyQuery): Promise<StoredRecord | undefined> {
@@ -192,6 +252,7 @@ class PostgresEngine implements ExternalEngine {
     const { config } = shardOf(shard, row);
     if (!row || row['off'] === null) return undefined;
     const record = recordOf(row);
+    await this.#confirm(shard, record.offset);
     return config.cleanup === 'compact' && record.payload.length === 0 ? undefined : record; // a tombstone
   }
 

@@ -1,9 +1,10 @@
 // One connection to a Redis server, its scripts, and what its errors mean.
 
 import { createHash } from 'node:crypto';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Redis } from 'ioredis';
+import type { Redis, RedisOptions } from 'ioredis';
 import { StorageError } from '../contract/errors.js';
 import { loadClient } from '../engine/load-client.js';
 import type { ResolvedRedisStorageOptions } from './redis-options.js';
@@ -15,11 +16,18 @@ export type RedisReply = Buffer | null | readonly RedisReply[];
 const LATER = /^(LOADING|READONLY|MASTERDOWN|TRYAGAIN|BUSY|CLUSTERDOWN|NOREPLICAS|ERR max number of clients)/;
 /** What an error reply begins with, when the server is out of memory or cannot write its file. */
 const FULL = /^(OOM|MISCONF)/;
-const DENIED = /^(NOAUTH|WRONGPASS|NOPERM)/;
+const DENIED = /^(NOAUTH|WRONGPASS)/;
+const RIGHTS_ADVICE =
+  'Give the user its rights: ACL SETUSER NAME ~PREFIX* +@read +@write +@scripting +@connection +info +config|get';
 /** Two answers to SELECT. */
 const NO_SUCH_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed)/;
 /** What ioredis says of a command that was never written to a socket. */
 const NEVER_SENT = "Stream isn't writeable";
+
+/** The pause before the Sentinels are asked again when none of them has named a master. */
+const SENTINEL_RETRY_MS = 250;
+/** A Sentinel that takes longer is skipped for the next one. */
+const SENTINEL_TIMEOUT_MS = 2_000;
 
 /** What ioredis says in events only: its promises tell that there is no connection, and not why. */
 interface Trouble {
@@ -30,19 +38,29 @@ export class RedisConnection {
   readonly #redis: Redis;
   readonly #trouble: Trouble;
   readonly #shaOf = new Map<string, string>();
+  #reconnect: Timer | 'closed' | undefined;
 
-  private constructor(redis: Redis, trouble: Trouble) {
+  private constructor(redis: Redis, trouble: Trouble, clock: Clock) {
     this.#redis = redis;
     this.#trouble = trouble;
+    // ioredis stops reconnecting when a round through the Sentinels fails, or is interrupted by a failover.
+    redis.on('end', () => {
+      if (this.#reconnect === 'closed') return;
+      this.#reconnect = clock.setTimer(SENTINEL_RETRY_MS, () => void redis.connect().catch(() => {})); // see 'error'
+    });
   }
 
   /**
    * Connects. StorageError CLIENT_MISSING, UNAVAILABLE (no answer) or ENGINE_UNFIT (user, password or database is
    * refused).
    */
-  static async open(options: ResolvedRedisStorageOptions, logger: Logger): Promise<RedisConnection> {
+  static async open(
+    options: ResolvedRedisStorageOptions,
+    { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  ): Promise<RedisConnection> {
     const { Redis } = await loadClient({ name: 'ioredis', range: '^6' }, () => import('ioredis'));
     const redis = new Redis(options.url, {
+      ...sentinelOptions(options),
       lazyConnect: true,
       connectTimeout: options.connectTimeoutMs,
       // An answer that takes longer is not waited for: the outcome is unknown then, and the attempt is sent again.
@@ -64,19 +82,26 @@ export class RedisConnection {
       trouble.last = error;
       logger.debug({ engine: 'redis' }, errorMessage(error));
     });
+    let sentinelRefusal: unknown;
+    redis.on('sentinelError', (error: unknown) => {
+      sentinelRefusal = error;
+    });
     try {
       await redis.connect();
+      sentinelRefusal = undefined;
       await redis.ping();
       if (trouble.last !== undefined) throw trouble.last; // ioredis goes on with database 0 where SELECT fails
     } catch (thrown) {
       redis.disconnect();
       const cause = trouble.last ?? thrown;
+      if (sentinelRefusal !== undefined && /sentinels are unreachable/.test(errorMessage(cause)))
+        throw sentinelFailure(options, sentinelRefusal);
       const error = meaningOf(cause);
       if (error.code === 'ENGINE_UNFIT') throw error;
       const text = `redis at ${withoutPassword(options.url)} does not answer: ${errorMessage(cause)}. Is it running, is storage.redis.url right?`;
       throw new StorageError('UNAVAILABLE', text, { cause });
     }
-    return new RedisConnection(redis, trouble);
+    return new RedisConnection(redis, trouble, clock);
   }
 
   async call(command: string, ...args: (string | number | Buffer)[]): Promise<RedisReply> {
@@ -131,8 +156,43 @@ export class RedisConnection {
   }
 
   close(): void {
+    if (typeof this.#reconnect === 'object') this.#reconnect.cancel();
+    this.#reconnect = 'closed';
     this.#redis.disconnect();
   }
+}
+
+/** With these options ioredis asks the Sentinels for the master before each connection. */
+function sentinelOptions({ url, sentinel, connectTimeoutMs }: ResolvedRedisStorageOptions): SentinelOptions {
+  if (sentinel === undefined) return {};
+  const { addresses, username, password } = sentinel;
+  return {
+    sentinels: addresses.map(({ host, port }) => ({ host, port })),
+    name: new URL(url).hostname,
+    ...(username === undefined ? {} : { sentinelUsername: username }),
+    ...(password === undefined ? {} : { sentinelPassword: password }),
+    ...(url.startsWith('rediss:') ? { enableTLSForSentinelMode: true, sentinelTLS: {} } : {}),
+    sentinelCommandTimeout: Math.min(connectTimeoutMs, SENTINEL_TIMEOUT_MS),
+    sentinelRetryStrategy: () => null,
+    sentinelReconnectStrategy: () => 1000,
+    // Leaves a replaced master as soon as a Sentinel announces the failover: it would go on confirming writes.
+    failoverDetector: true,
+  };
+}
+
+type SentinelOptions = Pick<
+  RedisOptions,
+  Extract<keyof RedisOptions, `sentinel${string}`> | 'name' | 'enableTLSForSentinelMode' | 'failoverDetector'
+>;
+
+function sentinelFailure({ url }: ResolvedRedisStorageOptions, cause: unknown): StorageError {
+  const why = errorMessage(cause);
+  const text = `no Sentinel names the master "${new URL(url).hostname}": ${why}`;
+  return /NOAUTH|WRONGPASS/.test(why)
+    ? new StorageError('ENGINE_UNFIT', `${text}. Check storage.redis.sentinel_username and sentinel_password`, {
+        cause,
+      })
+    : new StorageError('UNAVAILABLE', `${text}. Check storage.redis.sentinels, and the name in the url`, { cause });
 }
 
 /** Whether a server takes writes, by what INFO says. */
@@ -161,6 +221,8 @@ function meaningOf(cause: unknown, trouble?: Trouble): StorageError {
   }
   if (LATER.test(message)) return new StorageError('UNAVAILABLE', text, { cause });
   if (DENIED.test(message)) return new StorageError('ENGINE_UNFIT', `${text}. Check user and password`, { cause });
+  if (/NOPERM|user executing the script can't/.test(message))
+    return new StorageError('ENGINE_UNFIT', `${text}. ${RIGHTS_ADVICE}`, { cause });
   if (NO_SUCH_DATABASE.test(message))
     return new StorageError('ENGINE_UNFIT', `${text}. Name another database at the end of the url`, { cause });
   // any value may be thrown

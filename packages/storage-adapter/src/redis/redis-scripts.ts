@@ -37,12 +37,19 @@ if epoch then
 end
 `;
 
-export const CLAIM = `${COMPARE_CLAIM}
+/**
+ * Lets a script write although `maxmemory` is reached: Redis refuses a command that needs memory only if it is the
+ * first write of its script, and DEL needs none. For the small writes that starting, consuming and trimming require.
+ */
+const IGNORE_MAXMEMORY = `redis.call('DEL', KEYS[#KEYS]..':none')`;
+const MAINTENANCE = `${IGNORE_MAXMEMORY}${COMPARE_CLAIM}`;
+
+export const CLAIM = `${MAINTENANCE}
 return {'OK'}
 `;
 
 /** Claims for another writer, unless it has claimed more. ARGV: its name, the epoch. */
-export const FENCE = `${COMPARE_CLAIM}
+export const FENCE = `${MAINTENANCE}
 if tonumber(redis.call('HGET', writers, ARGV[1]) or 0) < tonumber(ARGV[2]) then
   redis.call('HSET', writers, ARGV[1], ARGV[2])
 end
@@ -53,7 +60,7 @@ return {'OK'}
  * Commits offsets. KEYS: the group. ARGV: generation, then shard and offset by turns. Reply where a higher generation
  * was seen: REPLACED.
  */
-export const COMMIT = `${COMPARE_CLAIM}
+export const COMMIT = `${MAINTENANCE}
 local generation, newest = tonumber(ARGV[1]), tonumber(redis.call('HGET', KEYS[1], '') or 0)
 if newest > generation then return {'REPLACED', string.format('%.0f', newest)} end
 if newest < generation then redis.call('HSET', KEYS[1], '', ARGV[1]) end
@@ -62,7 +69,7 @@ return {'OK'}
 `;
 
 /** Deletes a group. KEYS: the group. */
-export const FORGET = `${COMPARE_CLAIM}
+export const FORGET = `${MAINTENANCE}
 redis.call('DEL', KEYS[1])
 return {'OK'}
 `;
@@ -93,20 +100,23 @@ end
 `;
 
 /**
- * Appends a group. ARGV: writer, attempt, now, appends; each append: has a producer, id, epoch, sequence, the end it
+ * Appends a group. ARGV: writer, attempt, now, appends, the expected end, the expected attempt, whether to ignore
+ * `maxmemory`; each append: has a producer, id, epoch, sequence, the end it
  * depends on or nothing, records; each record: payload, has a key, key, tags, each tag. Reply: OK and per append [A
- * first last], [F epoch], [G next sequence] or [E end]; or LATE when a later attempt of the writer was done before.
+ * first last], [F epoch], [G next sequence] or [E end]; LATE when a later attempt of the writer was done
+ * before; or BEHIND when the shard has less than expected.
  */
-export const APPEND = `${COMPARE_CLAIM}${COMMON}
+export const APPEND = `if ARGV[7] == '1' then ${IGNORE_MAXMEMORY} end${COMPARE_CLAIM}${COMMON}
 local done = redis.call('HGET', W, ARGV[1])
+done = done and cmsgpack.unpack(done)
+if last < tonumber(ARGV[5]) or tonumber(done and done[1] or 0) < tonumber(ARGV[6]) then return {'BEHIND'} end
 if done then
-  done = cmsgpack.unpack(done)
   if done[1] == ARGV[2] then return done[2] end
   if tonumber(done[1]) > tonumber(ARGV[2]) then return {'LATE'} end
 end
 local compact = config.cleanup == 'compact'
 lastMs = math.max(lastMs, tonumber(ARGV[3]))
-local at = 5
+local at = 8
 local reply = {'OK'}
 local function admit(id, epoch, sequence, count, moved)
   local known = redis.call('HGET', P, id)
@@ -165,6 +175,22 @@ end
 redis.call('HSET', H, 'end', num(last), 'lastMs', num(lastMs), 'bytes', num(bytes))
 redis.call('HSET', W, ARGV[1], cmsgpack.pack({ARGV[2], reply}))
 return reply
+`;
+
+/** KEYS: the bases of shards. ARGV: writer. Reply: per shard [end, last attempt of the writer], or [] if it is gone. */
+export const PROGRESS = `
+local reply = {}
+for i, base in ipairs(KEYS) do
+  local last, done = redis.call('HGET', base..':h', 'end'), redis.call('HGET', base..':w', ARGV[1])
+  reply[i] = last and {last, done and cmsgpack.unpack(done)[1] or '0'} or {}
+end
+return reply
+`;
+
+/** Raises the end of a shard. ARGV: the new end. */
+export const ADVANCE = `${MAINTENANCE}${COMMON}
+if last < tonumber(ARGV[1]) then redis.call('HSET', H, 'end', ARGV[1]) end
+return {'OK'}
 `;
 
 /** Reads records. ARGV: from, records, bytes. Reply: OK, next, end, entries; or RANGE, logStart, end. */
@@ -243,7 +269,7 @@ return {'OK', num(answer)}
  * Raises logStart and deletes what is below it. ARGV: the new logStart, entries to delete at most. Reply: OK and
  * whether some are left; or RANGE, logStart, end.
  */
-export const TRIM = `${COMPARE_CLAIM}${COMMON}
+export const TRIM = `${MAINTENANCE}${COMMON}
 local before = tonumber(ARGV[1])
 if before > last then return {'RANGE', num(logStart), num(last)} end
 logStart = math.max(logStart, before)
@@ -286,7 +312,7 @@ return {'OK', gone >= limit and '1' or '0'}
 `;
 
 /** Creates a shard. KEYS: base, set of shards. ARGV: name, config. Reply: OK, or the config of the one that exists. */
-export const CREATE = `${COMPARE_CLAIM}
+export const CREATE = `${MAINTENANCE}
 local existing = redis.call('HGET', KEYS[1]..':h', 'config')
 if existing then return {'EXISTS', existing} end
 redis.call('HSET', KEYS[1]..':h', 'config', ARGV[2], 'end', '0', 'logStart', '0', 'lastMs', '0', 'bytes', '0')
@@ -295,7 +321,7 @@ return {'OK'}
 `;
 
 /** Changes a configuration. KEYS: base. ARGV: the config as it was, the new one. Reply: OK, CHANGED or NONE. */
-export const CONFIGURE = `${COMPARE_CLAIM}
+export const CONFIGURE = `${MAINTENANCE}
 local existing = redis.call('HGET', KEYS[1]..':h', 'config')
 if not existing then return {'NONE'} end
 if existing ~= ARGV[1] then return {'CHANGED'} end
@@ -304,7 +330,7 @@ return {'OK'}
 `;
 
 /** Deletes a shard. KEYS: base, set of shards. ARGV: name. Reply: OK or NONE. */
-export const DELETE = `${COMPARE_CLAIM}
+export const DELETE = `${MAINTENANCE}
 if redis.call('SREM', KEYS[2], ARGV[1]) == 0 then return {'NONE'} end
 for _, part in ipairs({'h', 'r', 'k', 't', 'd', 'p', 'w'}) do redis.call('UNLINK', KEYS[1]..':'..part) end
 return {'OK'}

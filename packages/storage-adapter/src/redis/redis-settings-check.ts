@@ -6,6 +6,8 @@ import { REPLICA_TEXT, type RedisConnection, type RedisReply, takesWrites } from
 
 /** The first version with XTRIM by id and ranges that exclude their ends. */
 const VERSION_MIN = [6, 2] as const;
+const SENTINEL_ADVICE =
+  'list the Sentinels in storage.redis.sentinels, and write the name of the master as the host of the url';
 
 /**
  * Judges the server. StorageError ENGINE_UNFIT names the setting and the value it must have; UNAVAILABLE for a replica,
@@ -18,6 +20,8 @@ export async function checkServer(connection: RedisConnection): Promise<void> {
     throw unfit(`it is version ${major}.${minor}; ${VERSION_MIN.join('.')} or later is needed`);
   if (infoValue(info, 'cluster_enabled') === '1')
     throw unfit('it is a node of a Redis Cluster; a single server, or one behind Sentinel, is needed');
+  if ((infoValue(info, 'redis_mode') ?? infoValue(info, 'server_mode')) === 'sentinel')
+    throw unfit(`the url names a Sentinel; ${SENTINEL_ADVICE}`);
   if (!takesWrites(info)) throw new StorageError('UNAVAILABLE', REPLICA_TEXT);
 }
 
@@ -41,12 +45,20 @@ export async function checkSettings(connection: RedisConnection, logger: Logger)
   logger.warn({ engine: 'redis', appendfsync: sync }, `storage in redis is of class bounded-loss: ${loss}`);
 }
 
+/** Sentinels subscribe to this channel on every server that they monitor. */
+export async function warnOfSentinel(connection: RedisConnection, logger: Logger): Promise<void> {
+  const reply = await connection.call('PUBSUB', 'NUMSUB', '__sentinel__:hello').catch(() => null); // may be forbidden
+  if (!Array.isArray(reply) || Number(String(reply[1])) === 0) return;
+  const text = `this redis is monitored by Sentinel: unless the url leads to the new master after a failover, acknowledged messages are lost; ${SENTINEL_ADVICE}`;
+  logger.warn({ engine: 'redis' }, text);
+}
+
 async function setting(connection: RedisConnection, name: string): Promise<string> {
   let reply: RedisReply;
   try {
     reply = await connection.call('CONFIG', 'GET', name);
   } catch (cause) {
-    const text = `its setting ${name} cannot be read; allow CONFIG GET, or set settingsCheck to skipped and answer for it`;
+    const text = `its setting ${name} cannot be read; allow CONFIG GET, or set storage.redis.settings_check to skipped and check the settings yourself`;
     throw unfit(text, cause);
   }
   return Array.isArray(reply) ? String(reply[1]) : 'unknown';

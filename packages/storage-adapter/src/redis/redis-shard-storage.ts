@@ -22,10 +22,13 @@ import type { Claim } from '../contract/writer-claim.js';
 import {
   type AppendOutcome,
   type Attempt,
+  behindExpected,
   type ExternalEngine,
   type GroupedAppend,
   lateAttempt,
   type ManyWriters,
+  type RollbackSupport,
+  type ShardProgress,
 } from '../engine/external-engine.js';
 import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
 import { RedisConnection, type RedisReply } from './redis-connection.js';
@@ -36,7 +39,7 @@ import {
   resolveRedisStorageOptions,
 } from './redis-options.js';
 import * as scripts from './redis-scripts.js';
-import { checkServer, checkSettings } from './redis-settings-check.js';
+import { checkServer, checkSettings, warnOfSentinel } from './redis-settings-check.js';
 
 /** The records that one script deletes: a millisecond or so, in which the server does nothing else. */
 const STEP_RECORDS = 500;
@@ -51,10 +54,11 @@ export async function openRedisStorage(
 ): Promise<ExternalShardStorage> {
   const options = resolveRedisStorageOptions(given);
   const { logger = nullLogger, clock } = deps;
-  const connection = await RedisConnection.open(options, logger);
+  const connection = await RedisConnection.open(options, { clock, logger });
   try {
     await checkServer(connection);
     await judgeSettings(connection, options, logger);
+    if (options.sentinel === undefined) await warnOfSentinel(connection, logger);
   } catch (error) {
     connection.close();
     throw error;
@@ -78,6 +82,18 @@ class RedisEngine implements ExternalEngine {
     claimAs: (claim) => this.#take(claim),
     fence: async ({ writer, epoch }) => {
       await this.#change(scripts.FENCE, [], [writer, `${epoch}`]);
+    },
+  };
+  readonly rollbacks: RollbackSupport = {
+    progressOf: async (shards, writer) => {
+      const keys = shards.map((shard) => this.#base(shard));
+      return (await this.#connection.run(scripts.PROGRESS, keys, [writer])).map((reply) => {
+        const [end, sequence] = listOf(reply).map((text) => Number(String(text)));
+        return end === undefined || sequence === undefined ? undefined : { end, sequence };
+      });
+    },
+    advanceEnd: async (shard, end) => {
+      this.#heard(shard, await this.#change(scripts.ADVANCE, [this.#base(shard)], [`${end}`]));
     },
   };
   readonly durability = 'bounded-loss';
@@ -140,9 +156,11 @@ class RedisEngine implements ExternalEngine {
     shard: ShardId,
     group: readonly GroupedAppend[],
     attempt: Attempt,
+    expected: ShardProgress,
   ): Promise<readonly AppendOutcome[]> {
     const { writer, sequence } = attempt;
     const args: (string | Buffer)[] = [writer, `${sequence}`, `${this.#clock.wallTime()}`, `${group.length}`];
+    args.push(`${expected.end}`, `${expected.sequence}`, group.every(reclaimsMemory) ? '1' : '0');
     for (const { records, producer, ifEnd } of group) {
       args.push(producer ? '1' : '0', producer?.id ?? '', `${producer?.epoch ?? 0}`, `${producer?.sequence ?? 0}`);
       args.push(`${ifEnd ?? ''}`, `${records.length}`);
@@ -151,6 +169,7 @@ class RedisEngine implements ExternalEngine {
     }
     const reply = await this.#change(scripts.APPEND, [this.#base(shard)], args);
     if (String(reply[0]) === 'LATE') throw lateAttempt(attempt);
+    if (String(reply[0]) === 'BEHIND') throw behindExpected(this.name, shard);
     const outcomes = this.#heard(shard, reply);
     return group.map((append, i) => outcomeOf(shard, append, listOf(outcomes[i] ?? null)));
   }
@@ -273,6 +292,11 @@ class RedisEngine implements ExternalEngine {
   #group(group: string): string {
     return `${this.#prefix}g:${group}`;
   }
+}
+
+/** Tombstones count too: they delete retained and delayed messages. */
+function reclaimsMemory({ priority, records }: GroupedAppend): boolean {
+  return priority === 'reclaim' || records.every(({ key, payload }) => key !== undefined && payload.length === 0);
 }
 
 function outcomeOf(

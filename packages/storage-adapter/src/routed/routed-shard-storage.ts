@@ -64,11 +64,11 @@ export class RoutedShardStorage extends ShardStorage {
   }
 
   protected override async _claim(epoch: number): Promise<void> {
-    await Promise.all(this.#parts().map((part) => part.claim(epoch)));
+    await Promise.all(this.#parts().map((part) => part.claim(epoch, (refusal) => this.fenced(refusal))));
   }
 
   protected override async _claimAs(claim: WriterClaim): Promise<void> {
-    await Promise.all(this.#parts().map((part) => part.claim(claim)));
+    await Promise.all(this.#parts().map((part) => part.claim(claim, (refusal) => this.fenced(refusal))));
   }
 
   protected override async _fence(claim: WriterClaim): Promise<void> {
