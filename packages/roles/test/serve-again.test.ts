@@ -15,6 +15,7 @@ import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
+import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { CLAIM_KEY } from '../src/claim/broker-claim.js';
 import type { Node } from '../src/node/node.js';
@@ -38,6 +39,8 @@ class ServingNode {
   readonly #stop = new AbortController();
   readonly #waiting: { readonly text: string; readonly heard: () => void }[] = [];
   hangUp = () => {};
+  /** Aborted when the metadata is restored. */
+  restore = new AbortController();
   /** What the file of the node says now. */
   set: readonly string[];
 
@@ -80,7 +83,10 @@ class ServingNode {
 
   async serve(): Promise<void> {
     const meta = { client: this.meta, clientOf: () => this.meta, [Symbol.asyncDispose]: async () => {} };
-    await serveClients(this.node, { meta, registration: this.registration });
+    await serveClients(this.node, {
+      meta: { ...meta, nextRestore: () => this.restore.signal },
+      registration: this.registration,
+    });
   }
 
   /** Another broker takes its place, and ends at once or stays. */
@@ -289,6 +295,26 @@ it('has the cluster know its addresses, also when the metadata does not answer a
   await again;
   expect(serving.node.addresses.has('mqtt')).toBe(true);
   expect(update).toHaveBeenLastCalledWith({ addresses: Object.fromEntries(serving.node.addresses) });
+  expect(serving.failures).toEqual([]);
+});
+
+it('restarts when the storage has lost records', async () => {
+  const claim = jest.spyOn(MemoryShardStorage.prototype, 'claim');
+  const serving = await nodeThatServes();
+  const said = serving.heard('redis has lost the newest records. The broker restarts');
+  const again = serving.heard('this node serves clients again');
+  claim.mock.calls[0]?.[1]?.(new RollbackError('redis', []));
+  await Promise.all([said, again]);
+  expect(serving.failures).toEqual([]);
+});
+
+it('restarts when the metadata was restored', async () => {
+  const serving = await nodeThatServes();
+  const again = serving.heard('this node serves clients again');
+  const { restore } = serving;
+  serving.restore = new AbortController();
+  restore.abort(new MetaError('FUTURE_REVISION', 'etcd was restored'));
+  await again;
   expect(serving.failures).toEqual([]);
 });
 

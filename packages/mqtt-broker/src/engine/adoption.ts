@@ -15,6 +15,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { LogFloors } from '../cluster/log-floors.js';
 import type { OtherBrokers } from '../cluster/other-brokers.js';
+import { lower, namesLost } from '../session/load-sessions.js';
+import { isFenced } from '../session/record-writer.js';
 import type { Session } from '../session/session.js';
 import { BEFORE, type SessionHolder } from '../session/session-record.js';
 import type { HeldSession, SessionStore, StoredSession } from '../session/session-store.js';
@@ -31,10 +33,10 @@ export interface AdoptionDeps {
   readonly registry: Pick<SessionRegistry, 'inTurn' | 'get'>;
   readonly moves: SessionMoves;
   readonly catchUp: CatchUp;
-  readonly store: Pick<SessionStore, 'heldBy' | 'read' | 'readWhole' | 'readMany'>;
+  readonly store: Pick<SessionStore, 'heldBy' | 'read' | 'readWhole' | 'readMany' | 'write'>;
   readonly cursors: PreparedSessionsDeps['cursors'];
   readonly consumerOf: PreparedSessionsDeps['consumerOf'];
-  readonly logs: Pick<SessionLogs, 'recover' | 'remove'>;
+  readonly logs: Pick<SessionLogs, 'recover' | 'remove' | 'endsNow'>;
   readonly floors: Pick<LogFloors, 'of' | 'forget'>;
   /** Called after sessions were taken over: there may be messages for them. */
   readonly onAdopted: () => void;
@@ -62,6 +64,8 @@ interface Left extends LeftState {
   /** By client id, the sessions of the ended broker. */
   readonly held: ReadonlyMap<string, HeldSession>;
   readonly prepared: PreparedSessions;
+  /** The ends of the message shards after it had ended. An offset beyond them is that of a lost message. */
+  readonly ends: readonly number[];
   /** When this broker took over the last session of the ended one. */
   takenMs: number;
 }
@@ -135,12 +139,23 @@ export class Adoption {
     assert(epoch !== this.#deps.others.epoch, 'a broker takes no session over from itself');
     if (!this.#isLeftBy(stored.record.holder, epoch)) return undefined;
     const left = await this.#leftBy(epoch);
-    const session = await this.#deps.moves.adopt(stored, left, places);
+    const session = namesLost(stored, left.ends)
+      ? await this.#takeLowered(stored, left)
+      : await this.#deps.moves.adopt(stored, left, places);
     if (session === undefined) return undefined;
     left.takenMs = this.#deps.clock.now();
     this.taken++;
     this.#deps.onProgress?.(`taking over the sessions of stopped brokers, ${this.taken} so far`);
     return session;
+  }
+
+  /** The storage lost messages while no broker ran that could notice (load-sessions.ts). */
+  async #takeLowered(session: StoredSession, left: Left): Promise<Session | undefined> {
+    const { store, moves } = this.#deps;
+    const lowered = await lower(store, { session, ends: left.ends }).catch((error: unknown) => {
+      if (!isFenced(error)) throw error; // otherwise another broker was faster
+    });
+    return lowered ? await moves.adopt(lowered, left) : undefined;
   }
 
   /** The broker whose session log has the packets under way of the sessions that `holder` had. */
@@ -305,16 +320,18 @@ export class Adoption {
     this.#clients.set(epoch, held); // nobody writes for that broker any more: they only grow fewer
     const lostAtMs = others.ended.find((life) => life.epoch === epoch)?.lostAtMs;
     const prepared = new PreparedSessions(this.#deps, ({ record }) => this.#isLeftBy(record.holder, epoch));
-    const left = { lostAtMs, recovered: new Map(), floor: [], held, prepared, takenMs: clock.now() };
+    const left = { lostAtMs, recovered: new Map(), floor: [], ends: [], held, prepared, takenMs: clock.now() };
     if (held.size === 0) return left;
-    const [{ sessions }, floor] = await Promise.all([
+    const [{ sessions }, floor, ends] = await Promise.all([
       logs.recover(epoch, (clientId) => held.get(clientId)?.since),
       floors.of(epoch),
+      logs.endsNow(),
     ]);
-    await catchUp.all();
+    await catchUp.to(ends);
     prepared.expect(clientsOf(left, 'connected'));
     void prepared.readAhead(this.#ended.signal);
-    return { ...left, recovered: sessions, floor, takenMs: clock.now() };
+    const within = floor.map((offset, shard) => Math.min(offset, ends[shard] ?? offset));
+    return { ...left, recovered: sessions, floor: within, ends, takenMs: clock.now() };
   }
 }
 

@@ -2,6 +2,7 @@
 //
 //   mqtt/<tenant>/losses/messages/<shard>:<first offset>   {"to":1234,"atMs":1764000000000,"confirmedAtMs":…}
 //   mqtt/<tenant>/losses/sessions/<client id>              {"why":"…","atMs":…,"record":"<base64>"}
+//   mqtt/<tenant>/losses/metadata                          {"why":"…","atMs":…}
 //
 // A range of messages stays when it is confirmed, so that later readers of the range do not report it anew. A session
 // that is confirmed goes, with its record.
@@ -14,21 +15,26 @@ export type Loss =
       readonly from: number;
       readonly to: number;
       readonly atMs: number;
+      /** Absent where the records were damaged. */
+      readonly why?: string | undefined;
       readonly confirmedAtMs?: number | undefined;
     }
-  | { readonly kind: 'session'; readonly clientId: string; readonly why: string; readonly atMs: number };
+  | { readonly kind: 'session'; readonly clientId: string; readonly why: string; readonly atMs: number }
+  | { readonly kind: 'metadata'; readonly why: string; readonly atMs: number };
 
 export const lossesPrefix = (tenant: string): string => `mqtt/${tenant}/losses/`;
 
 const MESSAGES = 'messages/';
 const SESSIONS = 'sessions/';
+const METADATA = 'metadata';
 
 export function lossKey(loss: Loss): string {
+  if (loss.kind === 'metadata') return METADATA;
   return loss.kind === 'session' ? SESSIONS + loss.clientId : `${MESSAGES}${loss.shard}:${loss.from}`;
 }
 
-export function encodeMessagesLoss({ to, atMs, confirmedAtMs }: Extract<Loss, { kind: 'messages' }>): Buffer {
-  return Buffer.from(JSON.stringify({ to, atMs, confirmedAtMs }));
+export function encodeMessagesLoss({ to, atMs, why, confirmedAtMs }: Extract<Loss, { kind: 'messages' }>): Buffer {
+  return Buffer.from(JSON.stringify({ to, atMs, why, confirmedAtMs }));
 }
 
 export function encodeSessionLoss(why: string, atMs: number, record: Buffer): Buffer {
@@ -41,14 +47,14 @@ export function decodeLoss(key: string, value: Buffer): Loss | undefined {
     const fields: unknown = JSON.parse(value.toString());
     if (typeof fields !== 'object' || fields === null || !('atMs' in fields)) return undefined;
     const atMs = Number(fields.atMs);
-    if (key.startsWith(SESSIONS)) {
-      const why = 'why' in fields ? String(fields.why) : '';
-      return { kind: 'session', clientId: key.slice(SESSIONS.length), why, atMs };
-    }
+    const why = 'why' in fields ? String(fields.why) : undefined;
+    if (key === METADATA) return { kind: 'metadata', why: why ?? '', atMs };
+    if (key.startsWith(SESSIONS))
+      return { kind: 'session', clientId: key.slice(SESSIONS.length), why: why ?? '', atMs };
     const [, shard, from] = /^messages\/(.+):(\d+)$/.exec(key) ?? [];
     if (shard === undefined || !('to' in fields)) return undefined;
     const confirmedAtMs = 'confirmedAtMs' in fields ? Number(fields.confirmedAtMs) : undefined;
-    return { kind: 'messages', shard, from: Number(from), to: Number(fields.to), atMs, confirmedAtMs };
+    return { kind: 'messages', shard, from: Number(from), to: Number(fields.to), atMs, why, confirmedAtMs };
   } catch {
     return undefined;
   }

@@ -41,7 +41,7 @@ export async function forgetPlacesFrom(
   await loadSessions(store, ends, onProgress);
 }
 
-function namesLost({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {
+export function namesLost({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {
   if (record.beginnings.some((offset, shard) => isBeyond({ shard, offset }, ends))) return true;
   for (const { since, earlier = [] } of subscriptions)
     for (const places of [since, ...earlier.map(({ until }) => until)])
@@ -49,8 +49,9 @@ function namesLost({ record, subscriptions }: StoredSession, ends: readonly numb
   return false;
 }
 
-async function lower(
-  store: SessionStore,
+/** Stores the session with no offset beyond `ends`. Errors: SESSION_FENCED, MetaError. */
+export async function lower(
+  store: Pick<SessionStore, 'write'>,
   { session, ends }: { readonly session: StoredSession; readonly ends: readonly number[] },
 ): Promise<StoredSession> {
   const { clientId, record, subscriptions } = session;

@@ -29,6 +29,7 @@ import { LONG_AGO, type Moment } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
 import { CLAIM_TTL_MS, ClaimLease } from './claim-lease.js';
 import { type AskPeer, type HolderAddress, HolderWatch } from './holder-watch.js';
+import { describeRollback } from './rollback-cause.js';
 import { EXPECTED_NODES, forgetNode } from './silent-nodes.js';
 
 const KEYS = {
@@ -208,7 +209,9 @@ export class BrokerClaim implements AsyncDisposable {
   /** Called by a part of the broker that was refused because a higher epoch holds. */
   lose(cause: unknown): void {
     if (this.#lost.signal.aborted || this.#closing.signal.aborted) return;
-    const text = `another broker has taken over while this one stood still or could not reach the cluster (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
+    const text =
+      describeRollback(cause) ??
+      `another broker has taken over while this one stood still or could not reach the cluster (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
     this.#deps.log.error(text);
     this.#lost.abort(new RuntimeError('BROKER_TAKEN', text, { cause }));
   }

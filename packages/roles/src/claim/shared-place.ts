@@ -9,6 +9,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { BrokerArrival, whoMisses } from './broker-arrival.js';
 import type { BrokerClaim, StandByReason } from './broker-claim.js';
 import type { ClaimingNode } from './claiming-node.js';
+import { describeRollback } from './rollback-cause.js';
 import { SharedClaim } from './shared-claim.js';
 
 /** The place of a node that may be a broker: the only one of its cluster, or one of several. */
@@ -56,7 +57,7 @@ export class SharedPlace implements AsyncDisposable {
       secret: config.grpc.secret ?? '',
       network: port,
       unconfirmedBytesMax: config.mqtt.cluster.max_unconfirmed_bytes,
-      onLost: (cause) => this.#lose(cause),
+      onLost: (cause) => this.lose(cause),
     };
   }
 
@@ -171,8 +172,12 @@ export class SharedPlace implements AsyncDisposable {
     }
   }
 
-  #lose(cause: unknown): void {
-    const text = `the other brokers have taken over from this one, or may have, because it stood still or did not reach them (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
+  /** Ends this broker: it is off the list, or storage or metadata went back in time. */
+  lose(cause: unknown): void {
+    if (this.#lost.signal.aborted || this.#closing.signal.aborted) return;
+    const text =
+      describeRollback(cause) ??
+      `the other brokers have taken over from this one, or may have, because it stood still or did not reach them (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
     this.#node.log.error({ part: 'broker' }, text);
     this.#lost.abort(new RuntimeError('BROKER_TAKEN', text, { cause }));
   }

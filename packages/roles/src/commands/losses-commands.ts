@@ -55,5 +55,7 @@ const foundAt = (atMs: number) => `found ${new Date(atMs).toISOString()}`;
 function describe(loss: Loss): string {
   const found = foundAt(loss.atMs);
   if (loss.kind === 'session') return `the session of client ${JSON.stringify(loss.clientId)}, ${found}: ${loss.why}`;
-  return `${loss.to - loss.from} messages of ${loss.shard}, offsets ${loss.from} to ${loss.to - 1}, ${found}`;
+  if (loss.kind === 'metadata') return `the latest changes of the metadata, ${found}: ${loss.why}`;
+  const range = `${loss.to - loss.from} messages of ${loss.shard}, offsets ${loss.from} to ${loss.to - 1}, ${found}`;
+  return loss.why === undefined ? range : `${range}: ${loss.why}`;
 }

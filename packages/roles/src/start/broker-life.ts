@@ -10,6 +10,7 @@ import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
 import { STAND_BY_MS_MAX } from '../claim/broker-claim.js';
+import { describeRollback } from '../claim/rollback-cause.js';
 import type { Node } from '../node/node.js';
 import { randomSeed } from '../node/random-seed.js';
 import { STEPS } from '../node/steps.js';
@@ -110,6 +111,9 @@ async function startLife(life: Node, deps: BrokerLifeDeps, onClaimed: () => void
   );
   onClaimed();
   const { lost } = claim;
+  // Everything that the broker has read from the metadata is outdated then, and so are the revisions that it writes on.
+  const restored = meta.nextRestore?.();
+  restored?.addEventListener('abort', () => claim.lose(restored.reason), { signal: lost });
   const epoch = claim.serves === 'alone' ? claim.epoch : undefined;
   try {
     // Alone the broker uses the journal of this process; in a cluster shards are on several nodes, and reached over
@@ -175,7 +179,11 @@ async function standDown(node: Node, { meta }: BrokerLifeDeps, { end, epoch, cau
   const { clock, health, log } = node;
   health.standBy(errorMessage(cause));
   if ((await waitAtMost(clock, END_MS_MAX, end())) === 'late') throw cause;
-  if (whoRefused(cause) === 'storage' && (await isNewest(epoch, meta.client))) {
+  if (
+    whoRefused(cause) === 'storage' &&
+    describeRollback(cause) === undefined &&
+    (await isNewest(epoch, meta.client))
+  ) {
     const text =
       'another cluster keeps its messages where this one does: give one of them a bucket, prefix or schema of its own';
     throw new RuntimeError('BROKER_TAKEN', text, { cause });

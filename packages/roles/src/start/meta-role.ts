@@ -14,16 +14,19 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { writeKnownMembers } from '../node/known-members.js';
 import { metaClientFor } from '../node/meta-client.js';
-import { closesWhenRecalled, type Node, pathOf } from '../node/node.js';
+import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
 import { lastLook } from './last-look.js';
 import { ETCD_ALARMS, MetadataWrites } from './metadata-writes.js';
 import { watchMissingPeers } from './missing-peers.js';
 import { refuseCopy } from './refuse-copy.js';
+import { RestoreWatch } from './restore-watch.js';
 
 export interface MetaRole extends AsyncDisposable {
   readonly client: MetaClient;
   /** The client of the group, where the cluster has that; else `client`, which has everything then. */
   clientOf(group: GroupName): MetaClient;
+  /** With etcd: a signal that aborts when it is next restored from a snapshot. */
+  nextRestore?(): AbortSignal;
 }
 
 /** Milliseconds a look at the metadata may take before health says that it cannot be reached. */
@@ -171,10 +174,18 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     return read.ok ? written : read;
   };
   node.health.bind('metadata', lastLook(check, clock));
+  const restores = config.meta.backend === 'etcd' ? new RestoreWatch({ ...deps, meta: client }) : undefined;
+  // A journal cannot restart within the process, and must not go on with segments that the metadata no longer has.
+  const first = restores?.next;
+  first?.addEventListener('abort', () => {
+    if (takesPart(node, 'journal')) node.context.fail(first.reason);
+  });
   return {
     client: writes.client,
     clientOf: (group) => others.get(group) ?? writes.client,
+    ...(restores && { nextRestore: () => restores.next }),
     [Symbol.asyncDispose]: async () => {
+      await restores?.close();
       for (const each of [client, ...others.values()]) await each.close();
     },
   };

@@ -21,6 +21,7 @@ import { JournalNodeList } from './journal-node-list.js';
 import { lastLook } from './last-look.js';
 import type { MetaRole } from './meta-role.js';
 import { StorageHealth } from './storage-health.js';
+import { StorageOffsets } from './storage-offsets.js';
 
 type StorageType = Config['storage']['type'];
 
@@ -47,19 +48,31 @@ const OFFSETS_PER_MS = 1000;
 export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal: AbortSignal): Promise<StorageRole> {
   const { config } = node;
   const { type, rules } = config.storage;
-  const opened: ShardStorage[] = [];
+  const opened: Pick<ShardStorage, 'close'>[] = [];
   const close = closesWhenRecalled(node, async () => {
     for (const storage of opened.reverse()) await storage.close();
   });
   const open = async (wanted: StorageType): Promise<ShardStorage> => {
     if (wanted === 'journal' && deps.journal && deps.claim.serves === 'alone') return deps.journal;
+    const mayRollBack = wanted === 'redis' || wanted === 'postgres';
+    const offsets = mayRollBack
+      ? await StorageOffsets.read(wanted, {
+          meta: deps.meta.client,
+          clock: node.clock,
+          logger: node.log.child({ part: 'storage' }),
+        })
+      : undefined;
     const storage = await whenThere(node, `the storage ${wanted}`, {
       signal,
       open: () =>
-        openStorage(node, wanted, deps.meta).catch((error: unknown) => {
+        openStorage(node, wanted, { meta: deps.meta, offsets }).catch((error: unknown) => {
           throw withSetting(error, `storage.${wanted}`);
         }),
     });
+    if (offsets && storage instanceof ExternalShardStorage) {
+      offsets.follow(storage);
+      opened.push(offsets); // closed after the storage, whose last appends count
+    }
     opened.push(storage);
     return storage;
   };
@@ -115,10 +128,14 @@ function withMemoryStreams(node: Node, storage: ShardStorage): ShardStorage {
 }
 
 /** A cluster has a place of its own in an engine that others may use as well. */
-async function openStorage(node: Node, type: StorageType, meta: StorageRoleDeps['meta']): Promise<ShardStorage> {
+async function openStorage(
+  node: Node,
+  type: StorageType,
+  { meta, offsets }: Pick<StorageRoleDeps, 'meta'> & { readonly offsets: StorageOffsets | undefined },
+): Promise<ShardStorage> {
   const { clock, log, config } = node;
   const { storage, cluster_name: cluster } = config;
-  const deps = { clock, logger: log.child({ part: 'storage' }) };
+  const deps = { clock, logger: log.child({ part: 'storage' }), ...(offsets && { resumeAt: offsets.resumeAt }) };
   switch (type) {
     case 'journal':
       return await openRemoteJournal(node, meta);
@@ -132,7 +149,9 @@ async function openStorage(node: Node, type: StorageType, meta: StorageRoleDeps[
     }
     case 'redis': {
       const { url = '', prefix, settings_check: settingsCheck } = storage.redis; // without a url it was refused
-      return await openRedisStorage({ url, prefix: `${prefix}${cluster}:`, settingsCheck }, deps);
+      const { sentinels: addresses, sentinel_username: username, sentinel_password: password } = storage.redis;
+      const sentinel = addresses.length === 0 ? undefined : { addresses, username, password };
+      return await openRedisStorage({ url, sentinel, prefix: `${prefix}${cluster}:`, settingsCheck }, deps);
     }
     case 's3': {
       const { bucket = '', endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = storage.s3; // without a bucket it was refused

@@ -1,0 +1,44 @@
+// The storage loses its newest messages while all brokers are down, as in a power failure.
+
+import { expect, it } from '@jest/globals';
+import { assert } from '@robustmq/stdx/assert';
+import { parseShardId } from '@robustmq/storage-adapter';
+import { Cluster } from './cluster-fixture.js';
+import { durable } from './engine-fixture.js';
+
+it('sessions and subscriptions that began after the lost messages get all later ones', async () => {
+  const cluster = new Cluster({ trimIntervalMs: 5_000 });
+  const before = await cluster.start(1);
+  const session = (clientId: string) => durable(clientId, { expirySeconds: 3600 });
+  const subscribe = async (clientId: string, filter: string) => {
+    const client = await cluster.connect(before, session(clientId));
+    client.subscribe(filter);
+    await cluster.pass(100);
+    await cluster.during(client.disconnect());
+  };
+  await subscribe('old', 't');
+  await subscribe('widened', 'other');
+  const publisher = await cluster.connect(before, { clientId: 'p' });
+  for (let i = 0; i < 10; i++) publisher.publish('t', 'lost');
+  await cluster.pass(100);
+  await subscribe('new', 't');
+  await subscribe('widened', 't');
+  cluster.kill(before);
+  const shard = cluster.disk.shards.get(parseShardId('mqtt/default/messages/0'));
+  assert(shard?.end === 10, 'the messages were stored');
+  Object.assign(shard, { records: [], end: 0, payloadBytes: 0 });
+
+  const after = await cluster.start(1);
+  const sent = Array.from({ length: 15 }, (_, i) => `${i}`);
+  const again = await cluster.connect(after, { clientId: 'p' });
+  for (const payload of sent) again.publish('t', payload);
+  await cluster.pass(100);
+  await cluster.stop(after); // the corrected offsets must have been stored
+  const last = await cluster.start(2);
+  for (const clientId of ['old', 'new', 'widened']) {
+    const client = await cluster.connect(last, session(clientId));
+    await cluster.pass(1_000);
+    expect([clientId, client.payloads]).toEqual([clientId, sent]);
+  }
+  await cluster.close();
+});

@@ -1,0 +1,10 @@
+import { MetaError } from '@robustmq/meta-raft/client';
+import { RollbackError } from '@robustmq/storage-adapter/external';
+
+/** Says why a broker restarts if storage or metadata went back in time; undefined for any other cause. */
+export function describeRollback(error: unknown): string | undefined {
+  for (let cause = error; cause instanceof Error; cause = cause.cause)
+    if (cause instanceof RollbackError || (cause instanceof MetaError && cause.code === 'FUTURE_REVISION'))
+      return `${cause.message}. The broker restarts, and its clients connect again`;
+  return undefined;
+}

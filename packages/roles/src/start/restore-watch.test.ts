@@ -1,0 +1,43 @@
+import { expect, it } from '@jest/globals';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { LossStore } from '@robustmq/mqtt-broker/access';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { RestoreWatch } from './restore-watch.js';
+
+async function write(meta: MetaClient, times: number): Promise<void> {
+  for (let i = 0; i < times; i++) await meta.put('key', Buffer.from(`${i}`));
+}
+
+it.each([
+  ['lower', 0],
+  ['higher', 100],
+])('notices a restore after which the revision is %s, and records the loss', async (_, writes) => {
+  const clock = new ManualClock();
+  let etcd = createMemoryMeta({ clock });
+  const meta = {
+    range: (...given) => etcd.range(...given),
+    put: (...given) => etcd.put(...given),
+    transact: (...given) => etcd.transact(...given),
+  } as MetaClient; // all that it calls
+  const pass = async (seconds: number) => {
+    for (let i = 0; i < seconds; i++) await clock.advanceAndSettle(1_000);
+  };
+  const watch = new RestoreWatch({ meta, clock, logger: nullLogger });
+  const { next } = watch;
+  await write(etcd, 10);
+  await pass(2);
+  const { revision } = await etcd.range({ key: 'key' });
+  await pass(20);
+  expect([next.aborted, (await etcd.range({ key: 'key' })).revision]).toEqual([false, revision]); // idle: no writes
+
+  etcd = createMemoryMeta({ clock });
+  await write(etcd, writes);
+  await pass(20);
+  expect([next.reason?.code, watch.next.aborted]).toEqual(['FUTURE_REVISION', false]);
+  const losses = new LossStore(etcd, clock);
+  expect(await losses.confirm()).toMatchObject([{ kind: 'metadata', why: expect.stringContaining('restored') }]);
+  expect(await losses.list()).toEqual([]);
+  await watch.close();
+});

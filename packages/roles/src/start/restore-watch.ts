@@ -1,0 +1,80 @@
+// Detects that etcd was restored from a snapshot while this node runs.
+//
+// The revision alone does not tell: a restore may raise it (--bump-revision), and other programs advance it. So the
+// nodes also rewrite one key while anything changes, and the version of that key can only go down by a restore.
+
+import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
+import { LossStore } from '@robustmq/mqtt-broker/access';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { Rounds } from '@robustmq/stdx/rounds';
+
+const MARKER_KEY = 'restore-marker';
+const CHECK_EVERY_MS = 1_000;
+const MARK_EVERY_MS = 5_000;
+const WHAT_IS_LOST = 'changes of users, access rules, bans, sessions and subscriptions since its snapshot are lost';
+
+export interface RestoreWatchDeps {
+  readonly meta: MetaClient;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class RestoreWatch {
+  readonly #deps: RestoreWatchDeps;
+  readonly #rounds: Rounds;
+  readonly #closing = new AbortController();
+  #next = new AbortController();
+  #seen = { revision: 0, version: 0 };
+  #markedMs = Number.NEGATIVE_INFINITY;
+  #isLossUnrecorded = false;
+
+  constructor(deps: RestoreWatchDeps) {
+    this.#deps = deps;
+    this.#rounds = new Rounds(() => this.#round(), { clock: deps.clock, intervalMs: CHECK_EVERY_MS });
+    this.#rounds.start();
+  }
+
+  /** Aborts at the next restore, with a MetaError FUTURE_REVISION. */
+  get next(): AbortSignal {
+    return this.#next.signal;
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#rounds.stop();
+  }
+
+  async #round(): Promise<void> {
+    await this.#check().catch((error: unknown) => {
+      this.#deps.logger.debug(`the check for a restore of etcd failed: ${errorMessage(error)}`);
+    });
+  }
+
+  async #check(): Promise<void> {
+    const { meta, clock, logger } = this.#deps;
+    const { signal } = this.#closing;
+    const { kvs, revision } = await meta.range({ key: MARKER_KEY }, { signal });
+    const { version = 0, modRevision = 0 } = kvs[0] ?? {};
+    const before = this.#seen;
+    this.#seen = { revision, version };
+    if (revision < before.revision || version < before.version) {
+      const text = `etcd was restored to an earlier state: ${WHAT_IS_LOST}`;
+      logger.error({ revision, revisionBefore: before.revision }, text);
+      this.#isLossUnrecorded = true;
+      const restored = this.#next;
+      this.#next = new AbortController();
+      restored.abort(new MetaError('FUTURE_REVISION', text));
+    }
+    if (this.#isLossUnrecorded) {
+      const loss = { kind: 'metadata', why: `etcd was restored, and ${WHAT_IS_LOST}`, atMs: clock.wallTime() } as const;
+      await meta.transact({ when: [], then: [new LossStore(meta, clock).recording(loss)] }, { signal });
+      this.#isLossUnrecorded = false;
+    } else if (revision > modRevision && clock.now() - this.#markedMs >= MARK_EVERY_MS) {
+      this.#markedMs = clock.now();
+      const written = await meta.put(MARKER_KEY, Buffer.alloc(0), { signal });
+      this.#seen = { revision: written.revision, version: version + 1 };
+    }
+  }
+}

@@ -1,0 +1,148 @@
+// Checkpoints the ends of the shards in Redis or PostgreSQL to the metadata, to notice when the storage goes back in
+// time. The loss is then recorded, and the shard continues after a gap, so that offsets are never reused.
+//
+//   mqtt/storage-ends/<storage type>    {"<shard>":{"end":110,"loss":{"from":10,"to":110,"resumeAt":100110}}}
+
+import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { LossStore } from '@robustmq/mqtt-broker/access';
+import { limitedSignal } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { Rounds } from '@robustmq/stdx/rounds';
+import type { ShardId } from '@robustmq/storage-adapter';
+import { type ExternalShardStorage, ROLLBACK_MARGIN, type Rollback } from '@robustmq/storage-adapter/external';
+
+const CHECKPOINT_EVERY_MS = 5_000;
+/** The last checkpoint must not delay a shutdown while the metadata is unreachable. */
+const LAST_CHECKPOINT_MS_MAX = 500;
+
+interface Checkpoint {
+  readonly end: number;
+  /** The latest rollback of the shard. */
+  readonly loss?: { readonly from: number; readonly to: number; readonly resumeAt: number };
+}
+
+type Checkpoints = ReadonlyMap<string, Checkpoint>;
+type Observed = Pick<ExternalShardStorage, 'confirmedEnds' | 'rollbacks'>;
+
+export interface StorageOffsetsDeps {
+  readonly meta: MetaClient;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class StorageOffsets {
+  readonly #type: string;
+  readonly #deps: StorageOffsetsDeps;
+  readonly #rounds: Rounds;
+  readonly #closing = new AbortController();
+  /** As read before the storage was opened: a later checkpoint may be newer than an end that the storage reports. */
+  readonly #atStart: Checkpoints;
+  #latest: Checkpoints;
+  #storage: Observed | undefined;
+
+  private constructor(type: string, deps: StorageOffsetsDeps, checkpoints: Checkpoints) {
+    this.#type = type;
+    this.#deps = deps;
+    this.#atStart = checkpoints;
+    this.#latest = checkpoints;
+    const work = () => this.#checkpoint(this.#closing.signal);
+    this.#rounds = new Rounds(work, { clock: deps.clock, intervalMs: CHECKPOINT_EVERY_MS });
+  }
+
+  /** To be called before the storage is opened. Errors: MetaError. */
+  static async read(type: string, deps: StorageOffsetsDeps): Promise<StorageOffsets> {
+    return new StorageOffsets(type, deps, decode((await deps.meta.get(keyOf(type)))?.value));
+  }
+
+  /** The offset at which a shard that ends at `end` must continue. Errors: MetaError. */
+  readonly resumeAt = async (shard: ShardId, end: number): Promise<number> => {
+    const known = this.#atStart.get(nameOf(shard))?.end ?? 0;
+    if (end < known) await this.#write({ confirmedEnds: new Map(), rollbacks: [{ shard, from: end, to: known }] });
+    return this.#latest.get(nameOf(shard))?.loss?.resumeAt ?? 0;
+  };
+
+  follow(storage: Observed): void {
+    this.#storage = storage;
+    this.#rounds.start();
+  }
+
+  /** Writes the last checkpoint, with the rollbacks for which the storage was fenced. Never rejects. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#rounds.stop();
+    const limit = limitedSignal({ afterMs: LAST_CHECKPOINT_MS_MAX, clock: this.#deps.clock });
+    await this.#checkpoint(this.#storage?.rollbacks.length === 0 ? limit.signal : undefined);
+    limit.end();
+  }
+
+  async #checkpoint(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#storage === undefined) return;
+    await this.#write(this.#storage, signal).catch((error: unknown) => {
+      this.#deps.logger.debug(`the ends of the shards were not checkpointed: ${errorMessage(error)}`);
+    });
+  }
+
+  async #write({ confirmedEnds, rollbacks }: Observed, signal?: AbortSignal): Promise<void> {
+    const { meta, clock, logger } = this.#deps;
+    const key = keyOf(this.#type);
+    const options = signal ? { signal } : {};
+    const observed = { confirmedEnds, rollbacks };
+    if (rollbacks.length === 0 && !merge(this.#latest, observed).isChanged) return;
+    // Repeated only when another writer has succeeded.
+    for (let isWritten = false; !isWritten; ) {
+      const found = await meta.get(key, options);
+      const { checkpoints, losses, isChanged } = merge(decode(found?.value), observed);
+      const why = `${this.#type} lost them in a failover, a restore or a restart. Subscribers that had not received them never will`;
+      const then = [
+        { put: { key, value: Buffer.from(JSON.stringify(Object.fromEntries(checkpoints))) } },
+        ...losses.map((range) =>
+          new LossStore(meta, clock).recording({ kind: 'messages', ...range, why, atMs: clock.wallTime() }),
+        ),
+      ];
+      isWritten = !isChanged || (await meta.transact({ when: [unchanged(key, found)], then }, options)).succeeded;
+      if (!isWritten) continue;
+      this.#latest = checkpoints;
+      for (const { shard, from, to } of losses)
+        logger.error({ shard, from, to: to - 1 }, `messages are lost: ${why}. See \`losses list\``);
+    }
+  }
+}
+
+/** One transaction takes 128 operations. Further shards are recorded when they are opened. */
+const LOSSES_AT_ONCE_MAX = 100;
+
+function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
+  const checkpoints = new Map(before);
+  const losses: Rollback[] = [];
+  for (const [shard, end] of confirmedEnds) {
+    const known = checkpoints.get(nameOf(shard));
+    if (isCheckpointed(shard) && end > (known?.end ?? 0)) checkpoints.set(nameOf(shard), { ...known, end });
+  }
+  for (const { shard, from, to } of rollbacks) {
+    if (!isCheckpointed(shard) || from >= to || losses.length === LOSSES_AT_ONCE_MAX) continue;
+    const { end = 0, loss: last } = checkpoints.get(nameOf(shard)) ?? {};
+    // Every broker reports the same rollback, each with the end that it had seen.
+    const isSame = last !== undefined && to <= last.resumeAt;
+    if (isSame && (to <= last.to || to === last.resumeAt)) continue;
+    const loss = isSame ? { ...last, to } : { from, to, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
+    checkpoints.set(nameOf(shard), { end: Math.max(end, to), loss });
+    losses.push({ shard, from: loss.from, to });
+  }
+  const isChanged = [...checkpoints].some(([name, checkpoint]) => checkpoint !== before.get(name));
+  return { checkpoints, losses, isChanged };
+}
+
+const keyOf = (type: string): string => `mqtt/storage-ends/${type}`;
+
+/** A stream may get another slot in an empty storage. */
+const nameOf = (shard: ShardId): string => shard.replace(/\/streams\/\d+-/, '/streams/');
+
+/** Session logs are deleted with their brokers, and nobody stores their offsets. */
+const isCheckpointed = (shard: ShardId): boolean => !/^mqtt\/[^/]+\/session-log/.test(shard);
+
+function decode(value: Buffer | undefined): Checkpoints {
+  const written = JSON.parse(value?.toString() ?? '{}') as Record<string, Checkpoint>; // written above
+  return new Map(Object.entries(written));
+}
