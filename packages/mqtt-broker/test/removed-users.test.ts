@@ -44,6 +44,14 @@ describe('Removing a user', () => {
     expect((await broker.open().connect(login('ann'))).reasonCode).toBe(ReasonCode.badUserNameOrPassword);
   });
 
+  it('locks out the last user too', async () => {
+    const { meta, store } = await withUsers('ann');
+    await using broker = await TestBroker.start({ meta });
+    await store.removeUser('ann');
+    await broker.idle();
+    expect((await broker.open().connect(login('ann'))).reasonCode).toBe(ReasonCode.badUserNameOrPassword);
+  });
+
   it('does not affect the same name when it is added again', async () => {
     const { meta, store } = await withUsers('ann', 'bob');
     await using broker = await TestBroker.start({ meta });

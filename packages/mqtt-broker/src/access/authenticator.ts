@@ -44,6 +44,8 @@ export interface Authenticator {
    * either.
    */
   readonly knowsNobody?: boolean;
+  /** True once it has had a user: the last one that is removed must not get in as an anonymous client. */
+  readonly hasHadUsers?: boolean;
 }
 
 /** Where clients may connect from that prove nothing. */
@@ -87,10 +89,13 @@ export function authenticateInOrder(
     if (open !== undefined) return open;
     if (fallback !== undefined) return fallback;
     // A name that no authenticator can check proves nothing. A name that one could check and does not know is wrong.
-    if (credentials.username !== undefined && authenticators.some(({ knowsNobody }) => knowsNobody !== true)) {
+    const anonymous = acceptAnonymous(credentials, rule);
+    const checksNames = ({ knowsNobody, hasHadUsers }: Authenticator) =>
+      knowsNobody !== true || (hasHadUsers === true && anonymous.kind !== 'refused');
+    if (credentials.username !== undefined && authenticators.some(checksNames)) {
       return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: `unknown user name${hint}` };
     }
-    return acceptAnonymous(credentials, rule);
+    return anonymous;
   };
 }
 

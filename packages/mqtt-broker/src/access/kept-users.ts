@@ -27,6 +27,7 @@ export class KeptUsers implements UserSource, ScramSource {
   #watched: WatchedPrefix | undefined;
   #renewing: 'yes' | 'no' = 'no';
   scramSize = 0;
+  hasHadUsers = false;
   onRemoved: ((usernames: readonly string[]) => void) | undefined;
 
   private constructor(deps: WatchDeps) {
@@ -116,6 +117,7 @@ export class KeptUsers implements UserSource, ScramSource {
       else this.#records.set(username, ownCopy(record)); // what brought it may be much larger
       assert(this.scramSize <= this.#records.size, 'who can log in by SCRAM is a user');
     }
+    this.hasHadUsers ||= this.#records.size > 0;
     this.onRemoved?.(removed);
   }
 }

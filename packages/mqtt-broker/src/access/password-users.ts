@@ -20,6 +20,8 @@ assert(
 /** A place with users and their hashes: the configuration, a file, the metadata. */
 export interface UserSource {
   readonly size: number;
+  /** See Authenticator. */
+  readonly hasHadUsers?: boolean;
   hashOf(username: string): PasswordHash | undefined;
   /** The verifier for SCRAM of this password, where there is one. */
   scramOf?(username: string): ScramVerifier | undefined;
@@ -54,6 +56,10 @@ export class PasswordUsers implements Authenticator {
 
   get knowsNobody(): boolean {
     return this.#sources.every(({ size }) => size === 0);
+  }
+
+  get hasHadUsers(): boolean {
+    return this.#sources.some(({ hasHadUsers }) => hasHadUsers === true);
   }
 
   authenticate({ username, password }: Credentials): Authentication | Promise<Authentication> {

@@ -12,7 +12,12 @@ import {
   type ShardStorage,
   StorageError,
 } from '@robustmq/storage-adapter';
-import { ExternalShardStorage, openPostgresStorage, openRedisStorage, openS3Storage } from '@robustmq/storage-adapter/external';
+import {
+  ExternalShardStorage,
+  openPostgresStorage,
+  openRedisStorage,
+  openS3Storage,
+} from '@robustmq/storage-adapter/external';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { BrokerPlace } from '../claim/shared-place.js';
 import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
