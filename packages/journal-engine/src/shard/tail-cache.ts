@@ -8,6 +8,14 @@ import { assert } from '@robustmq/stdx/assert';
 import { firstWhere } from '@robustmq/stdx/first-where';
 import type { BatchTail, StoredBatch } from './stored-batch.js';
 
+/**
+ * Heap that a cached batch takes beside its bytes: its object, the view of its buffer, and two list entries. Under a
+ * light load each batch is one small message, and this is most of the memory.
+ */
+const BATCH_OVERHEAD_BYTES = 256;
+
+const costOf = ({ buffer }: StoredBatch): number => buffer.length + BATCH_OVERHEAD_BYTES;
+
 /** One shard's part of the cache. */
 export class ShardTail implements BatchTail {
   /** Undefined before the head, so that batches which have left are not kept in memory. */
@@ -83,7 +91,7 @@ export class TailCache {
   add(batch: StoredBatch): void {
     batch.tail.push(batch);
     this.#fifo.push(batch);
-    this.#bytes += batch.buffer.length;
+    this.#bytes += costOf(batch);
     if (this.#bytes > this.#bytesMax) this.evict();
   }
 
@@ -93,7 +101,7 @@ export class TailCache {
       const oldest = this.#fifo[this.#head];
       if (!oldest?.written) break; // its segment file has not got it yet
       oldest.tail.shift(oldest);
-      this.#bytes -= oldest.buffer.length;
+      this.#bytes -= costOf(oldest);
       assert(this.#bytes >= 0, 'the bytes in memory are counted');
       // else it may be on its way to the file, which is as good as gone
       if (!oldest.segment.isDiscarded) oldest.slab?.giveBack();
