@@ -1,6 +1,6 @@
 export { Bridge, type BridgeState } from './bridge.js';
 export type { BridgeNumbers } from './contract/bridge-numbers.js';
-export type { QueueRecord, QueueRecords } from './contract/queue-records.js';
+export type { QueueRecord, QueueRecords, RetainedRecord } from './contract/queue-records.js';
 export { type Routed, Routes } from './contract/routes.js';
 export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';

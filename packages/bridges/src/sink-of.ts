@@ -1,6 +1,7 @@
 // The targets that are no brokers, by the scheme of their address.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { Routes } from './contract/routes.js';
 import type { Sink } from './contract/sink.js';
 import type { TlsFiles } from './contract/tls-files.js';
@@ -47,7 +48,7 @@ export function checkSink({ url, out, table, columns = {} }: SinkSettings): void
   if (target === undefined)
     throw new BridgeError(
       'INVALID_URL',
-      `${first} leads nowhere: an address begins with mqtt, mqtts, ws, wss, http, https, postgres, kafka or kafkas`,
+      `${maskUrl(first)} leads nowhere: an address begins with mqtt, mqtts, ws, wss, http, https, postgres, kafka or kafkas`,
     );
   if (target === 'Kafka') {
     checkKafka(url, Routes.of(out).names);

@@ -7,8 +7,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { Bridge } from './bridge.js';
-import { PRESETS, whyNever } from './contract/presets.js';
-import { Routes } from './contract/routes.js';
+import { PRESETS, type Preset, whyNever } from './contract/presets.js';
+import { Routes, unshared } from './contract/routes.js';
 import type { Sink } from './contract/sink.js';
 import { BridgeError } from './errors.js';
 import {
@@ -27,6 +27,7 @@ import { checkLine } from './mqtt/check-line.js';
 import { ClosingMessages } from './mqtt/closing-messages.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial.js';
 import { MqttSession } from './mqtt/mqtt-session.js';
+import type { RetainedHistory } from './mqtt/retained-sync.js';
 import { checkSink, type SinkSettings, sinkOf } from './sink-of.js';
 import { SinkSession } from './sinks/sink-session.js';
 
@@ -34,6 +35,7 @@ import { SinkSession } from './sinks/sink-session.js';
 export interface BridgeSettings extends SinkSettings {
   readonly out: readonly string[];
   readonly in: readonly string[];
+  readonly alpn?: string | undefined;
   readonly client_id?: string | undefined;
   readonly keep_alive_seconds: number;
   readonly notify: boolean;
@@ -58,11 +60,15 @@ export interface StartBridgesDeps extends QueueDeps {
 
 /** Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
 export function checkBridge(settings: BridgeSettings): void {
-  Routes.of(settings.out);
-  const { filters } = Routes.of(settings.in);
+  const shared = Routes.of(settings.out).filters.find((filter) => unshared(filter) !== filter);
+  if (shared !== undefined)
+    throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is for in; write out without it`);
+  const all = Routes.of(settings.in).filters;
+  // a server with filters beyond the limits of Event Grid has always started: its bridge says so when it connects
+  const filters = settings.preset === 'azure-event-grid' ? [] : all;
   const never = whyNever(PRESETS[settings.preset], { username: settings.username, filters });
   if (never !== undefined) throw new BridgeError('REFUSED', `preset ${settings.preset}: ${never}`);
-  if (settings.url.every(isBrokerUrl)) return;
+  if (settings.url.map(isBrokerUrl).every(Boolean)) return; // each one is checked
   if (settings.in.length > 0) throw new BridgeError('INVALID_ROUTE', 'in is for brokers: nothing comes from elsewhere');
   checkSink(settings);
 }
@@ -145,6 +151,9 @@ async function checkTarget(sink: Sink): Promise<string[]> {
 
 function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
   const { url: urls, username, password, ca, cert, key, max_age: maxAge } = settings;
+  const preset: Preset = PRESETS[settings.preset];
+  const alpn =
+    settings.alpn ?? preset.alpn?.[cert === undefined && username !== undefined ? 'password' : 'certificate'];
   return {
     name,
     urls,
@@ -153,11 +162,11 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
     notify: settings.notify,
     username,
     password,
-    tls: { ca, cert, key },
+    tls: { ca, cert, key, alpn },
     out: Routes.of(settings.out),
     in: Routes.of(settings.in),
     clusterId,
-    preset: PRESETS[settings.preset],
+    preset,
     pathId: settings.path ? clusterId : undefined,
     tellsPublishedAt: settings.published_at,
     maxAgeMs: maxAge === undefined ? undefined : milliseconds(maxAge as Duration), // as its schema says
@@ -168,13 +177,14 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const { clock, prng, logger, broker, clusterId, isOwner } = deps;
   const { url: urls } = settings;
   const options = optionsOf(name, settings, clusterId);
-  let history = newHistory();
+  const retained: RetainedHistory = { record: undefined, failures: 0 };
+  let history = { ...newHistory(), retained };
   const refused = new LimitedLog(clock, logger, { level: 'warn' });
   const onRefused = (topic: string, why: string) =>
     refused.say({ bridge: name, topic }, `a message is refused: ${why}`);
   const stalled = new LimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
   const onStalled = (why: string) => stalled.say({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
-  const session = { clock, onRefused, broker };
+  const session = { clock, onRefused, broker, records: deps.records };
   const makeSink = deps.sinkOf ?? sinkOf;
   const resend = new Resend(name, options.out, deps);
   let current: Queue | undefined;
@@ -186,7 +196,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
       if (resend.isRequested) await resend.begin();
       const queue = await nextQueue(queueOptionsOf(name, settings), deps);
       // it is kept by packet id, and those of another session are others
-      if (queue.name !== current?.name) history = newHistory();
+      if (queue.name !== current?.name) history = { ...newHistory(), retained };
       current = queue;
       const reading = { ...options, queue, out: routesOf(options.out, queue) };
       if (urls.every(isBrokerUrl))

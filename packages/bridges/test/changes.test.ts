@@ -51,6 +51,12 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
   });
 });
 
+it('a message for a sink is a dead letter where its route makes no name of its topic', async () => {
+  await using edge = await ChangingEdge.start('sink', { out: [`s/# -> \${1}`] });
+  for (const topic of ['s', 's/a']) await edge.publish(topic, 1);
+  expect([await edge.drain(), edge.two.bridge.numbers.refused]).toEqual([['a 1'], 1]);
+});
+
 it('no client reads a range of the log', async () => {
   await using edge = await ChangingEdge.start('broker', { out: ['s/#'], streams: STREAM });
   const client = await edge.two.edge.connect();

@@ -5,7 +5,7 @@ const imported = (...lines: string[]) => importMosquitto([{ text: lines.join('\n
 const ofTopic = (topic: string) =>
   imported('connection a', 'address b', 'notifications false', `topic ${topic}`)
     .slice(2)
-    .filter((line) => line !== '');
+    .filter((line) => line !== '' && !line.includes('QoS 0'));
 
 describe('importing mosquitto.conf', () => {
   it('translates a whole bridge, and names the lines that have no counterpart', () => {
@@ -63,9 +63,37 @@ notify = true
     ['"living room/#" out', ['out = ["\\"living room/#\\""]']],
     ['"" out 1 local ""', ['# line 4, topic: is left out: an empty pattern needs a topic on both sides']],
     ['a sideways', ['# line 4, topic: is left out: sideways is not out, in or both']],
-    ['-a out', [expect.stringContaining('a route cannot name a topic')]],
+    ['-a out', [`out = ${JSON.stringify(['#"-a"'])}`]],
+    [`a/\${1} out`, [expect.stringContaining('a route cannot name a topic')]],
   ])('reads "topic %s" as Mosquitto does', (topic, expected) => {
     expect(ofTopic(topic)).toEqual(expected);
+  });
+
+  it.each([
+    ...[
+      'bridge_cafile ca.pem',
+      'bridge_capath /etc/ssl/certs',
+      '\tbridge_capath\t/own',
+      'bridge_tls_use_os_certs true # why',
+    ],
+    ...['bridge_psk 00', 'bridge_identity ann', 'bridge_certfile c.pem', 'bridge_keyfile k.pem', 'bridge_alpn mqtt'],
+  ])('keeps TLS for "%s"', (line) => {
+    expect(imported('connection a', 'address b:8883', line)).toContain('url = "mqtts://b:8883"');
+  });
+
+  it('reads a value before a comment, names each remark once, and knows AWS IoT Core', () => {
+    const lines = [
+      ...['connection a # up', 'address x-ats.iot.eu-west-1.amazonaws.com:443 # main', 'bridge_capath /etc/ssl/certs/'],
+      ...['cleansession false # keep', 'keepalive_interval 30 # s', 'notifications true # on', 'bridge_insecure 0 #'],
+      ...['topic a out 2', 'topic b out 0', 'topic c out 2'],
+    ];
+    expect(imported(...lines)).toEqual([
+      ...['[bridges.a]', 'url = "mqtts://x-ats.iot.eu-west-1.amazonaws.com:443"', 'preset = "aws-iot"'],
+      ...['keep_alive_seconds = 30', 'out = ["a", "b", "c"]', 'notify = true'],
+      expect.stringMatching(/^# line 8, 10, topic: QoS 2 becomes 1/),
+      expect.stringMatching(/^# line 9, topic: QoS 0 is not imposed/),
+      '',
+    ]);
   });
 
   it('keeps apart the bridges of several files, and bridges whose names become one', () => {
@@ -75,7 +103,7 @@ notify = true
     ]);
     expect(bridges).toBe(2);
     expect(toml).toContain('[bridges.a_b]\nurl = "mqtt://x:1883"');
-    expect(toml).toContain('[bridges.a_b_2]\nurl = "mqtt://y:1883"');
+    expect(toml).toContain('[bridges.a_b_2]\nurl = "mqtts://y:1883"');
     const long = importMosquitto([{ text: `connection ${'a'.repeat(40)}\nconnection ${'a'.repeat(41)}` }]).toml;
     expect(long.match(/\[.*\]/g)).toEqual([`[bridges.${'a'.repeat(32)}]`, `[bridges.${'a'.repeat(30)}_2]`]);
     expect(toml).toContain('# conf.d/two.conf line 4, bridge_psk: has no counterpart');

@@ -1,4 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
+import type { PublishPacket } from '@robustmq/mqtt-broker/client';
+import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
 const COMMANDS = [`plant7/commands/# -> commands/\${1}`];
@@ -64,11 +66,62 @@ describe('what comes in', () => {
     ]);
   });
 
+  it('arrives after a change of its filter, or is a dead letter where its route is gone', async () => {
+    await using two = await TwoBrokers.start();
+    await two.startBridge({ in: ['a/1/#', 'b/#'] });
+    await two.bridge.close();
+    for (let n = 0; n < 2000; n++) await two.cloud.broker.publish({ topicName: 'a/1/x', payload: `${n}`, qos: 1 });
+    await two.cloud.broker.publish({ topicName: 'b/x', payload: 'b', qos: 1 });
+    const device = await two.edge.connect();
+    await device.subscribe('$refused/#');
+    await two.startBridge({ in: ['a/#'] });
+    await two.advance(15_000);
+    expect([two.bridge.numbers.received, texts(device)]).toEqual([2000, ['b']]);
+  });
+
+  it('comes by a shared subscription', async () => {
+    await using two = await TwoBrokers.start();
+    await two.startBridge({ in: [`$share/plant/orders/# -> jobs/\${1}`] });
+    const device = await two.edge.connect();
+    await device.subscribe('jobs/#');
+    await two.cloud.broker.publish({ topicName: 'orders/1', payload: 'x', qos: 1 });
+    await two.idle();
+    expect(texts(device)).toEqual(['x']);
+    await expect(two.startBridge({ out: ['$share/plant/orders/#'] })).rejects.toThrow('$share/ is for in');
+  });
+
+  const many = Array.from({ length: 200 }, () => ['a', 'b'] as const);
+  it.each<[string, Partial<PublishPacket>, RegExp]>([
+    ['a tab in its topic', { topicName: 'in/a\tb' }, /U\+0009/],
+    ['a wildcard in its topic', { topicName: 'in/#' }, /wildcard/],
+    ['a wildcard in its response topic', { properties: { responseTopic: '#' } }, /wildcard/],
+    ['too many bytes', { payload: Buffer.alloc(5000) }, /max_packet_bytes/],
+    ['too many properties', { properties: { userProperties: many } }, /128 properties/],
+    ['a topic alias', { properties: { topicAlias: 999 } }, /alias/],
+    ['a topic that its route makes no name of', { topicName: 'in' }, /no valid topic name/],
+    ['no room among the retained messages', { retain: true }, /quota exceeded/],
+  ])('goes on after a message with %s', async (_, odd, why) => {
+    await using two = await TwoBrokers.start({
+      edge: { limits: { packetBytesMax: 3000 }, engine: { retainedMessagesMax: 1 } },
+    });
+    await two.edge.broker.publish({ topicName: 'first', payload: 'x', qos: 1, retain: true });
+    const other = new ScriptedBroker();
+    await two.startBridge({ in: [`in/# -> \${1}`] }, { dial: other.dial });
+    const device = await two.edge.connect();
+    await device.subscribe('after');
+    other.publish({ topicName: 'in/odd', packetId: 1, ...odd });
+    other.publish({ topicName: 'in/after', packetId: 2 });
+    await two.idle();
+    expect([texts(device), other.acknowledged.sort(), other.connects.length]).toEqual([['x'], [1, 2], 1]);
+    expect([two.bridge.numbers.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(why)]);
+  });
+
   it('ends for a filter that left the configuration', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: ['a/#', 'b/#'] });
     await two.bridge.close();
     await two.startBridge({ in: ['b/#'] });
+    await two.advance(15_000);
     const filters = (await two.cloud.broker.insight.client('edge-cloud'))?.subscriptions.map(({ filter }) => filter);
     expect(filters).toEqual(['b/#']);
     const here = await two.edge.broker.insight.client('$bridge/cloud');

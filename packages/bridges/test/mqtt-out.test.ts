@@ -187,6 +187,37 @@ describe('what goes out', () => {
     expect(two.logged).toEqual(['a bridge is connected', expect.stringMatching(/^a bridge is not connected: /)]);
   });
 
+  it.each([
+    [9, 50],
+    [20, 50],
+    [9, 1],
+  ])('is no dead letter after %i connections that broke when one of %i messages was sent', async (breaks, count) => {
+    await using two = await TwoBrokers.start();
+    const reader = await two.cloud.connect({ keepAlive: 0 });
+    await reader.subscribe('#');
+    let left = breaks;
+    const dial = async () => {
+      const line = two.cloud.openStream();
+      const write = line.write.bind(line);
+      line.write = (bytes: Buffer) => (bytes.includes('sensors') && left-- > 0 ? !line.destroy() : write(bytes));
+      return line;
+    };
+    await two.startBridge({ out: ['sensors/#'] }, { dial });
+    const all = Array.from({ length: count }, (_, n) => String(n));
+    for (const payload of all) await two.edge.broker.publish({ topicName: 'sensors/a', payload, qos: 1, retain: true });
+    for (let minute = 0; minute < 25; minute++) await two.advance(60_000);
+    expect([new Set(texts(reader)), two.bridge.numbers.refused]).toEqual([new Set(all), 0]);
+    expect(String(two.cloud.broker.insight.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
+  });
+
+  it('is a dead letter where its route makes no name of its topic', async () => {
+    await using two = await TwoBrokers.start();
+    await two.startBridge({ out: [`bar/# -> \${1}`] });
+    await two.edge.broker.publish({ topicName: 'bar', payload: 'x', qos: 1 });
+    await two.idle();
+    expect([two.bridge.numbers.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(/no valid topic name/)]);
+  });
+
   it('does not wait behind messages for which the other side closes the connection', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();

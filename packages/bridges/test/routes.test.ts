@@ -84,7 +84,7 @@ describe('routes', () => {
     [`a/+ -> b/\${2}`, /the filter has 1 wildcards/],
     [`a/# -> \${1}/b`, /only be the last level/],
     ['-a -> b', /what is left out gets no other name/],
-    ['$share/g/a', /without \$share/],
+    ['-$share/g/a', /without \$share/],
     ['', /the filter is empty/],
   ])('refuse %j', (line, why) => {
     expect(() => Routes.of([line])).toThrow(why);

@@ -10,6 +10,7 @@ import {
   type BridgeSettings,
   type QueueRecord,
   type QueueRecords,
+  type RetainedRecord,
   type StartBridgesDeps,
   startBridges,
 } from '../src/index.js';
@@ -27,6 +28,7 @@ export const texts = (client: TestClient) => taken(client).map(({ payload }) => 
 
 export class MemoryRecords implements QueueRecords {
   readonly #records = new Map<string, string>();
+  readonly #retained = new Map<string, RetainedRecord>();
   /** By the name of a removed bridge, the one that delivers its queue. */
   readonly assigned = new Map<string, string>();
 
@@ -42,6 +44,14 @@ export class MemoryRecords implements QueueRecords {
   async delete(name: string): Promise<void> {
     this.#records.delete(name);
     this.assigned.delete(name);
+  }
+
+  async getRetained(name: string): Promise<RetainedRecord | undefined> {
+    return this.#retained.get(name);
+  }
+
+  async putRetained(name: string, record: RetainedRecord): Promise<void> {
+    this.#retained.set(name, record);
   }
 
   async assignedTo(name: string): Promise<string[]> {

@@ -33,7 +33,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     name: 'new-before-repeated',
     what: 'after a break new messages leave before those that are sent again',
     file: RELAY,
-    changes: [['if (this.#held.length === 0 && this.#mayForward)', 'if (!packet.dup)']],
+    changes: [['if (this.#held.length === 0 && this.#mayForward(packet))', 'if (!packet.dup)']],
   },
   {
     name: 'error-is-refusal',
@@ -65,7 +65,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     file: RELAY,
     changes: [
       [
-        'if (routed === undefined) this.#done(packet);\n    else if (this.#hasCircled',
+        'if (routed === undefined) this.#leaveOut(packet);\n    else if (this.#hasCircled',
         'if (routed === undefined || (packet.retain && packet.payload.length === 0)) this.#done(packet);\n    else if (this.#hasCircled',
       ],
     ],

@@ -11,7 +11,7 @@ const REASON = 'reason';
 /** The broker adds it last to what it sends a bridge that asks for it. */
 const PUBLISHED_AT = 'published-at';
 
-/** The reason of a message that came from the other side: it is never sent there. */
+/** Begins the reason of a message that came from the other side: it is never sent there. */
 export const REFUSED_HERE = 'this broker does not take it';
 
 export interface DeadLetter {
@@ -40,7 +40,7 @@ export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: Dea
 }
 
 export const isInbound = ({ properties }: Partial<Pick<StreamEntry, 'properties'>>): boolean =>
-  properties?.userProperties?.findLast(([name]) => name === REASON)?.[1] === REFUSED_HERE;
+  properties?.userProperties?.findLast(([name]) => name === REASON)?.[1].startsWith(REFUSED_HERE) === true;
 
 /** The message of a dead letter, as the link of the bridge would have delivered it. */
 export function fromDeadLetter(bridge: string, letter: PublishPacket): Resent {

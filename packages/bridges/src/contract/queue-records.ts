@@ -21,12 +21,21 @@ export interface QueuedFilter {
   readonly since?: number | undefined;
 }
 
+export interface RetainedRecord {
+  /** The other side has all changes of retained messages up to this time, in milliseconds since 1970. */
+  readonly syncedMs: number;
+  /** The filters for which that holds. */
+  readonly filters: readonly string[];
+}
+
 /** Errors of all calls: MetaError. */
 export interface QueueRecords {
   get(name: string): Promise<QueueRecord | undefined>;
   put(name: string, record: QueueRecord): Promise<void>;
   /** Also removes its assignment to another bridge. */
   delete(name: string): Promise<void>;
+  getRetained(name: string): Promise<RetainedRecord | undefined>;
+  putRetained(name: string, record: RetainedRecord): Promise<void>;
   /** The removed bridges whose queues an operator has assigned to this one. */
   assignedTo(name: string): Promise<readonly string[]>;
 }

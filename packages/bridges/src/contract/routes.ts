@@ -3,6 +3,7 @@
 //   sensors/#                       as they are
 //   sensors/+/temp -> plant7/${1}   under another name; `${1}` is what the first wildcard stands for
 //   -sensors/debug/#                not these
+//   $share/plant/orders/#           only in `in`: by a shared subscription at the other side
 //   #"living room/temp"             a quoted topic, which may contain spaces and any sign
 //
 // The first line whose filter covers the topic decides. What no line covers stays.
@@ -25,8 +26,15 @@ export const ROUTES_MAX = 256;
 /** Topics whose routes are remembered: most messages belong to few topics. */
 const REMEMBERED_MAX = 1024;
 
+const SHARE = /^\$share\/[^/+#]+\//;
+
+/** The filter without `$share/<group>/`. */
+export const unshared = (filter: string): string => filter.replace(SHARE, '');
+
 interface Route {
   readonly filter: string;
+  /** The filter with its `$share/<group>/`, where it has one. */
+  readonly shared?: string | undefined;
   /** As it was written, with its placeholders. */
   readonly name: string;
   /** Undefined for topics that are left out. */
@@ -39,6 +47,9 @@ export interface Routed {
   /** What the wildcards of the filter stand for; undefined for a `#` that stands for no level. */
   readonly wildcards: readonly (string | undefined)[];
 }
+
+/** Why a message is refused for which isNameless() holds. */
+export const NAMELESS = 'its route makes no valid topic name of it';
 
 export class Routes {
   readonly #routes: readonly Route[];
@@ -63,9 +74,11 @@ export class Routes {
 
   /** What to subscribe to. A filter that another one covers is left out: its messages would come twice. */
   get filters(): readonly string[] {
-    const filters = this.#routes.flatMap(({ filter, template }) => (template === undefined ? [] : [filter]));
+    const filters = this.#routes.flatMap(({ filter, shared = filter, template }) =>
+      template === undefined ? [] : [shared],
+    );
     const different = [...new Set(filters)];
-    return different.filter((one) => !different.some((other) => other !== one && covers(other, one)));
+    return different.filter((one) => !different.some((other) => other !== one && covers(other, unshared(one))));
   }
 
   /** These routes, then `others`, then the topics of `filters` under their own names. */
@@ -89,8 +102,17 @@ export class Routes {
     return found;
   }
 
+  /** Whether the route of the topic makes no name of it, as `bar/# -> ${1}` of `bar`. */
+  isNameless(topic: string): boolean {
+    return this.#routeOf(topic)?.template !== undefined && this.find(topic) === undefined;
+  }
+
+  #routeOf(topic: string): Route | undefined {
+    return this.#routes.find(({ filter }) => covers(filter, topic));
+  }
+
   #look(topic: string): Routed | undefined {
-    const route = this.#routes.find(({ filter }) => covers(filter, topic));
+    const route = this.#routeOf(topic);
     if (route?.template === undefined) return undefined;
     const wildcards = capturesOf(route.filter, topic);
     if (route.template === 'as it is') return { topic, wildcards };
@@ -105,12 +127,18 @@ const ROUTE: EntrySyntax<Route> = {
     const isExcluded = tokens.sign('-');
     const renamed = tokens.filterBeforeArrow();
     if (isExcluded && renamed !== undefined) return 'what is left out gets no other name: write "-" and a topic filter';
-    const filter = renamed ?? tokens.filter();
+    const written = renamed ?? tokens.filter();
+    const filter = isExcluded ? written : unshared(written);
     const name = renamed === undefined ? filter : tokens.template();
     // a filter alone is checked as well
     const template = parseTopicTemplate(filter, renamed === undefined ? 'x' : name, []);
     if (typeof template === 'string') return template;
     if (isExcluded) return { filter, name, template: undefined };
-    return { filter, name, template: renamed === undefined ? 'as it is' : template };
+    return {
+      filter,
+      name,
+      shared: filter === written ? undefined : written,
+      template: renamed === undefined ? 'as it is' : template,
+    };
   },
 };

@@ -12,6 +12,8 @@ export interface ImportedBridge {
   readonly settings: Map<string, string | number | boolean>;
   isEncrypted: boolean;
   isNotifying: boolean;
+  /** With `notifications_local_only`, whatever `notifications` says. */
+  isSilent: boolean;
 }
 
 /** Writes the value into the bridge, and returns what the operator has to know about it. */
@@ -20,11 +22,18 @@ type Option = (value: string, bridge: ImportedBridge) => string | undefined;
 const DEFAULT_PORT = 1883;
 const VERSIONS = new Set(['mqttv50', 'mqttv311']);
 
+const SYSTEM_AUTHORITIES = /^\/etc\/(ssl|pki\/tls)\/certs\/?$/;
+
+/** Mosquitto reads a number or a word up to a blank, so a comment may follow. A text is the rest of its line. */
+const firstWord = (value: string): string => value.split(/\s/, 1)[0] ?? '';
+
 const setting =
   (name: string): Option =>
   (value, { settings }) => {
     settings.set(name, value);
-    return undefined;
+    return /\s#/.test(value)
+      ? `what follows "#" is part of ${name}, as in Mosquitto: remove it if it is a comment`
+      : undefined;
   };
 
 /** An option with no counterpart, which says nothing new where it has the value that always holds here. */
@@ -34,22 +43,33 @@ const only =
     wordOf(value) === always ? undefined : `has no counterpart: ${why}`;
 
 /** Mosquitto also takes 1 for true, and 0 for false. */
-const wordOf = (value: string): string => ({ '1': 'true', '0': 'false' })[value] ?? value;
+const wordOf = (value: string): string => firstWord(value).replace(/^1$/, 'true').replace(/^0$/, 'false');
 
 const without =
   (why: string): Option =>
   () =>
     `has no counterpart: ${why}`;
 
-/** A file of an authority makes the connection a TLS connection; a certificate of the client alone does not. */
-const authorities: Option = (value, bridge) => {
-  bridge.isEncrypted = true;
-  bridge.settings.set('ca', value);
-  return undefined;
-};
+/** An option that only makes sense with TLS. In doubt the connection fails, rather than send a password unencrypted. */
+const withTls =
+  (option: Option): Option =>
+  (value, bridge) => {
+    bridge.isEncrypted = true;
+    return option(value, bridge);
+  };
+
+const authorityDirectory: Option = (value) =>
+  SYSTEM_AUTHORITIES.test(firstWord(value))
+    ? undefined
+    : 'TLS trusts the default authorities; to trust those of this directory, join them into one file and name it as "ca"';
+
+const systemAuthorities = withTls(() => undefined);
+const sharedKey = withTls(
+  without('the bridge uses TLS with certificates, so the other side needs a listener for that'),
+);
 
 const addresses: Option = (value, bridge) => {
-  for (const address of value.split(/ +/)) {
+  for (const address of value.split(/\s+/)) {
     if (address.startsWith('#')) break;
     const colon = address.lastIndexOf(':');
     const [host, port] = colon < 0 ? [address, DEFAULT_PORT] : [address.slice(0, colon), address.slice(colon + 1)];
@@ -63,21 +83,25 @@ const topic: Option = (value, bridge) => {
   if (typeof routes === 'string') return `is left out: ${routes}`;
   bridge.out.push(...routes.out);
   bridge.in.push(...routes.in);
-  return routes.qos === 2 ? 'QoS 2 becomes 1: a message may come twice after a break' : undefined;
+  if (routes.qos === 2) return 'QoS 2 becomes 1: a message may come twice after a break';
+  return routes.qos === 0
+    ? 'QoS 0 is not imposed: messages published with QoS 1 or 2 are queued during an outage; max_age bounds what is sent'
+    : undefined;
 };
 
 const password: Option = (_value, { name }) =>
   `the password is not copied: set ROBUSTMQ_BRIDGES__${name.toUpperCase()}__PASSWORD in the environment`;
 
 const keepAlive: Option = (value, { settings }) => {
-  if (!/^\d+$/.test(value)) return 'is left out: it is no number of seconds';
-  settings.set('keep_alive_seconds', Math.max(Number(value), 5)); // Mosquitto takes less than 5 for 5
+  const seconds = firstWord(value);
+  if (!/^\d+$/.test(seconds) || Number(seconds) > 65_535) return 'is left out: it is no number of seconds up to 65535';
+  settings.set('keep_alive_seconds', Math.max(Number(seconds), 5)); // Mosquitto takes less than 5 for 5
   return undefined;
 };
 
 /** A bridge speaks MQTT 5, or 3.1.1 where the other side speaks nothing newer. */
 const version: Option = (value) =>
-  VERSIONS.has(value) ? undefined : 'has no counterpart: a bridge speaks MQTT 5 or 3.1.1';
+  VERSIONS.has(firstWord(value)) ? undefined : 'has no counterpart: a bridge speaks MQTT 5 or 3.1.1';
 
 const notifications: Option = (value, bridge) => {
   bridge.isNotifying = wordOf(value) === 'true';
@@ -100,15 +124,23 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
   ['remote_password', password],
   ['keepalive_interval', keepAlive],
   ['bridge_protocol_version', version],
-  ['bridge_cafile', authorities],
-  ['bridge_certfile', setting('cert')],
-  ['bridge_keyfile', setting('key')],
+  ['bridge_cafile', withTls(setting('ca'))],
+  ['bridge_capath', withTls(authorityDirectory)],
+  [
+    'bridge_tls_use_os_certs',
+    (value, bridge) => (wordOf(value) === 'true' ? systemAuthorities(value, bridge) : undefined),
+  ],
+  ['bridge_certfile', withTls(setting('cert'))],
+  ['bridge_keyfile', withTls(setting('key'))],
+  ['bridge_alpn', withTls(setting('alpn'))],
+  ['bridge_identity', sharedKey],
+  ['bridge_psk', sharedKey],
   ['notifications', notifications],
   [
     'notifications_local_only',
     (value, bridge) => {
       if (wordOf(value) !== 'true') return undefined;
-      bridge.isNotifying = false;
+      bridge.isSilent = true;
       return 'has no counterpart: "robust-server bridges list" shows the state here';
     },
   ],
@@ -124,10 +156,7 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
   ['local_username', localLogin],
   ['local_password', localLogin],
   ['notification_topic', without('the topic is $SYS/broker/connection/<client id>/state')],
-  ['bridge_capath', without('name one file with all authorities as "ca"')],
   ['bridge_insecure', only('false', 'the name in the certificate is always compared')],
-  ['bridge_identity', without('TLS works with certificates only')],
-  ['bridge_psk', without('TLS works with certificates only')],
   ['bridge_attempt_unsubscribe', without('filters that have left the configuration are unsubscribed')],
   ['bridge_outgoing_retain', only('true', 'messages stay marked as retained where the other side takes them')],
 ]);

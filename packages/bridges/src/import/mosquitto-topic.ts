@@ -17,8 +17,7 @@ export function routesOf(line: string): TopicRoutes | string {
   if (!/^[012]$/.test(qos)) return `${qos} is no QoS`;
   const [here, there] = [localPrefix + pattern, remotePrefix + pattern];
   if (here === '' || there === '') return 'an empty pattern needs a topic on both sides';
-  if ([here, there].some((topic) => topic.startsWith('-') || /\$\{| -> /.test(topic)))
-    return 'a route cannot name a topic that begins with "-", or contains "${" or " -> "';
+  if ([here, there].some((topic) => topic.includes('${'))) return 'a route cannot name a topic that contains "${"';
   return {
     out: direction === 'in' ? [] : [routeFrom(here, there)],
     in: direction === 'out' ? [] : [routeFrom(there, here)],
@@ -28,7 +27,7 @@ export function routesOf(line: string): TopicRoutes | string {
 
 /** Words are separated by blanks. `""` is an empty word, and a pattern with blanks has quotation marks around it. */
 function wordsOf(line: string): string[] {
-  const words = [...line.matchAll(/"([^"]*)"|[^ ]+/g)].map(([word, quoted]) => quoted ?? word);
+  const words = [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
   const comment = words.findIndex((word, place) => place > 0 && word.startsWith('#'));
   return comment < 0 ? words : words.slice(0, comment);
 }

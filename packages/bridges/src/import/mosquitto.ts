@@ -21,12 +21,18 @@ export interface MosquittoImport {
 }
 
 interface Draft extends ImportedBridge {
-  readonly remarks: string[];
+  /** The lines by option and remark, so that each remark is printed once. */
+  readonly remarks: Map<string, string[]>;
 }
+
+const PRESETS = [
+  ['aws-iot', /\.iot\.[a-z0-9-]+\.amazonaws\.com(\.cn)?:\d+$/i],
+  ['azure-event-grid', /\.ts\.eventgrid\.azure\.net:\d+$/i],
+] as const;
 
 /** The directories whose files mosquitto.conf includes. Included files include nothing themselves. */
 export const includedBy = (text: string): string[] =>
-  [...text.matchAll(/^ *include_dir +(.*?)\s*$/gm)].flatMap(([, directory]) => directory || []);
+  [...text.matchAll(/^[ \t]*include_dir[ \t]+(.*?)\s*$/gm)].flatMap(([, directory]) => directory || []);
 
 export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImport {
   const bridges: Draft[] = [];
@@ -35,18 +41,19 @@ export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImpor
   for (const { name: file, text } of files) {
     let bridge: Draft | undefined; // a bridge ends with its file
     for (const [index, line] of text.split(/\r?\n/).entries()) {
-      const [, option = '', value = ''] = /^ *([^ ]+) *(.*?)\s*$/.exec(line) ?? [];
+      const [, option = '', value = ''] = /^\s*(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
       if (option === '' || option.startsWith('#') || option === 'include_dir') continue;
       const place = `${file === undefined ? '' : `${file} `}line ${index + 1}`;
       if (option === 'connection') {
-        bridge = newBridge(value, place, bridges);
+        bridge = newBridge(value.replace(/\s+#.*/, ''), place, bridges);
         bridges.push(bridge);
       } else if (bridge === undefined || !isBridgeOption(option)) {
         others.push(`${place}: ${option}`);
       } else {
         const use = BRIDGE_OPTIONS.get(option);
         const remark = use === undefined ? 'has no counterpart' : use(value, bridge);
-        if (remark !== undefined) bridge.remarks.push(`${place}, ${option}: ${remark}`);
+        const text = `${option}: ${remark}`;
+        if (remark !== undefined) bridge.remarks.set(text, [...(bridge.remarks.get(text) ?? []), place]);
       }
     }
   }
@@ -57,7 +64,7 @@ export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImpor
   return {
     toml: [...bridges.map(printBridge), ...settingsOfServer].map((lines) => `${lines.join('\n')}\n`).join('\n'),
     bridges: bridges.length,
-    remarks: bridges.reduce((sum, { remarks }) => sum + remarks.length, 0),
+    remarks: bridges.flatMap(({ remarks }) => [...remarks.values()].flat()).length,
   };
 }
 
@@ -71,7 +78,8 @@ function newBridge(connection: string, place: string, others: readonly Draft[]):
     settings: new Map(),
     isEncrypted: false,
     isNotifying: true,
-    remarks: name === connection ? [] : [`${place}, connection: ${connection} is named ${name} here`],
+    isSilent: false,
+    remarks: new Map(name === connection ? [] : [[`connection: ${connection} is named ${name} here`, [place]]]),
   };
 }
 
@@ -89,19 +97,30 @@ function nameOf(connection: string, others: readonly Draft[]): string {
 }
 
 function printBridge(bridge: Draft): string[] {
-  const { name, addresses, settings, isEncrypted, isNotifying, remarks } = bridge;
+  const { name, addresses, settings, isEncrypted, isNotifying, isSilent, remarks } = bridge;
+  const [preset] = PRESETS.find(([, host]) => addresses.some((address) => host.test(address))) ?? [];
+  const isTlsPort = !isEncrypted && addresses.some((address) => address.endsWith(':8883'));
   const urls = addresses.map((address) => `${isEncrypted ? 'mqtts' : 'mqtt'}://${address}`);
   return [
     `[bridges.${name}]`,
     urls.length === 0
       ? '# url is missing: no line "address" was there'
       : `url = ${toml(urls.length === 1 ? urls[0] : urls)}`,
+    // Event Grid takes no client without a user name, and a server with such a table would not start
+    ...(preset === 'aws-iot' || (preset && settings.has('username')) ? [`preset = ${toml(preset)}`] : []),
     ...[...settings].map(([key, value]) => `${key} = ${toml(value)}`),
     ...(['out', 'in'] as const).flatMap((way) => (bridge[way].length === 0 ? [] : [`${way} = ${toml(bridge[way])}`])),
-    ...(isNotifying ? ['notify = true'] : []),
-    ...remarks.map(comment),
+    ...(isNotifying && !isSilent ? ['notify = true'] : []),
+    ...(isTlsPort
+      ? [comment('no line turns TLS on, and 8883 is the usual port for it: write mqtts if it is needed')]
+      : []),
+    ...Array.from(remarks, ([text, places]) => comment(`${linesInWords(places)}, ${text}`)),
   ];
 }
+
+/** `line 3`, or `line 3, 4, 7`: a bridge is in one file. */
+const linesInWords = (places: readonly string[]): string =>
+  places.map((place, index) => (index === 0 ? place : place.replace(/^.* /, ''))).join(', ');
 
 const comment = (text: string): string => `# ${text}`;
 

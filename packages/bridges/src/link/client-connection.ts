@@ -19,6 +19,7 @@ import {
   ReasonCode,
   type SubscribePacket,
   type SubscriptionAckPacket,
+  type UnreadablePublish,
 } from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -28,6 +29,8 @@ import { GatheredPackets } from './gathered-packets.js';
 
 export interface ConnectionEvents {
   onPublish(packet: PublishPacket): void;
+  /** Without it, such a message ends the connection. */
+  onUnreadable?(packet: UnreadablePublish): void;
   onPuback(packetId: number, reasonCode: ReasonCode): void;
   /** Called once, also after close(). */
   onClosed(why: BridgeError): void;
@@ -35,16 +38,29 @@ export interface ConnectionEvents {
 
 /** An answer to CONNECT, SUBSCRIBE or UNSUBSCRIBE comes within this, or the connection counts as dead. */
 const ANSWER_MS = 30_000;
-/** The first packet id of SUBSCRIBE and UNSUBSCRIBE: nothing is published while one is under way. */
-const FIRST_ID = 1;
-const CLOSED = 'the other side has closed the connection';
+/** The packet id of SUBSCRIBE and UNSUBSCRIBE. Those of messages stay far below it. */
+const REQUEST_ID = 65_535;
 /** CONNACK of a broker that speaks only MQTT 3.1.1 and earlier: return code 1, without properties. */
 const NO_MQTT_5 = Buffer.from([0x20, 2, 0, 1]);
+
+/** A reason code in words, such as `quota exceeded (0x97)`. */
+export function reasonInWords(code: ReasonCode): string {
+  const [name = 'reason code'] = Object.entries(ReasonCode).find(([, value]) => value === code) ?? [];
+  return `${name.replace('QoS', 'Qos').replace(/[A-Z]/g, ' $&').toLowerCase()} (0x${code.toString(16)})`;
+}
+
+interface ConnectionDeps {
+  readonly clock: Clock;
+  readonly events: ConnectionEvents;
+  /** What messages call the broker. Default: the other side. */
+  readonly peer?: string;
+}
 
 export class ClientConnection implements ClientPacketHandler {
   readonly #stream: Duplex;
   readonly #events: ConnectionEvents;
   readonly #clock: Clock;
+  readonly #peer: string;
   readonly #decoder: ClientFrameDecoder;
   readonly version: ProtocolVersion;
   readonly #gathered = new GatheredPackets();
@@ -55,14 +71,18 @@ export class ClientConnection implements ClientPacketHandler {
   #said: BridgeError | undefined;
   #keepAlive: Timer | undefined;
   #isHeard = true;
+  /** Called with each PINGRESP, the oldest first. */
+  readonly #pings: (() => void)[] = [];
+  /** Whether a request has got no response in time. */
+  hasTimedOut = false;
+  /** The largest packet that the broker takes, as its CONNACK says. */
+  packetBytesMax = Number.POSITIVE_INFINITY;
   /** Called when the stream takes more again. */
   onDrain: (() => void) | undefined;
 
-  constructor(
-    stream: Duplex,
-    version: ProtocolVersion,
-    { clock, events }: { readonly clock: Clock; readonly events: ConnectionEvents },
-  ) {
+  constructor(stream: Duplex, version: ProtocolVersion, { clock, events, peer = 'the other side' }: ConnectionDeps) {
+    const closed = `${peer} has closed the connection`;
+    this.#peer = peer;
     this.#stream = stream;
     this.version = version;
     this.#clock = clock;
@@ -71,9 +91,9 @@ export class ClientConnection implements ClientPacketHandler {
     stream.on('data', (chunk: Buffer) => this.#onBytes(chunk));
     stream.on('drain', () => this.onDrain?.());
     stream.on('error', (error: NodeJS.ErrnoException) =>
-      this.#end(error.code === 'ECONNRESET' || error.code === 'EPIPE' ? CLOSED : errorMessage(error)),
+      this.#end(error.code === 'ECONNRESET' || error.code === 'EPIPE' ? closed : errorMessage(error)),
     );
-    stream.on('end', () => this.#end(CLOSED));
+    stream.on('end', () => this.#end(closed));
     stream.on('close', () => this.#end('the connection is closed'));
   }
 
@@ -102,13 +122,13 @@ export class ClientConnection implements ClientPacketHandler {
     subscriptions: SubscribePacket['subscriptions'],
     properties?: SubscribePacket['properties'],
   ): Promise<SubscriptionAckPacket['reasonCodes']> {
-    const packet = { packetId: FIRST_ID, subscriptions, properties };
+    const packet = { packetId: REQUEST_ID, subscriptions, properties };
     return (await this.#ask<SubscriptionAckPacket>(encodeSubscribe(packet, this.version))).reasonCodes;
   }
 
   /** Errors: UNREACHED. */
   async unsubscribe(topicFilters: readonly string[]): Promise<void> {
-    const packet = { packetId: FIRST_ID, topicFilters, properties: undefined };
+    const packet = { packetId: REQUEST_ID, topicFilters, properties: undefined };
     await this.#ask<SubscriptionAckPacket>(encodeUnsubscribe(packet, this.version));
   }
 
@@ -134,9 +154,15 @@ export class ClientConnection implements ClientPacketHandler {
         return;
       }
       this.#isHeard = false;
-      this.#write(PINGREQ);
+      this.ping(() => {});
       this.keepAlive(seconds);
     });
+  }
+
+  /** Calls back when the broker has read all that was written before; never, if the connection ends first. */
+  ping(onResponse: () => void): void {
+    this.#pings.push(onResponse);
+    this.#write(PINGREQ);
   }
 
   pause(): void {
@@ -168,7 +194,10 @@ export class ClientConnection implements ClientPacketHandler {
         reject(this.#closedBecause);
         return;
       }
-      const late = this.#clock.setTimer(ANSWER_MS, () => this.close(`no answer within ${ANSWER_MS / 1000} seconds`));
+      const late = this.#clock.setTimer(ANSWER_MS, () => {
+        this.hasTimedOut = true;
+        this.close(`no answer within ${ANSWER_MS / 1000} seconds`);
+      });
       this.#waiting = {
         resolve: (packet) => {
           late.cancel();
@@ -220,7 +249,7 @@ export class ClientConnection implements ClientPacketHandler {
     try {
       this.#decoder.push(chunk);
     } catch (error) {
-      this.close(`the other side breaks the protocol: ${errorMessage(error)}`);
+      this.close(`${this.#peer} breaks the protocol: ${errorMessage(error)}`);
     }
   }
 
@@ -238,6 +267,7 @@ export class ClientConnection implements ClientPacketHandler {
   // Called by the decoder.
 
   onConnack(packet: ConnackPacket): void {
+    this.packetBytesMax = packet.properties?.maximumPacketSize ?? Number.POSITIVE_INFINITY;
     this.#answer(packet);
   }
 
@@ -253,20 +283,30 @@ export class ClientConnection implements ClientPacketHandler {
     this.#events.onPublish(packet);
   }
 
+  onUnreadablePublish(packet: UnreadablePublish): void {
+    if (this.#events.onUnreadable === undefined) this.close(`${this.#peer} breaks the protocol: ${packet.why}`);
+    else this.#events.onUnreadable(packet);
+  }
+
   onPuback(packetId: number, reasonCode: ReasonCode): void {
     this.#events.onPuback(packetId, reasonCode);
+  }
+
+  onPingresp(): void {
+    this.#pings.shift()?.();
   }
 
   onPubrec(): void {}
   onPubrel(): void {}
   onPubcomp(): void {}
-  onPingresp(): void {}
   onAuth(): void {}
 
   onDisconnect({ reasonCode, properties }: DisconnectPacket): void {
     const code = `0x${reasonCode.toString(16)}`;
     const isTakenOver = reasonCode === ReasonCode.sessionTakenOver;
-    const why = isTakenOver ? `another client has the client id (${code})` : (properties?.reasonString ?? code);
-    this.#said = new BridgeError(isTakenOver ? 'TAKEN_OVER' : 'UNREACHED', `the other side disconnects: ${why}`);
+    const why = isTakenOver
+      ? `another client has the client id (${code})`
+      : (properties?.reasonString ?? reasonInWords(reasonCode));
+    this.#said = new BridgeError(isTakenOver ? 'TAKEN_OVER' : 'UNREACHED', `${this.#peer} disconnects: ${why}`);
   }
 }

@@ -13,7 +13,7 @@ import { hash32 } from '@robustmq/stdx/hash32';
 import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter.js';
 import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
 import { BridgeError } from '../errors.js';
-import { ClientConnection, type ConnectionEvents } from './client-connection.js';
+import { ClientConnection, type ConnectionEvents, reasonInWords } from './client-connection.js';
 
 /** The broker, as its bridges see it. */
 export interface OwnBroker {
@@ -84,7 +84,7 @@ export async function connectToOwnSession(
     else if (isInbound(packet)) connection.acknowledge(packet.packetId);
     else events.onPublish(fromDeadLetter(name, packet));
   };
-  const connection = new ClientConnection(stream, 5, { clock, events: { ...events, onPublish } });
+  const connection = new ClientConnection(stream, 5, { clock, peer: 'this broker', events: { ...events, onPublish } });
   const { reasonCode } = await connection.connect({
     protocolVersion: 5,
     clientId: clientIdOf(name),
@@ -97,7 +97,7 @@ export async function connectToOwnSession(
     bridge: false,
   });
   if (reasonCode !== ReasonCode.success)
-    throw new BridgeError('UNREACHED', `this broker refuses the bridge (0x${reasonCode.toString(16)})`);
+    throw new BridgeError('UNREACHED', `this broker refuses the bridge: ${reasonInWords(reasonCode)}`);
   return connection;
 }
 

@@ -2,21 +2,25 @@
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Routes } from '../contract/routes.js';
+import { type Routes, unshared } from '../contract/routes.js';
+import { reasonInWords } from '../link/client-connection.js';
+import { IGNORED } from '../link/own-session.js';
 import type { Dial } from './dial.js';
 import { type LineOptions, openLine } from './open-line.js';
+import { requestFor } from './remote-subscriptions.js';
 
 /**
- * Connects under a client id of its own, so that a bridge that runs is left alone. Returns a line for each finding.
+ * Connects under a client id of its own, so that a bridge that runs is left alone, and leaves no session. Returns a
+ * line for each finding.
  * Errors: UNREACHED, REFUSED, INVALID_URL.
  */
 export async function checkLine(
   options: LineOptions & { readonly in: Routes },
   { clock, dial }: { readonly clock: Clock; readonly dial: Dial },
 ): Promise<string[]> {
-  const events = { onPublish: () => {}, onPuback: () => {}, onClosed: () => {} };
+  const events = { ...IGNORED, onUnreadable: () => {} };
   const { connection, connack } = await openLine(
-    { ...options, clientId: `${options.clientId}-check` },
+    { ...options, clientId: `${options.clientId}-check`, isTransient: true, notify: false },
     { clock, dial, events },
   );
   const { maximumQoS = 2, maximumPacketSize, receiveMaximum, retainAvailable } = connack.properties ?? {};
@@ -28,12 +32,14 @@ export async function checkLine(
     );
   if (maximumQoS === 0) found.push('it takes QoS 0 only: messages that are under way when the line breaks are lost');
   if (retainAvailable === 0) found.push('it keeps no retained messages: they arrive, and are not kept there');
-  for (const topicFilter of options.in.filters) {
-    const request = { topicFilter, qos: 1, noLocal: true, retainAsPublished: true, retainHandling: 2 } as const;
-    const [code = ReasonCode.unspecifiedError] = await connection.subscribe([request]);
-    const answer = code < ReasonCode.unspecifiedError ? 'allows' : `refuses (0x${code.toString(16)})`;
-    found.push(`it ${answer} the subscription to ${topicFilter}`);
-    if (code < ReasonCode.unspecifiedError) await connection.unsubscribe([topicFilter]);
+  for (const filter of options.in.filters) {
+    // as a member of the group it would take messages from the bridges
+    const topicFilter = unshared(filter);
+    const [code = ReasonCode.unspecifiedError] = await connection.subscribe([requestFor(topicFilter, 'none')]);
+    const isAllowed = code < ReasonCode.unspecifiedError;
+    found.push(
+      `it ${isAllowed ? 'allows' : 'refuses'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${reasonInWords(code)}`}`,
+    );
   }
   connection.close('the check has ended');
   return found;

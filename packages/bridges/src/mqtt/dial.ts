@@ -5,10 +5,16 @@ import { connect, isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { maskUrl } from '@robustmq/stdx/url-secrets';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 
-export type Dial = (url: string, files: TlsFiles) => Promise<Duplex>;
+export interface TlsOptions extends TlsFiles {
+  /** The protocol that the handshake of mqtts names. */
+  readonly alpn?: string | undefined;
+}
+
+export type Dial = (url: string, files: TlsOptions) => Promise<Duplex>;
 
 const PORTS: Readonly<Record<string, number>> = { 'mqtt:': 1883, 'mqtts:': 8883, 'ws:': 80, 'wss:': 443 };
 const CONNECT_MS = 10_000;
@@ -21,14 +27,20 @@ export function isBrokerUrl(url: string): boolean {
 
 function parse(url: string): URL {
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
+  const shown = JSON.stringify(maskUrl(url));
+  // With `#`, `/` or `?` in a password the URL is unparsable, or its user name is taken for the host.
+  const isCutShort = parsed === undefined || parsed.hostname === '' || hasStrayAt(parsed);
+  if (parsed?.password || (isCutShort && /:(?!\/\/).*@/s.test(url)))
+    throw new BridgeError('INVALID_URL', `${shown} has a password in it: use the settings username and password`);
   if (parsed === undefined || parsed.hostname === '')
-    throw new BridgeError('INVALID_URL', `${JSON.stringify(url)} is no address: write it as mqtts://mqtt.example.com`);
-  if (parsed.password !== '')
-    throw new BridgeError(
-      'INVALID_URL',
-      `the address of ${parsed.hostname} has a password in it: use the settings username and password`,
-    );
+    throw new BridgeError('INVALID_URL', `${shown} is no address: write it as mqtts://mqtt.example.com`);
   return parsed;
+}
+
+/** The path and query of a web address may have an `@`, and so may the parameters of a database. */
+function hasStrayAt({ protocol, pathname, search, hash }: URL): boolean {
+  if (/^(http|ws)s?:$/.test(protocol)) return hash.includes('@');
+  return `${pathname}${search.replace(/=[^&]*/g, '')}${hash}`.includes('@');
 }
 
 /** Errors: UNREACHED, INVALID_URL. */
@@ -48,10 +60,10 @@ export const dial: Dial = async (url, files) => {
 /** Without `tls` the connection is not encrypted. Errors: UNREACHED. */
 export async function dialSocket(
   { host, port }: { readonly host: string; readonly port: number },
-  tls: TlsFiles | undefined,
+  tls: TlsOptions | undefined,
 ): Promise<Duplex> {
   try {
-    const options = tls && (await optionsOf(host, tls));
+    const options = tls && { ...(await optionsOf(host, tls)), ...(tls.alpn && { ALPNProtocols: [tls.alpn] }) };
     const socket = options === undefined ? connect({ host, port }) : connectTls({ ...options, host, port });
     await opened(socket, options === undefined ? 'connect' : 'secureConnect');
     return socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS).setTimeout(0);

@@ -1,21 +1,27 @@
 // One connection to another broker, from its first byte to its end: the other side lets the bridge in, then this broker
 // does, then both have the subscriptions of the configuration, and messages pass until one of the two connections ends.
 
-import { clusterNamedIn, ReasonCode } from '@robustmq/mqtt-broker/client';
+import { clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { whyNever } from '../contract/presets.js';
+import type { QueueRecords } from '../contract/queue-records.js';
 import { BridgeError } from '../errors.js';
 import { isStray, type Queue } from '../link/bridge-queue.js';
 import type { ClientConnection } from '../link/client-connection.js';
-import { ASKED_FOR, clientIdOf, connectToOwnSession, type OwnBroker, subscribeHere } from '../link/own-session.js';
+import { clientIdOf, connectToOwnSession, type OwnBroker } from '../link/own-session.js';
 import type { Dial } from './dial.js';
 import { type Line, type LineOptions, openLine } from './open-line.js';
 import { needsPublishedAt, Relay, type RelayDeps, type RelayOptions } from './relay.js';
+import { RemoteSubscriptions } from './remote-subscriptions.js';
+import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';
 import { sayConnected, sayLeaving } from './state-topic.js';
 
 export type MqttSessionOptions = LineOptions & RelayOptions & { readonly queue: Queue };
 
 export interface MqttSessionDeps extends Omit<RelayDeps, 'onHeld'> {
   readonly broker: OwnBroker;
+  readonly records: QueueRecords;
+  readonly history: RelayDeps['history'] & { readonly retained: RetainedHistory };
   readonly dial: Dial;
 }
 
@@ -26,7 +32,10 @@ export class MqttSession {
   readonly #options: MqttSessionOptions;
   readonly #deps: MqttSessionDeps;
   readonly #connections: ClientConnection[] = [];
+  readonly #stop = new AbortController();
   #relay: Relay | undefined;
+  #remote: RemoteSubscriptions | undefined;
+  #sync: RetainedSync | undefined;
   /** What comes before both sides have their subscriptions: no more than may be under way. */
   #early: ((relay: Relay) => void)[] = [];
   #closedBecause: BridgeError | undefined;
@@ -72,7 +81,9 @@ export class MqttSession {
   }
 
   async #open(): Promise<void> {
-    const { queue, preset } = this.#options;
+    const { queue, preset, username, in: wanted } = this.#options;
+    const never = whyNever(preset, { username, filters: wanted.filters });
+    if (never !== undefined) throw new BridgeError('REFUSED', never);
     const line = await this.#openLine();
     const { properties: { receiveMaximum = preset.window } = {} } = line.connack;
     const window = Math.min(receiveMaximum, preset.window);
@@ -82,7 +93,7 @@ export class MqttSession {
         ...this.#deps,
         events: {
           onPublish: (packet) => {
-            if (!isStray(queue, packet)) this.#pass((relay) => relay.send(packet));
+            if (!isStray(queue, packet)) this.#pass((relay) => this.#send(relay, packet));
           },
           onPuback: (packetId, reasonCode) => this.#pass((relay) => relay.onKept(packetId, reasonCode)),
           onClosed: (why) => this.#end(why),
@@ -90,28 +101,48 @@ export class MqttSession {
       },
     );
     this.#add(link);
-    await this.#subscribeThere(link, line.connection);
-    this.#begin(link, line);
+    const here = (await this.#deps.broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
+    const filters = here.map(({ filter }) => filter);
+    const remote = new RemoteSubscriptions({ link, line: line.connection }, wanted.filters, filters);
+    this.#remote = remote;
+    await remote.open(line.connack);
+    await (clusterNamedIn(line.connack.properties) === undefined ? remote.end() : remote.retire());
+    const relay = this.#newRelay(link, line);
+    this.#followUp(relay, remote, line).catch((error: unknown) =>
+      this.#end(error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error))),
+    );
+    this.#begin(relay, line);
   }
 
-  async #subscribeThere(link: ClientConnection, line: ClientConnection): Promise<void> {
-    const { queue, in: wanted } = this.#options;
-    const all = (await this.#deps.broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
-    const asked = all.flatMap(({ filter }) => (filter.startsWith(ASKED_FOR) ? filter.slice(ASKED_FOR.length) : []));
-    for (const filter of wanted.filters)
-      if (!asked.includes(filter)) await subscribeHere(link, { topicFilter: `${ASKED_FOR}${filter}` });
-    await subscribe(line, wanted.filters);
-    const left = asked.filter((filter) => !wanted.filters.includes(filter));
-    if (left.length === 0) return;
-    await line.unsubscribe(left);
-    await link.unsubscribe(left.map((filter) => `${ASKED_FOR}${filter}`));
+  /** Retained messages of this side go first: those that the other side then sends are up to date. */
+  async #followUp(relay: Relay, remote: RemoteSubscriptions, { connection: line, connack }: Line): Promise<void> {
+    const { name, queue } = this.#options;
+    const { clock, broker, records, history } = this.#deps;
+    const { signal } = this.#stop;
+    if (queue.name !== name)
+      history.retained.record = NOTHING_SYNCED; // an assigned queue has older states
+    else if (queue.active.length > 0) {
+      const deps = { clock, records, line, signal, sessions: broker.insight.bridges, history: history.retained };
+      this.#sync = new RetainedSync(
+        name,
+        queue.active.map(({ filter }) => filter),
+        deps,
+      );
+      await this.#sync.catchUp(relay, connack);
+      void this.#sync.follow();
+    }
+    await remote.refresh();
+    if (clusterNamedIn(connack.properties) === undefined) return;
+    await remote.untilDrained(clock, signal);
+    await remote.end();
   }
 
   async #openLine(): Promise<Line> {
     const line = await openLine(this.#options, {
       ...this.#deps,
       events: {
-        onPublish: (packet) => this.#pass((relay) => relay.receive(packet)),
+        onPublish: (packet) => this.#pass((relay) => this.#receive(relay, packet)),
+        onUnreadable: (packet) => this.#pass((relay) => relay.skip(packet)),
         onPuback: (packetId, reasonCode) => this.#pass((relay) => relay.onAnswer(packetId, reasonCode)),
         onClosed: (why) => {
           if (this.#closedBecause === undefined) this.#relay?.onLineClosed();
@@ -123,6 +154,16 @@ export class MqttSession {
     return line;
   }
 
+  #send(relay: Relay, packet: PublishPacket): void {
+    if (packet.retain) this.#sync?.note(packet, 'out');
+    relay.send(packet);
+  }
+
+  #receive(relay: Relay, packet: PublishPacket): void {
+    if (packet.retain) this.#sync?.note(packet, 'in');
+    relay.receive(packet, { isBacklog: this.#remote?.isBacklog(packet) === true });
+  }
+
   #add(connection: ClientConnection): void {
     this.#connections.push(connection);
     if (this.#closedBecause === undefined) return;
@@ -130,7 +171,7 @@ export class MqttSession {
     throw this.#closedBecause;
   }
 
-  #begin(link: ClientConnection, { connection: line, connack: { properties = {} } }: Line): void {
+  #newRelay(link: ClientConnection, { connection: line, connack: { properties = {} } }: Line): Relay {
     const terms = {
       maximumPacketSize: Math.min(
         properties.maximumPacketSize ?? Number.POSITIVE_INFINITY,
@@ -141,7 +182,10 @@ export class MqttSession {
       clusterId: clusterNamedIn(properties),
     } as const;
     const onHeld = (why: string) => this.#end(new BridgeError('REFUSED', why));
-    const relay = new Relay(this.#options, { link, line, terms }, { ...this.#deps, onHeld });
+    return new Relay(this.#options, { link, line, terms }, { ...this.#deps, onHeld });
+  }
+
+  #begin(relay: Relay, { connection: line, connack: { properties = {} } }: Line): void {
     this.#relay = relay;
     const { clientId, keepAliveSeconds, notify } = this.#options;
     line.keepAlive(properties.serverKeepAlive ?? keepAliveSeconds);
@@ -173,20 +217,10 @@ export class MqttSession {
   #end(why: BridgeError): void {
     if (this.#closedBecause !== undefined) return;
     this.#closedBecause = why;
+    this.#stop.abort();
     this.#relay?.finish();
     this.#beforeEnd();
     for (const connection of this.#connections) connection.close(why.message);
     this.#onEnd?.(why);
-  }
-}
-
-async function subscribe(line: ClientConnection, filters: readonly string[]): Promise<void> {
-  for (const topicFilter of filters) {
-    const [code = ReasonCode.unspecifiedError] = await line.subscribe([
-      { topicFilter, qos: 1, noLocal: true, retainAsPublished: true, retainHandling: 1 },
-    ]);
-    if (code < ReasonCode.unspecifiedError) continue;
-    const why = `the other side refuses the subscription to ${topicFilter} (0x${code.toString(16)})`;
-    throw new BridgeError('REFUSED', why);
   }
 }

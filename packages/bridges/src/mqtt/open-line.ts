@@ -9,10 +9,12 @@ import {
   ReasonCode,
 } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { TlsFiles } from '../contract/tls-files.js';
+import { maskUrl } from '@robustmq/stdx/url-secrets';
+import type { Preset } from '../contract/presets.js';
 import { BridgeError } from '../errors.js';
-import { ClientConnection, type ConnectionEvents } from '../link/client-connection.js';
-import type { Dial } from './dial.js';
+import { ClientConnection, type ConnectionEvents, reasonInWords } from '../link/client-connection.js';
+import { IGNORED } from '../link/own-session.js';
+import type { Dial, TlsOptions } from './dial.js';
 import { stateWill } from './state-topic.js';
 
 export interface LineOptions {
@@ -22,7 +24,10 @@ export interface LineOptions {
   readonly clientId: string;
   readonly username: string | undefined;
   readonly password: string | undefined;
-  readonly tls: TlsFiles;
+  readonly tls: TlsOptions;
+  readonly preset: Preset;
+  /** Whether the session there ends with the connection. */
+  readonly isTransient?: boolean;
   readonly keepAliveSeconds: number;
   /** Whether the other side is to show that the bridge is connected: state-topic.ts. */
   readonly notify: boolean;
@@ -54,29 +59,30 @@ interface Spoken {
   readonly bridge: boolean;
 }
 
-/** The forms of CONNECT, tried in this order: NATS, for one, does not know the sign of a bridge. */
-const SPOKEN: readonly Spoken[] = [
-  { version: 5, bridge: false },
+const MQTT_5: Spoken = { version: 5, bridge: false };
+/** Tried in this order: NATS, for one, does not know the sign of a bridge. */
+const MQTT_311: readonly Spoken[] = [
   { version: 4, bridge: true },
   { version: 4, bridge: false },
 ];
 
-/** Refusals that another attempt does not change. */
-const FINAL: ReadonlySet<ReasonCode> = new Set([
-  ...[ReasonCode.badUserNameOrPassword, ReasonCode.notAuthorized],
-  ...[ReasonCode.clientIdentifierNotValid, ReasonCode.banned],
+/** Refusals that another attempt does not change. Mosquitto says "not authorized" of a wrong password. */
+const FINAL: ReadonlyMap<ReasonCode, string> = new Map([
+  [ReasonCode.badUserNameOrPassword, 'the user name or password is wrong'],
+  [ReasonCode.notAuthorized, 'the user name or password is wrong, or this client may not connect'],
+  [ReasonCode.clientIdentifierNotValid, 'it does not take the client id; set client_id'],
+  [ReasonCode.banned, 'this client is banned'],
 ]);
+
+/** The other side does not speak that version and says so, or the connection has ended without a CONNACK. */
+type NotLetIn = 'unsupported' | BridgeError;
 
 /** Errors: UNREACHED, REFUSED, INVALID_URL. */
 export async function openLine(options: LineOptions, deps: LineDeps): Promise<Line> {
   let failure: unknown;
   for (const url of options.urls) {
     try {
-      for (const how of SPOKEN) {
-        const line = await letIn(url, how, { options, deps });
-        if (line !== undefined) return line;
-      }
-      throw new BridgeError('REFUSED', `${url} speaks neither MQTT 5 nor 3.1.1`);
+      return await negotiate(url, options, deps);
     } catch (error) {
       if (error instanceof BridgeError && error.code === 'REFUSED') throw error;
       failure = error;
@@ -85,12 +91,39 @@ export async function openLine(options: LineOptions, deps: LineDeps): Promise<Li
   throw failure;
 }
 
-/** Undefined when the other side does not speak so. */
-async function letIn(
-  url: string,
-  how: Spoken,
-  { options, deps }: { readonly options: LineOptions; readonly deps: LineDeps },
-): Promise<Line | undefined> {
+async function negotiate(url: string, options: LineOptions, deps: LineDeps): Promise<Line> {
+  const first = await letIn(url, MQTT_5, { options, deps });
+  if (isLine(first)) return first;
+  if (first !== 'unsupported') {
+    // RabbitMQ 3 closes the connection when it reads MQTT 5, and so does a network that breaks. MQTT 3.1.1 has neither
+    // properties nor refusals, so MQTT 5 gets a second chance once the other side is known to be reachable.
+    const probe = await letInOld(url, { options, deps: { ...deps, events: IGNORED } });
+    probe.connection.close('the other side is reachable');
+    const second = await letIn(url, MQTT_5, { options, deps });
+    if (isLine(second)) return second;
+  }
+  return await letInOld(url, { options, deps });
+}
+
+interface Attempt {
+  readonly options: LineOptions;
+  readonly deps: LineDeps;
+}
+
+const isLine = (outcome: Line | NotLetIn): outcome is Line => outcome !== 'unsupported' && 'connack' in outcome;
+
+async function letInOld(url: string, attempt: Attempt): Promise<Line> {
+  let outcome: Line | NotLetIn = 'unsupported';
+  for (const how of MQTT_311) {
+    outcome = await letIn(url, how, attempt);
+    if (isLine(outcome)) return outcome;
+  }
+  if (outcome === 'unsupported') throw new BridgeError('REFUSED', `${maskUrl(url)} speaks neither MQTT 5 nor 3.1.1`);
+  const advice = 'if it is running, check the port, whether it wants TLS (mqtts), and whether it wants a certificate';
+  throw new BridgeError('UNREACHED', `${outcome.message}, before CONNACK in MQTT 5 and 3.1.1: ${advice}`);
+}
+
+async function letIn(url: string, how: Spoken, { options, deps }: Attempt): Promise<Line | NotLetIn> {
   const stream = await deps.dial(url, options.tls);
   let isLetIn = false;
   const onClosed = (why: BridgeError) => {
@@ -100,31 +133,41 @@ async function letIn(
     clock: deps.clock,
     events: { ...deps.events, onClosed },
   });
-  const connack = await connection.connect(connectPacket(options, how));
+  let connack: ConnackPacket;
+  try {
+    connack = await connection.connect(connectPacket(options, how));
+  } catch (error) {
+    if (connection.hasTimedOut || !(error instanceof BridgeError)) throw error;
+    return error;
+  }
   const { reasonCode, properties } = connack;
   if (reasonCode === ReasonCode.success && clusterNamedIn(properties) === options.clusterId) {
     connection.close('it leads back');
-    throw new BridgeError('REFUSED', `${url} is this server itself, or a node of its cluster: name another broker`);
+    const why = `${maskUrl(url)} is this server itself, or a node of its cluster: name another broker`;
+    throw new BridgeError('REFUSED', why);
   }
   isLetIn = reasonCode === ReasonCode.success;
   if (isLetIn) return { connection, connack };
   connection.close('the other side has refused the bridge');
-  if (reasonCode === ReasonCode.unsupportedProtocolVersion) return undefined;
-  const reason = properties?.reasonString ?? `reason code 0x${reasonCode.toString(16)}`;
+  if (reasonCode === ReasonCode.unsupportedProtocolVersion) return 'unsupported';
+  const final = FINAL.get(reasonCode);
+  const reason = final === undefined ? reasonInWords(reasonCode) : `${final} (0x${reasonCode.toString(16)})`;
+  const said = properties?.reasonString === undefined ? '' : `; it says: ${properties.reasonString}`;
   throw new BridgeError(
-    FINAL.has(reasonCode) ? 'REFUSED' : 'UNREACHED',
-    `the other side refuses the bridge: ${reason}`,
+    final === undefined ? 'UNREACHED' : 'REFUSED',
+    `the other side refuses the bridge: ${reason}${said}`,
   );
 }
 
 function connectPacket(options: LineOptions, { version, bridge }: Spoken): ConnectPacket {
-  const { clientId, username, password, keepAliveSeconds, notify, clusterId } = options;
-  const named = { userProperties: [[BRIDGE_PATH, clusterId] as const] };
-  const properties = { sessionExpiryInterval: SESSION_SECONDS, receiveMaximum: RECEIVE_MAXIMUM, ...named };
+  const { clientId, username, password, keepAliveSeconds, notify, clusterId, preset, isTransient = false } = options;
+  const named = preset.takesConnectProperties && { userProperties: [[BRIDGE_PATH, clusterId] as const] };
+  const kept = !isTransient && { sessionExpiryInterval: SESSION_SECONDS };
+  const properties = { ...kept, receiveMaximum: RECEIVE_MAXIMUM, ...named };
   return {
     protocolVersion: version,
     clientId,
-    cleanStart: false,
+    cleanStart: isTransient,
     keepAlive: keepAliveSeconds,
     will: notify ? stateWill(clientId) : undefined,
     username,

@@ -35,7 +35,17 @@ export function hasPassed({ properties }: PublishPacket, clusterId: string): boo
 /** Says when the message was published first: a bridge may have brought it here. */
 export function withPublishedAt(packet: PublishPacket, publishedAtMs: number): PublishPacket {
   const isSaid = packet.properties?.userProperties?.some(([name]) => name === PUBLISHED_AT) === true;
-  return isSaid ? packet : withProperty(packet, PUBLISHED_AT, String(publishedAtMs));
+  return isSaid ? packet : withAddedTime(packet, publishedAtMs);
+}
+
+/** As the broker adds it. */
+export const withAddedTime = (packet: PublishPacket, publishedAtMs: number): PublishPacket =>
+  withProperty(packet, PUBLISHED_AT, String(publishedAtMs));
+
+export function propertyCountOf({ properties }: PublishPacket): number {
+  if (properties === undefined) return 0;
+  const { userProperties = [], ...others } = properties;
+  return userProperties.length + Object.keys(others).length;
 }
 
 /** Only a server may send subscription identifiers. [MQTT-3.3.4-6] */

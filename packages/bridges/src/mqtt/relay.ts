@@ -7,21 +7,30 @@
 //     sends it in that order.
 //   - An error is no refusal: the connections end, and the messages are sent again on the next ones.
 
-import { BRIDGE_PATH, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
+import {
+  BRIDGE_PATH,
+  PROPERTY_COUNT_MAX,
+  type PublishPacket,
+  ReasonCode,
+  type RetainedState,
+  type UnreadablePublish,
+} from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { BridgeNumbers } from '../contract/bridge-numbers.js';
 import { type DeadLetter, REFUSED_HERE, refusedAtMsOf, toDeadLetter } from '../contract/dead-letter.js';
-import type { Preset } from '../contract/presets.js';
-import type { Routes } from '../contract/routes.js';
-import type { ClientConnection } from '../link/client-connection.js';
+import { type Preset, whyNotTopic } from '../contract/presets.js';
+import { NAMELESS, type Routes } from '../contract/routes.js';
+import { type ClientConnection, reasonInWords } from '../link/client-connection.js';
 import { PacedAcks } from '../link/paced-acks.js';
 import type { ClosingMessages } from './closing-messages.js';
 import {
   hasPassed,
+  propertyCountOf,
   type TakenMessage,
   takePublishedAt,
+  withAddedTime,
   withoutIdentifiers,
   withProperty,
   withPublishedAt,
@@ -75,7 +84,14 @@ export interface RelayDeps {
 const ERRORS_MAX = 5;
 /** Messages that are refused one after the other before the configuration counts as wrong. */
 const REFUSED_MAX = 20;
-const PACKET_IDS = 65_535;
+/** The last packet id is that of SUBSCRIBE. */
+const PACKET_IDS = 65_534;
+/** A message that is left out is tried again when nothing else was to be sent for so long. */
+const RETRY_MS = 10_000;
+const TOPIC_BYTES_MAX = 65_535;
+/** What a bridge adds to a message, of the room that its link has for that (bridge-link.ts of the broker). */
+const ADDED_BYTES_MAX = 1024;
+const ADDED_PROPERTIES_MAX = 4;
 
 const TOO_LARGE = 'it is larger than the other side takes';
 const REFUSALS = new Map<ReasonCode, string>([
@@ -85,6 +101,12 @@ const REFUSALS = new Map<ReasonCode, string>([
   [ReasonCode.payloadFormatInvalid, 'the other side does not take its payload'],
 ]);
 const ERRORS: ReadonlySet<ReasonCode> = new Set([ReasonCode.unspecifiedError, ReasonCode.implementationSpecificError]);
+
+/** A message with its topic name at the other side. */
+interface Leaving {
+  readonly packet: PublishPacket;
+  readonly topicName: string;
+}
 
 export class Relay {
   readonly #options: RelayOptions;
@@ -96,12 +118,13 @@ export class Relay {
   /** By packet id, messages that the other side has not acknowledged. */
   readonly #underWay = new ChurnMap<number, PublishPacket>();
   /** Messages to send when those under way were answered, while the bridge looks for the one that ends connections. */
-  readonly #held: { readonly packet: PublishPacket; readonly topicName: string }[] = [];
+  readonly #held: Leaving[] = [];
   /** Messages that have left in this second, where the other side takes only so many. */
   #inSecond = 0;
   /** Messages that are not sent, because the connections before have ended with them. */
-  #leftOut: PublishPacket[] = [];
-  /** Of these, those that are about to become dead letters. */
+  readonly #leftOut: Leaving[] = [];
+  #bytesUnderWay = 0;
+  /** Messages that have ended connections, and are about to become dead letters. */
   #refusing = 0;
   /** The properties of most messages: their publishers gave them none. */
   readonly #pathAlone: PublishPacket['properties'];
@@ -138,15 +161,34 @@ export class Relay {
     const { maxAgeMs, out } = this.#options;
     const { clock, numbers } = this.#deps;
     const routed = out.find(packet.topicName);
-    if (routed === undefined) this.#done(packet);
+    if (routed === undefined) this.#leaveOut(packet);
     else if (this.#hasCircled(packet)) {
       numbers.circled++;
       this.#done(packet);
     } else if (maxAgeMs !== undefined && clock.wallTime() - takePublishedAt(packet).publishedAtMs > maxAgeMs) {
       numbers.tooOld++;
       this.#done(packet);
-    } else if (this.#held.length === 0 && this.#mayForward) this.#forward(packet, routed.topic);
+    } else if (this.#held.length === 0 && this.#mayForward(packet)) this.#forward(packet, routed.topic);
     else this.#held.push({ packet, topicName: routed.topic });
+  }
+
+  #leaveOut(packet: PublishPacket): void {
+    if (!this.#options.out.isNameless(packet.topicName)) this.#done(packet);
+    else {
+      const { message, publishedAtMs } = this.#withoutTime(packet);
+      this.#keepRefused({ packet: message, why: NAMELESS, publishedAtMs }, () => this.#done(packet));
+    }
+  }
+
+  /** Whether another message would leave at once. */
+  get hasRoom(): boolean {
+    return this.#held.length === 0 && !this.#line.isFull;
+  }
+
+  /** A retained message that the other side has missed. It has no packet id on the link, and so leaves at QoS 0. */
+  sendRetained({ topicName, payload, properties, publishedAtMs }: RetainedState): void {
+    const packet = { topicName, payload, properties, qos: 0, retain: true, dup: false, packetId: 0 } as const;
+    this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet);
   }
 
   /** Whether the message was here before, or at the other side. */
@@ -159,8 +201,10 @@ export class Relay {
     return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
   }
 
-  get #mayForward(): boolean {
-    if (this.#inSecond === this.#options.preset.messagesPerSecondMax) return false;
+  #mayForward({ payload }: PublishPacket): boolean {
+    const { messagesPerSecondMax, windowBytes } = this.#options.preset;
+    if (this.#inSecond >= messagesPerSecondMax) return false;
+    if (this.#underWay.size > 0 && this.#bytesUnderWay + payload.length > windowBytes) return false;
     return this.#underWay.size + this.#refusing === 0 || !this.#deps.history.closing.isSuspected;
   }
 
@@ -174,29 +218,38 @@ export class Relay {
   }
 
   #sendHeld(): void {
-    while (this.#held.length > 0 && this.#mayForward) {
-      const next = this.#held.shift();
-      if (next !== undefined) this.#forward(next.packet, next.topicName);
+    for (let [next] = this.#held; next !== undefined && this.#mayForward(next.packet); [next] = this.#held) {
+      this.#held.shift();
+      this.#forward(next.packet, next.topicName);
     }
   }
 
   #forward(packet: PublishPacket, topicName: string): void {
-    const { maximumPacketSize, maximumQoS, takesRetained } = this.#terms;
-    const { topicLevelsMax } = this.#options.preset;
-    if (Number.isFinite(topicLevelsMax) && topicName.split('/').length > topicLevelsMax) {
-      this.#refuse(packet, `the other side takes topics of up to ${topicLevelsMax} levels`);
-      return;
-    }
     const { closing } = this.#deps.history;
-    if (closing.isEvery) {
+    const why = whyNotTopic(this.#options.preset, topicName);
+    if (why !== undefined) this.#refuse(packet, why);
+    else if (closing.isEvery) {
       closing.beginAnew();
       this.#deps.onHeld('the other side closes the connection, whatever it is sent');
-      return;
+    } else {
+      const verdict = closing.verdictOn(packet.packetId);
+      if (verdict === 'send') this.#write(packet, topicName);
+      else if (verdict === 'refused') this.#refuseClosing(packet);
+      else if (this.#leftOut.push({ packet, topicName }) === 1)
+        this.#deps.clock.setTimer(RETRY_MS, () => this.#retryLeftOut());
     }
-    if (closing.isLeftOut(packet.packetId)) {
-      this.#leftOut.push(packet);
-      return;
-    }
+  }
+
+  #retryLeftOut(): void {
+    const next = this.#line.isOpen && this.#underWay.size === 0 ? this.#leftOut.shift() : undefined;
+    if (next === undefined) return;
+    const { packet, topicName } = next;
+    const isSuperseded = this.#deps.history.closing.isSuperseded(packet.packetId);
+    this.#write(isSuperseded ? { ...packet, retain: false } : packet, topicName);
+  }
+
+  #write(packet: PublishPacket, topicName: string): void {
+    const { maximumPacketSize, maximumQoS, takesRetained } = this.#terms;
     const { payload, dup } = packet;
     const qos = maximumQoS === 0 ? 0 : packet.qos;
     const retain = packet.retain && takesRetained;
@@ -212,6 +265,7 @@ export class Relay {
       this.#deps.numbers.sent++;
       this.#done(packet);
     } else this.#underWay.set(packet.packetId, packet);
+    if (qos > 0) this.#bytesUnderWay += payload.length;
     if (this.#line.isFull) this.#link.pause();
   }
 
@@ -240,34 +294,30 @@ export class Relay {
     const { clock, history, numbers } = this.#deps;
     const outcome = this.#outcomeOf(packetId, reasonCode);
     if (outcome === 'failed') {
-      this.#close(`the other side could not take a message (0x${reasonCode.toString(16)}): it is sent again`);
+      this.#close(`the other side could not take a message: ${reasonInWords(reasonCode)}; it is sent again`);
       return;
     }
     this.#underWay.delete(packetId);
+    this.#bytesUnderWay -= packet.payload.length;
     history.errors.delete(packetId);
-    history.closing.settled(packetId);
+    history.closing.answered(packet);
     numbers.acknowledgedAtMs = clock.now();
     if (outcome === 'taken') {
       history.refusedInARow = 0;
       numbers.sent++;
       this.#done(packet);
-      this.#refuseLeftOut();
     } else this.#refuse(packet, outcome.refusal);
+    this.#retryLeftOut();
     this.#sendHeld();
   }
 
-  /** The other side takes messages, and so it is not at fault itself. */
-  #refuseLeftOut(): void {
-    const { closing } = this.#deps.history;
-    const all = this.#leftOut;
-    this.#leftOut = [];
-    this.#refusing += all.length;
-    for (const packet of all)
-      this.#refuse(packet, 'the other side closes the connection when it comes', () => {
-        this.#refusing--;
-        closing.settled(packet.packetId);
-        this.#sendHeld();
-      });
+  #refuseClosing(packet: PublishPacket): void {
+    this.#refusing++;
+    this.#refuse(packet, 'the other side closes the connection when it comes', () => {
+      this.#refusing--;
+      this.#deps.history.closing.settled(packet.packetId);
+      this.#sendHeld();
+    });
   }
 
   /** The link is about to close: what the other side has is acknowledged. */
@@ -278,7 +328,7 @@ export class Relay {
   /** The line has ended. */
   onLineClosed(): void {
     const { oldest } = this;
-    if (oldest !== undefined && !this.#hasClosed) this.#deps.history.closing.closedWith(oldest.packetId);
+    if (oldest !== undefined && !this.#hasClosed) this.#deps.history.closing.closedWith(oldest);
   }
 
   #close(why: string): void {
@@ -297,8 +347,8 @@ export class Relay {
     return count < ERRORS_MAX ? 'failed' : { refusal: `the other side answered ${count} times that it failed` };
   }
 
-  /** A message of the other side. */
-  receive(packet: PublishPacket): void {
+  /** A message of the other side. `isBacklog`: it was queued there for a filter that has left the configuration. */
+  receive(packet: PublishPacket, { isBacklog }: { readonly isBacklog: boolean }): void {
     const routed = this.#options.in.find(packet.topicName);
     const { pathId, name } = this.#options;
     const { numbers } = this.#deps;
@@ -307,8 +357,13 @@ export class Relay {
     const answer = () => {
       if (packet.qos > 0) this.#line.acknowledge(packet.packetId);
     };
-    if (routed === undefined) answer();
-    else if (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark))) {
+    const refuse = (why: string) =>
+      this.#keepRefused({ packet, why: `${REFUSED_HERE}: ${why}`, publishedAtMs: Number.NaN }, answer);
+    if (routed === undefined) {
+      if (isBacklog) refuse('it was queued at the other side for a route that was removed');
+      else if (this.#options.in.isNameless(packet.topicName)) refuse(NAMELESS);
+      else answer();
+    } else if (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark))) {
       numbers.circled++;
       answer();
     } else {
@@ -319,10 +374,17 @@ export class Relay {
         if (refusal === undefined) {
           numbers.received++;
           answer();
-        } else this.#keepRefused({ packet, why: refusal, publishedAtMs: Number.NaN }, answer);
+        } else refuse(refusal);
       });
     }
     if (this.#link.isFull) this.#line.pause();
+  }
+
+  /** A message of the other side that no client of this broker could be sent, not even as a dead letter. */
+  skip({ topicName, qos, packetId, why }: UnreadablePublish): void {
+    this.#deps.numbers.refused++;
+    this.#deps.onRefused(topicName, `${why}: it is left out`);
+    if (qos > 0) this.#line.acknowledge(packetId);
   }
 
   /** This broker has answered a message that came in, or a dead letter. */
@@ -335,19 +397,33 @@ export class Relay {
 
   /** Publishes here; `then` hears why the message was refused, or undefined. */
   #keep(packet: PublishPacket, then: (refusal: string | undefined) => void): void {
-    const message = { ...withoutIdentifiers(packet), dup: false };
-    if (packet.qos === 0) {
-      this.#link.publish(message);
-      then(undefined);
+    const packetId = packet.qos === 0 ? 0 : this.#newId();
+    const message = { ...withoutIdentifiers(packet), dup: false, qos: packetId === 0 ? 0 : 1, packetId } as const;
+    const unfit = this.#publishHere(message);
+    if (unfit !== undefined || packetId === 0) {
+      then(unfit);
       return;
     }
-    const packetId = this.#newId();
     this.#toKeep.set(packetId, (reasonCode) => {
-      if (reasonCode < ReasonCode.unspecifiedError) then(undefined);
-      else if (REFUSALS.has(reasonCode)) then(REFUSED_HERE);
-      else this.#link.close(`this broker could not keep a message (0x${reasonCode.toString(16)}): it comes again`);
+      if (reasonCode < ReasonCode.unspecifiedError) return then(undefined);
+      const reason = reasonInWords(reasonCode);
+      // A quota is the limit on retained messages. If it is the disk that is full, the dead letter fails as well.
+      const isOfMessage = REFUSALS.has(reasonCode) || (packet.retain && reasonCode === ReasonCode.quotaExceeded);
+      if (isOfMessage) then(reason);
+      else this.#link.close(`this broker could not keep a message: ${reason}; it comes again`);
     });
-    this.#link.publish({ ...message, qos: 1, packetId });
+  }
+
+  /** Returns why not, for a message that would have this broker end the link. */
+  #publishHere(message: PublishPacket): string | undefined {
+    const { packetBytesMax } = this.#link;
+    if (3 * message.topicName.length > TOPIC_BYTES_MAX && Buffer.byteLength(message.topicName) > TOPIC_BYTES_MAX)
+      return 'its topic is too long';
+    if (message.properties?.topicAlias !== undefined) return 'it has a topic alias, and the bridge has allowed none';
+    if (propertyCountOf(message) > PROPERTY_COUNT_MAX + ADDED_PROPERTIES_MAX)
+      return `it has more than ${PROPERTY_COUNT_MAX} properties`;
+    if (this.#link.publish(message, packetBytesMax + ADDED_BYTES_MAX) === 'written') return undefined;
+    return `it is larger than mqtt.limits.max_packet_bytes (${packetBytesMax})`;
   }
 
   #newId(): number {
@@ -377,7 +453,10 @@ export class Relay {
     const { packet, why } = letter;
     this.#keep(toDeadLetter(this.#options.name, letter), (refusal) => {
       numbers.refused++;
-      onRefused(packet.topicName, refusal === undefined ? why : `${why}; and ${refusal} as a dead letter: it is lost`);
+      onRefused(
+        packet.topicName,
+        refusal === undefined ? why : `${why}; it cannot be a dead letter either, and is lost`,
+      );
       done();
     });
   }

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeNumbers } from '../contract/bridge-numbers.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter.js';
-import type { Routed, Routes } from '../contract/routes.js';
+import { NAMELESS, type Routed, type Routes } from '../contract/routes.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
 import type { Queue } from '../link/bridge-queue.js';
@@ -168,6 +168,10 @@ export class SinkSession {
     const routed = out.find(packet.topicName);
     const isTooOld = source && this.#isTooOld(source);
     if (isTooOld) numbers.tooOld++;
+    if (source !== undefined && routed === undefined && !isTooOld && out.isNameless(packet.topicName)) {
+      this.#refuseNameless(packet, source).catch((error: unknown) => this.close(errorMessage(error)));
+      return;
+    }
     if (source === undefined || routed === undefined || isTooOld) {
       this.#acknowledge(packet);
       return;
@@ -178,6 +182,13 @@ export class SinkSession {
     this.#queue.add({ packet, source, message, lane, sequence: this.#sequence++, bytes: packet.payload.length });
     if (this.#isFull && !this.#letters?.isWaiting) this.#source.connection.pause();
     this.#wake();
+  }
+
+  async #refuseNameless(packet: PublishPacket, { message, publishedAtMs }: SourceMessage): Promise<void> {
+    await this.#letters?.keep([{ packet: message, why: NAMELESS, publishedAtMs }]);
+    this.#deps.numbers.refused++;
+    this.#deps.onRefused(message.topicName, NAMELESS);
+    this.#acknowledge(packet);
   }
 
   #isTooOld({ publishedAtMs }: SourceMessage): boolean {

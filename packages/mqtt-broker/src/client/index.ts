@@ -1,6 +1,6 @@
 // Parts for programs that speak MQTT as clients: the load generator, bridges, tests. Bytes only, no socket.
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-path.js';
-export type { BridgeSessions, BridgeSubscription } from '../protocol/bridge-sessions.js';
+export type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
 export { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
 export {
   ACK_BYTES,
@@ -16,6 +16,7 @@ export {
 } from '../protocol/encode.js';
 export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
 export { MqttError } from '../protocol/errors.js';
+export { PROPERTY_COUNT_MAX } from '../protocol/frame-decoder.js';
 export type { PacketReader } from '../protocol/packet-reader.js';
 export {
   type AckType,
@@ -30,6 +31,7 @@ export {
   type QoS,
   type SubscribePacket,
   type SubscriptionAckPacket,
+  type UnreadablePublish,
 } from '../protocol/packets.js';
 export { DUP, encodePublish, encodePublishFrame, frameOfPacket, type PublishFrame } from '../protocol/publish-frame.js';
 export { isFailure, ReasonCode } from '../protocol/reason-codes.js';

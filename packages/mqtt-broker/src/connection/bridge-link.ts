@@ -19,6 +19,9 @@ const STORED_AT = 'stored-at';
 /** More may be under way to a bridge, and from it, than to other clients: lines with long round trips need it. */
 const RECEIVE_MAXIMUM = 65_535;
 
+/** Room for what a bridge adds to a message of the largest size: its path, or the topic and reason of a dead letter. */
+const ADDED = { bytes: 128 * 1024, properties: 16 } as const;
+
 export interface LinkOptions {
   /**
    * Whether the last user property of each message, `published-at`, says when it was published: a backlog arrives hours
@@ -47,6 +50,11 @@ export function bridgeLinkDeps(
       sessionExpirySecondsMax: SESSION_NEVER_EXPIRES,
       keepAliveSecondsMax: undefined,
       receiveMaximum: RECEIVE_MAXIMUM,
+      decoder: {
+        ...limits.decoder,
+        packetBytesMax: limits.decoder.packetBytesMax + ADDED.bytes,
+        propertyCountMax: limits.decoder.propertyCountMax + ADDED.properties,
+      },
     },
   };
 }

@@ -1,20 +1,30 @@
 // What the bridges of this broker need to know about their sessions, and MQTT does not tell a client.
 
 import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
 import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-names.js';
+import { earliest } from '../delivery/oldest-waiting.js';
+import { StoredMessage } from '../log/stored-message.js';
 import type { StreamShards } from '../log/stream-shards.js';
-import type { BridgeSessions, BridgeSubscription } from '../protocol/bridge-sessions.js';
+import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
+import { topicMatches } from '../protocol/topic-filter.js';
+import type { RetainedStore } from '../publish/retained-store.js';
 import type { HeldSubscription, Session } from '../session/session.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 
 export interface BridgeInsightDeps {
   readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
   readonly replays: ReplaySubscriptions;
+  readonly clock: Clock;
+  readonly retained: RetainedStore;
   readonly streams: StreamShards;
   readonly knownEndOf: (shard: number) => number;
 }
+
+const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
+const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: '' } as const;
 
 export class BridgeInsight implements BridgeSessions {
   readonly #deps: BridgeInsightDeps;
@@ -41,6 +51,35 @@ export class BridgeInsight implements BridgeSessions {
   async subscriptionsOf(clientId: string): Promise<BridgeSubscription[] | undefined> {
     const session = this.#deps.sessions.get(clientId);
     return session && (await Promise.all(Array.from(session.subscriptions.values(), (one) => this.#of(session, one))));
+  }
+
+  async oldestQueuedMs(clientId: string): Promise<number | undefined> {
+    const { sessions, replays } = this.#deps;
+    const session = sessions.get(clientId);
+    return session && earliest(await Promise.all([session.delivery.oldestWaiting(), replays.oldestWaiting(session)]));
+  }
+
+  *retainedSince(filter: string, sinceMs: number): Generator<RetainedState | undefined> {
+    const { clock, retained } = this.#deps;
+    for (const topicName of retained.removedTopics()) {
+      const publishedAtMs = retained.get(topicName) === undefined ? retained.changedAtMs(topicName) : undefined;
+      if (publishedAtMs !== undefined && publishedAtMs > sinceMs && topicMatches(filter, topicName))
+        yield { ...REMOVED, topicName, publishedAtMs };
+    }
+    const match = retained.match(filter);
+    for (let state = 'more'; state === 'more'; yield undefined) {
+      const page = match.next(PAGE);
+      state = page.state;
+      for (const bytes of page.values) {
+        const message = retained.get(new StoredMessage(bytes).topicName); // the caller may have waited meanwhile
+        if (message === undefined || message.publishedAtMs <= sinceMs) continue;
+        const { topicName, payload, properties, publisherId, publishedAtMs, expiresAtMs } = message;
+        const secondsLeft = expiresAtMs && Math.ceil((expiresAtMs - clock.wallTime()) / 1000);
+        if (secondsLeft !== undefined && secondsLeft <= 0) continue;
+        const aged = secondsLeft === undefined ? properties : { ...properties, messageExpiryInterval: secondsLeft };
+        yield { topicName, payload, properties: aged, publisherId, publishedAtMs };
+      }
+    }
   }
 
   /** An upper bound of the messages that are queued for the session or in flight. Errors: StorageError. */

@@ -4,6 +4,7 @@ import { checkAuthentication } from './decode-connect.js';
 import { decodeProperties } from './decode-properties.js';
 import { decodePublish, type PublishContext } from './decode-publish.js';
 import type { DecodeContext } from './decode-subscribe.js';
+import { MqttError } from './errors.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
 import { malformed, protocolError } from './malformed.js';
 import type { PacketReader } from './packet-reader.js';
@@ -12,6 +13,7 @@ import {
   type ConnackPacket,
   PacketType,
   type ProtocolVersion,
+  type PublishPacket,
   VARIABLE_BYTE_INTEGER_MAX,
 } from './packets.js';
 import { PropertyPlace } from './property-rules.js';
@@ -65,7 +67,7 @@ export class ClientFrameDecoder extends FrameReader {
     const handler = this.#handler;
     switch (first >> 4) {
       case PacketType.publish:
-        handler.onPublish(decodePublish(first, reader, this.#context));
+        this.#decodePublish(first, reader);
         break;
       case PacketType.puback:
       case PacketType.pubrec:
@@ -76,6 +78,24 @@ export class ClientFrameDecoder extends FrameReader {
       default:
         this.#decodeRarePacket(first >> 4, reader);
     }
+  }
+
+  #decodePublish(first: number, reader: PacketReader): void {
+    const { at, end } = reader;
+    let packet: PublishPacket;
+    try {
+      packet = decodePublish(first, reader, this.#context);
+    } catch (error) {
+      const qos = (first >> 1) & 3;
+      if (this.#handler.onUnreadablePublish === undefined || !(error instanceof MqttError) || qos > 1) throw error;
+      Object.assign(reader, { at, end });
+      const topicName = reader.binary('the topic name').toString();
+      const packetId = qos === 0 ? 0 : reader.u16('the packet identifier');
+      if (qos > 0 && packetId === 0) throw error;
+      this.#handler.onUnreadablePublish({ topicName, qos: qos === 0 ? 0 : 1, packetId, why: error.message });
+      return;
+    }
+    this.#handler.onPublish(packet);
   }
 
   #decodeRarePacket(type: number, reader: PacketReader): void {

@@ -37,10 +37,12 @@ export interface FrameDecoderOptions {
 
 interface ResolvedFrameDecoderOptions extends Required<FrameDecoderOptions> {}
 
+export const PROPERTY_COUNT_MAX = 128;
+
 const DEFAULTS: ResolvedFrameDecoderOptions = {
   packetBytesMax: 64 * 1024 * 1024,
   packetBytesMaxBeforeConnect: 64 * 1024,
-  propertyCountMax: 128,
+  propertyCountMax: PROPERTY_COUNT_MAX,
   filterCountMax: 8192,
   pausedBytesMax: 2 * 1024 * 1024,
 };

@@ -213,10 +213,18 @@ export interface ServerPacketHandler extends AckHandler {
   toleratesFlags(): boolean;
 }
 
+export interface UnreadablePublish extends Pick<PublishPacket, 'qos' | 'packetId'> {
+  /** Bytes that are no UTF-8 are replaced. */
+  readonly topicName: string;
+  readonly why: string;
+}
+
 /** Handles the packets that a client receives; for the load generator, bridges and tests. */
 export interface ClientPacketHandler extends AckHandler {
   onConnack(packet: ConnackPacket): void;
   onPublish(packet: PublishPacket): void;
+  /** Without it, a PUBLISH with an illegal topic name or property ends the connection. */
+  onUnreadablePublish?(packet: UnreadablePublish): void;
   onSuback(packet: SubscriptionAckPacket): void;
   onUnsuback(packet: SubscriptionAckPacket): void;
   onPingresp(): void;

@@ -20,6 +20,10 @@ export class RemovalTimes {
     return this.#times.get(topicName);
   }
 
+  topicNames(): string[] {
+    return [...this.#times.keys()];
+  }
+
   note(topicName: string, atMs: number): void {
     this.#times.delete(topicName); // to the back
     this.#times.set(topicName, atMs);

@@ -408,6 +408,11 @@ export class RetainedStore {
     return this.get(topicName)?.publishedAtMs ?? this.#removals.get(topicName);
   }
 
+  /** Topics whose message was removed recently; some may have one again. */
+  removedTopics(): readonly string[] {
+    return this.#removals.topicNames();
+  }
+
   /** Like `changedAtMs()`, but counts changes that are still on their way to storage. */
   lastChangeMs(topicName: string): number | undefined {
     return this.#changes.get(topicName)?.last.publishedAtMs ?? this.changedAtMs(topicName);

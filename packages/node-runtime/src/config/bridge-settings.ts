@@ -35,6 +35,10 @@ const bridge = z.strictObject({
   ),
   cert: setting(text(), 'A PEM file with the certificate of this client, where the other side asks for one. With key.'),
   key: setting(text(), 'A PEM file with the key of cert.'),
+  alpn: setting(text(), {
+    description: 'For mqtts: the protocol that the TLS handshake names (ALPN), where the other side asks for one.',
+    defaultText: 'none; with the preset aws-iot x-amzn-mqtt-ca, or mqtt for a login without a certificate',
+  }),
   client_id: setting(text(), {
     description: 'Under which client id the bridge connects to a broker.',
     defaultText: 'the name of the bridge, behind an id of this cluster',
@@ -57,7 +61,7 @@ const bridge = z.strictObject({
   ),
   in: setting(
     texts(),
-    `Topics of the other side that are published here, written as in out: "plant7/commands/# -> commands/\${1}".`,
+    `Topics of the other side that are published here, written as in out: "plant7/commands/# -> commands/\${1}". A filter that begins with $share/GROUP/ is a shared subscription there.`,
   ),
   preset: setting(
     z.enum(['none', 'aws-iot', 'azure-event-grid']).prefault('none'),

@@ -3,13 +3,15 @@
 //   mqtt/bridges/nodes/<node id>    the names of the bridges in the configuration of that node
 //   mqtt/bridges/queues/<name>      the routes that the queue of a bridge was subscribed for
 //   mqtt/bridges/assigned/<name>    the bridge that is to deliver the queue of a removed one
+//   mqtt/bridges/retained/<name>    up to when the other side has the retained messages of a bridge
 
-import type { QueueRecord, QueueRecords } from '@robustmq/bridges';
+import type { QueueRecord, QueueRecords, RetainedRecord } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 
 const NODES = 'mqtt/bridges/nodes/';
 const QUEUES = 'mqtt/bridges/queues/';
 const ASSIGNED = 'mqtt/bridges/assigned/';
+const RETAINED = 'mqtt/bridges/retained/';
 
 /** Errors of all calls: MetaError. */
 export class BridgeRecords implements QueueRecords {
@@ -29,8 +31,17 @@ export class BridgeRecords implements QueueRecords {
   }
 
   async delete(name: string): Promise<void> {
-    const then = [QUEUES, ASSIGNED].map((prefix) => ({ delete: { key: `${prefix}${name}` } }));
+    const then = [QUEUES, ASSIGNED, RETAINED].map((prefix) => ({ delete: { key: `${prefix}${name}` } }));
     await this.#meta.transact({ when: [], then });
+  }
+
+  async getRetained(name: string): Promise<RetainedRecord | undefined> {
+    const found = await this.#meta.get(`${RETAINED}${name}`);
+    return found && JSON.parse(String(found.value));
+  }
+
+  async putRetained(name: string, record: RetainedRecord): Promise<void> {
+    await this.#meta.put(`${RETAINED}${name}`, Buffer.from(JSON.stringify(record)));
   }
 
   async names(): Promise<string[]> {

@@ -1,0 +1,43 @@
+// A broker that grants everything, and sends what a test gives it, legal or not.
+
+import { type Duplex, duplexPair } from 'node:stream';
+import { encodePublish, PacketType, type PublishPacket } from '@robustmq/mqtt-broker/client';
+
+export class ScriptedBroker {
+  /** Each CONNECT as it came. */
+  readonly connects: Buffer[] = [];
+  readonly acknowledged: number[] = [];
+  /** The code of CONNACK, by the number of the connection from 1 on and its protocol level; undefined closes it. */
+  answer: (connection: number, level: number) => number | undefined = () => 0;
+  #stream: Duplex | undefined;
+
+  readonly dial = async (): Promise<Duplex> => {
+    const [here, there] = duplexPair();
+    this.#stream = here;
+    here.on('data', (chunk: Buffer) => {
+      // all that a bridge sends here is short
+      for (let at = 0; at < chunk.length; at += 2 + chunk.readUInt8(at + 1)) this.#read(here, chunk.subarray(at));
+    });
+    return there;
+  };
+
+  /** The protocol levels of the connections so far, without the sign of a bridge. */
+  get levels(): number[] {
+    return this.connects.map((packet) => packet.readUInt8(8) & 0x7f);
+  }
+
+  publish(fields: Pick<PublishPacket, 'topicName' | 'packetId'> & Partial<PublishPacket>): void {
+    const usual = { payload: Buffer.from('x'), qos: 1, retain: false, dup: false, properties: undefined } as const;
+    this.#stream?.write(encodePublish({ ...usual, ...fields }, 5));
+  }
+
+  #read(stream: Duplex, packet: Buffer): void {
+    const type = packet.readUInt8(0) >> 4;
+    if (type === PacketType.puback) this.acknowledged.push(packet.readUInt16BE(2));
+    if (type === PacketType.subscribe) stream.write(Buffer.from([0x90, 4, ...packet.subarray(2, 4), 0, 1]));
+    if (type !== PacketType.connect) return;
+    const code = this.answer(this.connects.push(packet), packet.readUInt8(8) & 0x7f);
+    if (code === undefined) stream.end();
+    else stream.write(Buffer.from(this.levels.at(-1) === 5 ? [0x20, 3, 0, code, 0] : [0x20, 2, 0, code]));
+  }
+}
