@@ -55,6 +55,7 @@ const LONG_TESTS = {
     'src/session/ended-records',
     'test/session-crowds',
     'test/quic',
+    'test/slow-links',
     'test/many-subscriptions',
     'test/cluster-crowd',
     'test/engine-model',

@@ -128,9 +128,15 @@ export function connectionLimits(limits: ResolvedLimits, engine: ResolvedEngineO
       packetBytesMax: limits.packetBytesMax,
       packetBytesMaxBeforeConnect: Math.min(limits.connectPacketBytesMax, limits.packetBytesMax),
     }),
-    outbox: { highWaterBytes: limits.outboxHighWaterBytes, bytesMax: limits.outboxBytesMax },
+    outbox: {
+      highWaterBytes: limits.outboxHighWaterBytes,
+      bytesMax: limits.outboxBytesMax,
+      burstBytes: Math.min(limits.burstBytesMax, limits.outboxBytesMax),
+      burstMs: limits.burstMsMax,
+    },
     connectTimeoutMs: limits.connectTimeoutMs,
     admissionTimeoutMs: limits.admissionTimeoutMs,
     lingerMs: limits.lingerMs,
+    idleProbeSeconds: limits.idleProbeSeconds,
   };
 }

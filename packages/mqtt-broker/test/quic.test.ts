@@ -1,10 +1,11 @@
 // MQTT over QUIC, on real datagrams, with a client no one here wrote on each layer: quiche below, MQTT.js above.
 
+import { EventEmitter, once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
-import { systemClock } from '@robustmq/stdx/clock';
+import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { MqttClient } from 'mqtt';
@@ -13,6 +14,7 @@ import { createBroker } from '../src/index.js';
 import { OpenSockets } from '../src/limits/open-sockets.js';
 import type { LimitOptions, ListenerOptions } from '../src/options.js';
 import { listenQuic } from '../src/transport/quic-listener.js';
+import type { ClientTransport } from '../src/transport/transport.js';
 import { WebStreamDuplex } from '../src/transport/web-stream-duplex.js';
 import { newAuthority, toFiles } from './test-certificates.js';
 
@@ -145,6 +147,34 @@ whereQuicRuns('QUIC', () => {
     await client.destroy({ force: true });
     await listener.close();
     expect(outcome).toBe('answered');
+  });
+
+  it('has no idle timeout of its own, and probes a client with keep alive 0', async () => {
+    const clock = new ManualClock();
+    let accept = (_transport: ClientTransport) => {};
+    const accepted = new Promise<ClientTransport>((resolve) => {
+      accept = resolve;
+    });
+    const deps = { clock, logger: nullLogger, connectTimeoutMs: 60_000, sockets: new OpenSockets(1, () => {}), accept };
+    const tls = { certificates: [{ cert: files.cert, key: files.key }] };
+    const listener = await listenQuic({ kind: 'quic', host: '127.0.0.1', port: 0, tls }, deps as never);
+    const client = await dial(listener.port, 'mqtt');
+    const writer = client.connection.newStream().writable.getWriter();
+    await writer.write(Buffer.from('a'));
+    const transport = await accepted;
+    const events = new EventEmitter();
+    const on = (name: string) => (value?: unknown) => void events.emit(name, value);
+    transport.open({ onBytes: on('bytes'), onClose: on('close'), onDrain: on('drain'), onEnd: on('end') });
+    await once(events, 'bytes');
+    expect(Reflect.get(client.connection, 'conn').stats().peerMaxIdleTimeout).toBe(0);
+    transport.admitted?.({ keepAliveSeconds: 0, probeSeconds: 100 });
+    await Promise.all([once(events, 'bytes'), writer.write(Buffer.from('b'))]);
+    clock.advance('100s');
+    expect(clock.pendingTimers).toBe(1); // it was heard, and is probed again
+    clock.advance('100s');
+    expect(await once(events, 'close')).toEqual([expect.stringContaining('idle_probe_seconds')]);
+    await client.destroy({ force: true });
+    await listener.close();
   });
 
   it('counts among the connections, and refuses one too many', async () => {

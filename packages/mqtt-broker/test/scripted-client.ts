@@ -96,8 +96,15 @@ export class ScriptedClient {
       },
       {
         turn: new WriteTurn(clock),
-        limits: { highWaterBytes: 1 << 30, bytesMax: 1 << 30 },
-        owner: { clientId: 'scripted', onWritable: () => {}, onCongested: () => {}, onOverflow: () => {} },
+        limits: { highWaterBytes: 1 << 30, bytesMax: 1 << 30, burstBytes: 0, burstMs: 0 },
+        owner: {
+          clientId: 'scripted',
+          onWritable: () => {},
+          onCongested: () => {},
+          onOverflow: () => {},
+          onResponsesPileUp: () => {},
+          onResponsesSent: () => {},
+        },
       },
     );
     this.#port = {

@@ -8,6 +8,7 @@ import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../insight/event-log.js';
 import type { MqttError } from '../protocol/errors.js';
 import { addressOf } from '../transport/transport.js';
+import type { End } from './connection-state.js';
 
 /** Lines of each kind in ten seconds: all of a building that comes back together, and little of a storm. */
 const LINES_MAX = 100;
@@ -35,6 +36,14 @@ export class ClientLog {
     const fields = () => ({ ...namesOf(client), mqtt: VERSIONS[client.version], ...session });
     this.#came.say(fields, 'a client connected');
     this.#note('connected', client, session.sessionPresent ? 'its session goes on' : 'its session begins');
+  }
+
+  /** Logs the end of a connection that had a session. */
+  ended(client: ClientIdentity, { kind, detach, log }: End): void {
+    if (log === 'said') return;
+    if (detach.kind === 'disconnect') this.left(client, 'it disconnected');
+    else if (kind === 'client-lost') this.left(client, detach.cause);
+    else this.closed(client, detach.cause);
   }
 
   left(client: ClientIdentity, why: string): void {

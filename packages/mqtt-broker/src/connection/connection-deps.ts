@@ -46,6 +46,8 @@ export interface ConnectionLimits extends ConnackLimits {
   readonly admissionTimeoutMs: number;
   /** How long the last bytes may take to leave, in milliseconds. */
   readonly lingerMs: number;
+  /** Silence after which a client with keep alive 0 is probed; 0: never. */
+  readonly idleProbeSeconds: number;
 }
 
 /** Counters of all connections, read at every scrape of the metrics. They only rise. */

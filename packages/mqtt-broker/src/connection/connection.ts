@@ -30,8 +30,9 @@ import { ClientProof, noMethod, offered, type ProofOwner } from './client-proof.
 import { askedExpiry, type ConnackTerms } from './connack-terms.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
 import { type ConnectionDeps, countUp, type ProvedIdentity } from './connection-deps.js';
-import { AWAITING, CLOSED, CLOSING, type ConnectionState, type End } from './connection-state.js';
+import { AWAITING, CLOSED, CLOSING, type ConnectionState, type End, endByDisconnect } from './connection-state.js';
 import { lastPacket } from './last-packet.js';
+import { type LoginPhase, reportLoginTimeout } from './login-timeout.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
@@ -65,8 +66,8 @@ export class Connection
   #lastSeen: number;
   #keepAliveTicks = 0;
   keepAliveSeconds = 0;
-  /** While congested, the unread bytes at the last look. */
-  #unreadBytes = 0;
+  /** While congested, the bytes that the client had taken at the last check. */
+  #takenBytes = 0;
   /** The expiry interval in CONNECT, which the server may have shortened. */
   sessionExpiryAsked = 0;
   #usersGeneration = 0;
@@ -111,6 +112,10 @@ export class Connection
 
   get phase(): ConnectionState['phase'] {
     return this.#state.phase;
+  }
+
+  get isTurnedAway(): boolean {
+    return this.#turnedAway !== undefined;
   }
 
   // Called by the session.
@@ -210,7 +215,6 @@ export class Connection
   onWritable(): void {
     assert(!this.outbox.congested, 'a client is writable when everything has left');
     this.resumed();
-    this.#packets.unhold(Hold.congestion);
     this.#tellWritable();
     if (this.#state.phase === 'attached') this.#state.link.onWritable();
   }
@@ -221,12 +225,19 @@ export class Connection
     tell?.();
   }
 
-  /** A client that does not read is not read either: its answers would only pile up. */
   onCongested(): void {
-    assert(this.outbox.congested, 'a client that reads is read');
-    this.#unreadBytes = this.outbox.unsentBytes;
-    this.resumed(); // its pings wait from here on
+    this.#takenBytes = this.outbox.takenBytes;
+    this.resumed(); // it has a whole keep alive to show that it reads
+  }
+
+  onResponsesPileUp(): void {
+    if (!this.outbox.congested) this.#takenBytes = this.outbox.takenBytes;
     this.#packets.hold(Hold.congestion);
+  }
+
+  onResponsesSent(): void {
+    if (this.#packets.isHeldBy(Hold.congestion)) this.resumed();
+    this.#packets.unhold(Hold.congestion);
   }
 
   onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void {
@@ -282,11 +293,9 @@ export class Connection
   onDue(tick: number): number {
     switch (this.#state.phase) {
       case 'awaiting-connect':
-        return this.#timeOut(ReasonCode.keepAliveTimeout, 'CONNECT did not arrive in time');
       case 'authenticating':
-        return this.#timeOut(ReasonCode.notAuthorized, 'the authentication took too long');
       case 'connecting':
-        return this.#timeOut(ReasonCode.serverUnavailable, 'the admission of the client took too long');
+        return this.#timeOutLogin(this.#state.phase);
       case 'attached':
         return this.#packets.isFinishing ? this.#giveUpLastPackets() : this.#checkKeepAlive(tick);
       case 'closing':
@@ -297,12 +306,12 @@ export class Connection
     }
   }
 
-  /** Whether a client with much to read still reads: we do not hear it meanwhile. */
+  /** Whether a client with much to read still reads: many libraries cannot ping in the middle of a packet. */
   #isReading(): boolean {
-    if (!this.#packets.isHeldBy(Hold.congestion)) return false;
-    const before = this.#unreadBytes;
-    this.#unreadBytes = this.outbox.unsentBytes;
-    return this.#unreadBytes < before;
+    if (!this.outbox.congested && !this.#packets.isHeldBy(Hold.congestion)) return false;
+    const before = this.#takenBytes;
+    this.#takenBytes = this.outbox.takenBytes;
+    return this.#takenBytes > before;
   }
 
   #checkKeepAlive(tick: number): number {
@@ -326,6 +335,11 @@ export class Connection
     this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } });
     this.#transport.end();
     return 0; // the end has set a deadline of its own
+  }
+
+  #timeOutLogin(phase: LoginPhase): number {
+    const { reason, cause } = reportLoginTimeout(phase, this, this.#deps);
+    return this.#timeOut(reason, cause);
   }
 
   #timeOut(reason: ReasonCode, cause: string): number {
@@ -390,7 +404,9 @@ export class Connection
     this.#deps.counters.connectAccepted++;
     this.#deps.clients.connected(this, { sessionPresent });
     this.#setKeepAlive(keepAliveSeconds);
-    this.#transport.admitted?.();
+    this.outbox.paceFor(keepAliveSeconds);
+    const probeSeconds = keepAliveSeconds === 0 ? this.#deps.limits.idleProbeSeconds : 0;
+    this.#transport.admitted?.({ keepAliveSeconds, probeSeconds });
   }
 
   startSession(link: LinkToSession): void {
@@ -435,16 +451,7 @@ export class Connection
   }
 
   onDisconnect(packet: DisconnectPacket): void {
-    const asked = packet.properties?.sessionExpiryInterval;
-    if (asked !== undefined && asked > 0 && this.sessionExpiryAsked === 0) {
-      throw new MqttError('PROTOCOL_ERROR', 'DISCONNECT prolongs a session that was to end with the connection', {
-        clause: 'MQTT-3.14.2-2',
-      });
-    }
-    const sessionExpirySeconds =
-      asked === undefined ? undefined : Math.min(asked, this.#deps.limits.sessionExpirySecondsMax);
-    const keepsWill = packet.reasonCode === ReasonCode.normalDisconnection ? 'no' : 'yes'; // [MQTT-3.14.4-3]
-    this.#end({ kind: 'disconnect', detach: { kind: 'disconnect', keepsWill, sessionExpirySeconds } });
+    this.#end(endByDisconnect(packet, this.sessionExpiryAsked, this.#deps.limits.sessionExpirySecondsMax));
     if (this.#transport.leave === undefined)
       this.#transport.end(); // [MQTT-3.14.4-2]
     else this.#transport.leave();
@@ -532,6 +539,7 @@ export class Connection
     const { version } = this.#packets;
     const about = { reason, reasonString, serverReference: this.#serverReference };
     const last = lastPacket(about, { phase, version, profile: this.profile }, this.#deps.counters);
+    this.outbox.releaseDeferred();
     if (last !== undefined) this.outbox.write(last);
     this.#end(end);
     if (last === undefined) this.#transport.destroy();
@@ -547,13 +555,14 @@ export class Connection
     this.#state = CLOSING;
     this.#proof?.close();
     this.#packets.end();
+    this.outbox.releaseDeferred();
     this.outbox.flush();
     this.outbox.close();
     this.#transport.resume(); // to see the client's end; what it sends is dropped
     this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.lingerMs));
     countUp(this.#deps.counters.disconnected, end.kind);
     if (state.phase === 'attached') {
-      this.#sayLeft(end);
+      this.#deps.clients.ended(this, end);
       this.#detach(state.link, end.detach);
       this.#deps.hooks.disconnected(this, end.kind === 'disconnect' ? 'disconnect' : 'lost');
       this.#deps.bans?.ended(this.clientId);
@@ -562,14 +571,6 @@ export class Connection
     if (state.phase === 'attached' || state.phase === 'connecting') state.known.release(end.error);
     else this.#deps.control.gone?.(this.peer, end.error);
     if (this.#isGone) this.#closed();
-  }
-
-  #sayLeft({ kind, detach, log }: End): void {
-    if (log === 'said') return;
-    const { clients } = this.#deps;
-    if (detach.kind === 'disconnect') clients.left(this, 'it disconnected');
-    else if (kind === 'client-lost') clients.left(this, detach.cause);
-    else clients.closed(this, detach.cause);
   }
 
   #detach(link: LinkToSession, reason: DetachReason): void {

@@ -313,11 +313,13 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   onPuback(packetId: number, reason: ReasonCode): void {
+    this.#owner.outbox.acknowledged(packetId);
     this.#count('PUBACK', packetId)?.onPuback(packetId, reason);
     this.#owner.observer?.onAcknowledged(packetId, 1);
   }
 
   onPubrec(packetId: number, reason: ReasonCode): void {
+    this.#owner.outbox.acknowledged(packetId);
     this.#count('PUBREC', packetId)?.onPubrec(packetId, reason);
   }
 

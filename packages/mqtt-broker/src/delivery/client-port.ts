@@ -39,8 +39,8 @@ export interface SessionPort extends ClientIdentity {
   /** Set while a message of QoS 2 waits for the session log: takes what is sent at QoS 0, to leave behind it. */
   lineUp?: ((frame: PublishFrame) => void) | undefined;
   /**
-   * The socket holds more than its high-water mark, or the client is leaving: QoS 0 is dropped, QoS 1 and 2 wait in the
-   * log, and messages of share groups go to other members.
+   * The socket holds more than its high-water mark, or the client is leaving: QoS 0 counts as a burst, QoS 1 and 2 wait
+   * in the log, and messages of share groups go to other members.
    */
   readonly congested: boolean;
   /** The client has closed, or was closed; what it sent before may still be served. */

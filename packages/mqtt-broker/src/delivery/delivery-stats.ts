@@ -1,5 +1,6 @@
 import type { Traces } from '../insight/traces.js';
 import type { LimitReport } from '../limits/limit-report.js';
+import type { BurstRefusal } from './burst-allowance.js';
 
 /**
  *   congested   QoS 0 to a client whose socket does not keep up
@@ -48,6 +49,12 @@ export class DeliveryStats {
   drop(reason: DropReason, { client, topic }: DroppedMessage, count = 1): void {
     this.dropped[reason] += count;
     this.#reached.events.add('dropped', { client, topic, reason }, count);
+  }
+
+  /** QoS 0 is dropped for clients that do not keep up. `limit` is undefined where no single one is known. */
+  onCongested(limit: BurstRefusal | undefined, message: DroppedMessage): void {
+    this.drop('congested', message);
+    this.#reached.reached(limit ?? 'burst', () => ({ clientId: message.client, topic: message.topic }));
   }
 
   /** Called when a queue of one client or group is full, or the whole node. `who` is called for a line in the log. */

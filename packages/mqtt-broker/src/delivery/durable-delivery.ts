@@ -31,7 +31,7 @@ import { sourceOf } from './logged-place.js';
 import { numberedMessage } from './numbered-message.js';
 import { oldestAt } from './oldest-waiting.js';
 import { PacketIdState } from './packet-id-table.js';
-import { asChanged, type Handshakes, resendPublish, type Sending, sendPublish, shapeFor } from './send-publish.js';
+import { asChanged, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionTerms } from './session-delivery.js';
 
@@ -532,7 +532,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
       return;
     }
     this.#window.spend();
-    resendPublish(link.port.outbox, frame, packetId);
+    link.port.outbox.resendFrame(frame, packetId);
   }
 
   /**
@@ -591,5 +591,5 @@ function write(
   frame: PublishFrame,
 ): void {
   if (attempt === 'first') port.outbox.writeFrame(frame, packetId);
-  else resendPublish(port.outbox, frame, packetId);
+  else port.outbox.resendFrame(frame, packetId);
 }

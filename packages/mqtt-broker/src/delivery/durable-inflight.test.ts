@@ -1,8 +1,9 @@
 import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { DurableInflight, type Inflight } from './durable-inflight.js';
-import type { Outbox } from './outbox.js';
-import { resendPublish } from './send-publish.js';
+import { Outbox } from './outbox.js';
+import { WriteTurn } from './write-turn.js';
 
 const unused = () => {};
 const deps = { note: unused, onUnsentKept: unused, onReleased: unused };
@@ -29,7 +30,9 @@ it('a large payload holds nothing of its page while it waits for the session log
   inflight.add(entry);
   expect(inflight.lineUp(entry, unsent)).toBe('later');
   const written: Buffer[] = [];
-  const outbox = { write: unused, writePart: (part: Buffer) => void written.push(part) } as unknown as Outbox; // all that is asked
-  resendPublish(outbox, frameOf(), 1);
+  const transport = { pendingBytes: 0, writeAll: (chunks: Buffer[]) => written.push(...chunks.slice(1)) };
+  const outbox = new Outbox(transport as never, { turn: new WriteTurn(new ManualClock()) } as never); // all that is asked
+  outbox.resendFrame(frameOf(), 1);
+  outbox.flush();
   expect([unsent.payload, ...written].map((bytes) => bytes?.buffer.byteLength)).toEqual([5000, 5000]);
 });

@@ -12,4 +12,6 @@ export interface GroupMember extends ShareMember {
    * group asks another member. The owner of the assignment hears nothing more of a message that leaves at QoS 0.
    */
   take(assignment: Assignment, stats: DeliveryStats): 'taken' | 'refused';
+  /** Called when the queue of a group is nearly full (send-pace.ts). */
+  hurry?(): void;
 }

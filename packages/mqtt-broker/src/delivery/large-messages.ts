@@ -1,7 +1,7 @@
-// Lets large messages of QoS 0 reach a receiver that reads all the time.
+// Applies backpressure to publishers of large QoS 0 messages.
 //
-// A single large message fills the socket, and all behind it would be dropped. So up to WAITING_BYTES_MAX may wait for
-// one client, and publishers that send more are held back until the client has read.
+// A few such messages use up the burst allowance of a client that reads all the time (burst-allowance.ts). So their
+// publishers wait until the client has read.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { Backlog } from '../limits/backlog.js';
@@ -11,10 +11,8 @@ import type { QueueBudget } from './queue-budget.js';
 
 /** Smaller messages are read in the turn in which they come. */
 const LARGE_BYTES = 64 * 1024;
-/** Bytes that may wait for one client; fewer where the node has less room. */
-const WAITING_BYTES_MAX = 16 * MiB;
-/** From this many bytes on publishers are held back: one more message of this size has room. */
-const HOLDING_BYTES = WAITING_BYTES_MAX / 2;
+/** From this many bytes on publishers are held back: half of the default burst allowance. */
+const HOLDING_BYTES = 8 * MiB;
 /** A receiver that reads this fast is not slow: waiting for it takes nothing of what a publisher is allowed. */
 const READ_BYTES_PER_MS = 10_000;
 const NO_ROOM = { bytesMax: 0, messagesMax: 0 } as const;
@@ -27,12 +25,6 @@ export class LargeMessages {
 
   constructor(queueBudget: QueueBudget) {
     this.#queueBudget = queueBudget;
-  }
-
-  /** Whether a message is sent although the port is congested. */
-  mayFollow({ outbox, isLeaving }: SessionPort, { payload: { length } }: OutgoingMessage): boolean {
-    if (length < LARGE_BYTES || isLeaving) return false;
-    return outbox.pendingBytes + length <= Math.min(WAITING_BYTES_MAX, outbox.turn.waiting.share);
   }
 
   /** Counts a message that made the port congested, or that waits behind such a message. */

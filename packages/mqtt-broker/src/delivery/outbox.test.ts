@@ -42,15 +42,19 @@ class RecordingTransport implements ClientTransport {
   }
 }
 
+const NO_BURST = { burstBytes: 0, burstMs: 0 };
+
 class RecordingOwner implements OutboxOwner {
   readonly clientId = 'c';
   readonly events: string[] = [];
   onWritable = () => this.events.push('writable');
   onCongested = () => this.events.push('congested');
+  onResponsesPileUp = () => {};
+  onResponsesSent = () => {};
   onOverflow = (pending: number) => this.events.push(`overflow ${pending}`);
 }
 
-function setUp(limits = { highWaterBytes: 1000, bytesMax: 5000 }) {
+function setUp(limits = { highWaterBytes: 1000, bytesMax: 5000, ...NO_BURST }) {
   const turn = new WriteTurn(new ManualClock());
   const transport = new RecordingTransport();
   const owner = new RecordingOwner();
@@ -74,7 +78,11 @@ describe('Outbox', () => {
     const clock = new ManualClock();
     const turn = new WriteTurn(clock, new WaitingMemory(clock, 0));
     const owner = new RecordingOwner();
-    const outbox = new Outbox(transport, { turn, limits: { highWaterBytes: 1000, bytesMax: 5000 }, owner });
+    const outbox = new Outbox(transport, {
+      turn,
+      limits: { highWaterBytes: 1000, bytesMax: 5000, ...NO_BURST },
+      owner,
+    });
     transport.open({ onBytes: () => {}, onEnd: () => {}, onClose: () => {}, onDrain: () => outbox.drained() });
     outbox.write(Buffer.from('small'));
     outbox.flush();
@@ -133,7 +141,7 @@ describe('Outbox', () => {
   });
 
   it('keeps a large payload by reference', async () => {
-    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6 });
+    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     const payload = Buffer.alloc(20_000, 'p');
     const frame = encodePublishFrame({ topicName: 't', payload }, { version: 4, qos: 1, retain: false });
     outbox.writeFrame(frame, 7);
@@ -143,7 +151,7 @@ describe('Outbox', () => {
   });
 
   it('gives all receivers of a large packet one and the same buffer behind their packet id', async () => {
-    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6 });
+    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     const message = { topicName: 't', payload: Buffer.alloc(1100, 'p') };
     const frame = encodePublishFrame(message, { version: 4, qos: 1, retain: false });
     outbox.writeFrame(frame, 7);
@@ -196,7 +204,7 @@ describe('Outbox', () => {
   });
 
   it('holds for a client that does not read what it needs, not the chunks it came in, and gives all of it back', async () => {
-    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e7 });
+    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e7, ...NO_BURST });
     transport.stuck = 'yes';
     outbox.write(Buffer.from('taken by the socket;'));
     await nextTurn();
@@ -223,7 +231,7 @@ describe('Outbox', () => {
   });
 
   it('counts what a socket holds of a payload it has not taken whole', async () => {
-    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6 });
+    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     transport.stuck = 'yes';
     outbox.write(Buffer.alloc(60_000));
     await nextTurn();
@@ -241,7 +249,7 @@ describe('Outbox', () => {
     });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
-        const { outbox, transport, turn } = setUp({ highWaterBytes: 1e9, bytesMax: 1e9 });
+        const { outbox, transport, turn } = setUp({ highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST });
         const expected: Buffer[] = [];
         for (const [n, { size, stuck, turn: isOver }] of steps.entries()) {
           const bytes = Buffer.alloc(size, `${n},`);
@@ -283,7 +291,7 @@ describe('Outbox', () => {
 describe('SharedBatch', () => {
   it('gives every member a view of the same memory', async () => {
     const turn = new WriteTurn(new ManualClock());
-    const limits = { highWaterBytes: 1e6, bytesMax: 1e6 };
+    const limits = { highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST };
     const transports = Array.from({ length: 20 }, () => new RecordingTransport());
     const members = transports.map((transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }));
     const batch = new SharedBatch(turn, { members });
@@ -300,7 +308,7 @@ describe('SharedBatch', () => {
 
   it('passes over members whose sockets are congested, and says so', async () => {
     const turn = new WriteTurn(new ManualClock());
-    const limits = { highWaterBytes: 10, bytesMax: 1e6 };
+    const limits = { highWaterBytes: 10, bytesMax: 1e6, ...NO_BURST };
     const slow = new RecordingTransport();
     slow.stuck = 'yes';
     const fast = new RecordingTransport();
@@ -308,7 +316,7 @@ describe('SharedBatch', () => {
       (transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }),
     );
     let dropped = 0;
-    const batch = new SharedBatch(turn, { members, onDropped: (passed) => (dropped += passed.length) });
+    const batch = new SharedBatch(turn, { members, onSkipped: (passed) => (dropped += passed.length) });
     for (const text of ['0123456789+', 'second', 'third']) {
       batch.append(frameOf(text));
       await nextTurn();
@@ -324,11 +332,11 @@ describe('SharedBatch', () => {
   });
 
   it('passes over more members than a call takes arguments', () => {
-    const slow = { clientId: 'c', closed: false, congested: true, joinShared: () => {} };
+    const slow = { clientId: 'c', closed: false, isDeferring: true, joinShared: () => {} };
     let dropped = 0;
     const options = {
       members: Array(200_000).fill(slow),
-      onDropped: (passed: readonly object[]) => (dropped += passed.length),
+      onSkipped: (passed: readonly object[]) => (dropped += passed.length),
     };
     const batch = new SharedBatch(new WriteTurn(new ManualClock()), options);
     for (const text of ['first', 'second']) batch.append(frameOf(text));
@@ -344,7 +352,7 @@ describe('SharedBatch', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 120 }), async (steps) => {
         const turn = new WriteTurn(new ManualClock());
-        const limits = { highWaterBytes: 1e9, bytesMax: 1e9 };
+        const limits = { highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST };
         const transports = [0, 1, 2].map(() => new RecordingTransport());
         const outboxes = transports.map(
           (transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }),

@@ -4,7 +4,9 @@
 // small ones are copied side by side into one buffer, large ones are written from where they lie, and what
 // many clients get alike is gathered once for all of them (shared-batch.ts).
 //
-//   - Bytes leave in the order they were written, also between own bytes and those of shared batches.
+//   - Bytes leave in the order they were written, also between own bytes and those of shared batches. The exception:
+//     PUBLISH packets are deferred while the socket is congested or the client's pace (send-pace.ts) admits no more.
+//     They keep their order among themselves, and all other packets overtake them.
 //   - A referenced buffer must not change after it was written: the socket may hold it for long.
 //   - After close() nothing is gathered; a write is a no-op, so that senders need not ask.
 //   - Gathered bytes are bounded: above FLUSH_EARLY_BYTES they leave within the turn, and above `bytesMax` waiting for
@@ -15,14 +17,17 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { TracedClient } from '../insight/traces.js';
 import { packetName } from '../protocol/packets.js';
-import type { PublishFrame } from '../protocol/publish-frame.js';
+import { DUP, PublishFrame } from '../protocol/publish-frame.js';
 import type { ClientTransport } from '../transport/transport.js';
+import { BurstAllowance, type BurstLimits, type BurstRefusal } from './burst-allowance.js';
 import { copyFrame } from './copy-frame.js';
-import type { BatchMember, SharedBatch } from './shared-batch.js';
+import { DeferredPublishes } from './deferred-publishes.js';
+import { SendPace } from './send-pace.js';
+import type { BatchMember, JoinedBatch } from './shared-batch.js';
 import { COUNTED_BYTES_MIN, Unsent } from './unsent.js';
-import type { Flushable, WriteTurn } from './write-turn.js';
+import { type Flushable, SHARED_FRAME_BYTES, type WriteTurn } from './write-turn.js';
 
-export interface OutboxLimits {
+export interface OutboxLimits extends BurstLimits {
   /** Above this many bytes that the kernel has not taken, the outbox is congested. */
   readonly highWaterBytes: number;
   /** Above this many unread bytes the client is given up: it does not read. */
@@ -34,6 +39,9 @@ export interface OutboxOwner extends TracedClient {
   onWritable(): void;
   /** Became congested. */
   onCongested(): void;
+  /** The client has not read many responses: it is not to be read either, until onResponsesSent(). */
+  onResponsesPileUp(): void;
+  onResponsesSent(): void;
   /**
    * Called when more than `bytesMax` wait; or when all clients together have more waiting than the node may hold, and
    * this one has been behind for longest. The owner closes the connection.
@@ -43,11 +51,6 @@ export interface OutboxOwner extends TracedClient {
 
 /** From this size on copying bytes costs more than one more buffer in the write. */
 export const BY_REFERENCE_BYTES = 4096;
-/**
- * From this size on a PUBLISH is written from where it lies for all its receivers. With 200 of them copies take most of
- * the time, because they need new memory all the time.
- */
-const SHARED_FRAME_BYTES = 1024;
 
 /**
  * Fewer bytes than this are copied faster in a loop than by a call of copy(), which takes 14 ns; each turn of a loop
@@ -55,6 +58,10 @@ const SHARED_FRAME_BYTES = 1024;
  */
 const LOOP_BYTES_MAX = 14;
 const FLUSH_EARLY_BYTES = 256 * 1024;
+/** Deferred bytes from which the outbox is congested, in high-water marks: as much as a kernel would take. */
+const DEFERRED_HIGH_WATERS = 16;
+/** Bytes of responses that may wait for the socket, in high-water marks. */
+const RESPONSES_HIGH_WATERS = 1 / 4;
 const FIRST_RANGE_BYTES = 256;
 const LARGEST_RANGE_BYTES = 32 * 1024;
 assert(BY_REFERENCE_BYTES < LARGEST_RANGE_BYTES, 'several packets that are copied lie in one range');
@@ -74,7 +81,7 @@ export class Outbox implements Flushable, BatchMember {
   #end = 0;
   /** Complete pieces, in order. The open range or the open part of a shared batch follows them, never both. */
   #segments: Buffer[] | undefined;
-  #shared: SharedBatch | undefined;
+  #shared: JoinedBatch | undefined;
   #sharedFrom = 0;
   /** Own bytes gathered in this turn. */
   #gathered = 0;
@@ -87,6 +94,19 @@ export class Outbox implements Flushable, BatchMember {
   #state: 'idle' | 'scheduled' | 'closed' = 'idle';
 
   #isCongested = false;
+  /** Undefined while no PUBLISH is deferred. */
+  #deferred: DeferredPublishes | undefined;
+  /** Set from the first QoS 0 message that finds the outbox congested, until it is writable. */
+  #burst: BurstAllowance | undefined;
+  /** 0 while nothing is paced. */
+  #keepAliveMs = 0;
+  #pacedSinceMs = 0;
+  /** Created with the first message that is acknowledged. */
+  #pace: SendPace | undefined;
+  /** Bytes of packets other than PUBLISH that were written since the transport is behind. */
+  #responseBytes = 0;
+  #flushedBytes = 0;
+  #giveUp: ((bytes: number) => void) | undefined;
   /** Messages for the client, without those that are sent again. */
   messages = 0;
   /** Messages of the shared batch, up to where this outbox joined it. */
@@ -114,14 +134,24 @@ export class Outbox implements Flushable, BatchMember {
     return this.#isCongested;
   }
 
-  /** Own bytes gathered in this turn and those the kernel has not taken. */
-  get pendingBytes(): number {
-    return this.#gathered + this.#waitingBytes;
+  /** True while a PUBLISH cannot be gathered at once. */
+  get isDeferring(): boolean {
+    return this.#deferred !== undefined || this.congested;
   }
 
-  /** Falls while the client reads, also in the middle of a large write. */
-  get unsentBytes(): number {
-    return this.#transport.unsentBytes + (this.#unsent?.bytes ?? 0);
+  /** Set while QoS 0 is dropped. */
+  get burstRefusal(): BurstRefusal | undefined {
+    return this.#burst?.refusal;
+  }
+
+  /** Own bytes gathered in this turn, deferred ones, and those the kernel has not taken. */
+  get pendingBytes(): number {
+    return this.#gathered + this.#waitingBytes + (this.#deferred?.heldBytes ?? 0);
+  }
+
+  /** Rises while the client reads, also in the middle of a large write. */
+  get takenBytes(): number {
+    return this.#flushedBytes - this.#transport.unsentBytes - (this.#unsent?.bytes ?? 0);
   }
 
   get #waitingBytes(): number {
@@ -132,14 +162,39 @@ export class Outbox implements Flushable, BatchMember {
     return this.#state === 'closed';
   }
 
-  /** A whole encoded packet. */
+  /** Paces QoS 1 and 2 from now on, so that responses arrive within the keep alive. 0 sets no deadline, and no pace. */
+  paceFor(keepAliveSeconds: number): void {
+    this.#keepAliveMs = keepAliveSeconds * 1000;
+    if (keepAliveSeconds > 0) this.#pacedSinceMs = this.turn.clock.now();
+  }
+
+  /** To be called for PUBACK and PUBREC. */
+  acknowledged(packetId: number): void {
+    this.#pace?.acknowledged(packetId);
+    if (this.#deferred !== undefined) this.#resume();
+  }
+
+  /** To be called when the queue in front of this outbox is nearly full. */
+  hurry(): void {
+    this.#pace?.hurry();
+  }
+
+  /** Whether a QoS 0 message of this size may be written although the outbox is congested. */
+  admitsBurst(bytes: number): boolean {
+    if (!this.#isCongested || this.#state === 'closed') return false;
+    this.#burst ??= new BurstAllowance(this.#limits, this.turn);
+    return this.#burst.admits((this.#deferred?.qos0Bytes ?? 0) + bytes);
+  }
+
+  /** A whole encoded packet other than PUBLISH. */
   write(packet: Buffer): void {
     this.turn.packetsWritten++;
     if (this.turn.traces.isOn) this.#trace(packet[0]);
     this.writePart(packet);
+    if (this.#unsent !== undefined) this.#countResponse(packet.length);
   }
 
-  /** Writes a PUBLISH, or a part of it. Copies small pieces, and keeps others by reference. */
+  /** Copies small pieces, and keeps others by reference. */
   writePart(bytes: Buffer): void {
     if (bytes.length < BY_REFERENCE_BYTES) this.writeRange(bytes, 0, bytes.length);
     else this.#appendReference(bytes);
@@ -149,6 +204,11 @@ export class Outbox implements Flushable, BatchMember {
   writeRange(source: Buffer, start: number, end: number): void {
     assert(start <= end && end <= source.length, 'what is copied lies in its buffer');
     if (this.#state === 'closed') return; // a write is a no-op then
+    this.#copy(source, start, end);
+    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
+  }
+
+  #copy(source: Buffer, start: number, end: number): void {
     const length = end - start;
     const at = this.#reserve(length);
     const slab = this.#slab;
@@ -156,7 +216,6 @@ export class Outbox implements Flushable, BatchMember {
     if (length < LOOP_BYTES_MAX)
       for (let from = start, to = at; from < end; from++, to++) slab[to] = source[from] as number; // within the range
     else source.copy(slab, at, start, end);
-    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
   }
 
   /** An acknowledgement of four bytes: PUBACK, PUBREC, PUBREL or PUBCOMP with reason code 0. */
@@ -170,6 +229,13 @@ export class Outbox implements Flushable, BatchMember {
     slab[at] = firstByte;
     slab[at + 1] = 2;
     writePacketId(slab, at + 2, packetId);
+    if (this.#unsent !== undefined) this.#countResponse(4);
+  }
+
+  #countResponse(bytes: number): void {
+    this.#responseBytes += bytes;
+    const bytesMax = Math.min(this.#limits.highWaterBytes * RESPONSES_HIGH_WATERS, this.turn.waiting.share);
+    if (this.#responseBytes > bytesMax && this.#state !== 'closed') this.#owner.onResponsesPileUp();
   }
 
   #trace(firstByte = 0, packetId?: number): void {
@@ -182,6 +248,10 @@ export class Outbox implements Flushable, BatchMember {
     assert((packetId === 0) === (frame.packetIdAt === 0), 'a PUBLISH has a packet id above QoS 0, and none at QoS 0');
     if (this.#state === 'closed') return; // a write is a no-op then
     this.messages++;
+    if (this.#deferred !== undefined || this.#isCongested || (packetId !== 0 && !this.#passes(packetId, frame.bytes))) {
+      this.#defer(frame, packetId);
+      return;
+    }
     const { headBytes, packetIdAt } = frame;
     if (headBytes >= SHARED_FRAME_BYTES) this.#writeLargeHead(frame, packetId);
     else {
@@ -193,6 +263,86 @@ export class Outbox implements Flushable, BatchMember {
       if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
     }
     if (frame.payload !== undefined) this.#appendReference(frame.tightPayload(frame.payload));
+  }
+
+  /** A PUBLISH that was sent before and not acknowledged. [MQTT-3.3.1-1] */
+  resendFrame(frame: PublishFrame, packetId: number): void {
+    assert(packetId !== 0, 'only what is acknowledged is sent again');
+    if (this.#state === 'closed') return; // a write is a no-op then
+    const { headBytes, payload, packetIdAt, qos } = frame;
+    const source = Buffer.from(frame.head);
+    source[0] = (source[0] ?? 0) | DUP;
+    this.turn.packetsWritten++;
+    if (this.turn.traces.isOn) this.#trace(source[0]);
+    const tight = payload && frame.tightPayload(payload);
+    this.writeFrame(new PublishFrame({ source, start: 0, headBytes }, tight, packetIdAt, qos), packetId);
+    this.messages--; // it was counted the first time
+  }
+
+  /** Whether the pace admits a PUBLISH of QoS 1 or 2. If so it is counted as sent, and the caller gathers it. */
+  #passes(packetId: number, bytes: number): boolean {
+    if (this.#keepAliveMs === 0) return true;
+    this.#pace ??= this.#newPace();
+    if (!this.#pace.admits(bytes)) return false;
+    // The pace expects the first acknowledgement soon, and clients read only whole TLS records and WebSocket frames.
+    if (this.#pace.hasSentOne && this.#transport.kind !== 'tcp') {
+      this.flush();
+      if (this.#state === 'closed') return false;
+      this.#transport.endRecord?.();
+    }
+    this.#pace.sent(packetId, bytes);
+    return true;
+  }
+
+  #newPace(): SendPace {
+    const { clock } = this.turn;
+    const earlier = { bytes: this.#flushedBytes + this.#gathered, ms: clock.now() - this.#pacedSinceMs };
+    return new SendPace({ clock, keepAliveMs: this.#keepAliveMs, earlier, onLifted: () => this.#resume() });
+  }
+
+  #defer(frame: PublishFrame, packetId: number): void {
+    if (this.#state === 'closed') return;
+    this.#closeShared(); // later frames of the batch must not overtake this one
+    this.#deferred ??= new DeferredPublishes(this.turn, this.#giveUpOnce());
+    this.#deferred.push(frame, packetId);
+    const bytesMax = Math.min(this.#limits.highWaterBytes * DEFERRED_HIGH_WATERS, this.turn.waiting.share);
+    if (!this.#isCongested && this.#deferred.heldBytes > bytesMax) this.#congest();
+  }
+
+  /** Gathers deferred packets as far as the socket and the pace take them, and ends the congestion after the last. */
+  #resume(): void {
+    while (this.#unsent === undefined) {
+      const next = this.#deferred?.first;
+      if (next === undefined || (next.packetId !== 0 && !this.#passes(next.packetId, next.bytes))) break;
+      this.#gatherDeferred();
+      if (this.#gathered < Math.min(FLUSH_EARLY_BYTES, this.#limits.highWaterBytes)) continue;
+      this.flush();
+      this.#isBehind(); // then drained() continues
+    }
+    if (!this.#isCongested || this.#deferred !== undefined || this.#state === 'closed' || this.#isBehind()) return;
+    this.#isCongested = false;
+    this.#burst = undefined;
+    this.#owner.onWritable();
+  }
+
+  #gatherDeferred(): void {
+    const deferred = this.#deferred;
+    const next = deferred?.first;
+    if (deferred === undefined || next === undefined) return;
+    this.#copy(next.block.slab.memory, next.start, next.end);
+    for (const part of next.parts) this.#gatherReference(part);
+    deferred.shift();
+    if (deferred.first === undefined) this.#discardDeferred();
+  }
+
+  #discardDeferred(): void {
+    this.#deferred?.close();
+    this.#deferred = undefined;
+  }
+
+  /** Gathers all deferred packets, whatever the pace: for a connection that is about to end. */
+  releaseDeferred(): void {
+    while (this.#deferred !== undefined) this.#gatherDeferred();
   }
 
   /** Writes the head of a large frame. Only the part up to the packet id is this client's own, and copied. */
@@ -210,7 +360,7 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   /** Called by a SharedBatch whose bytes from `from` on belong to this client too, until own bytes follow. */
-  joinShared(batch: SharedBatch, from: number): void {
+  joinShared(batch: JoinedBatch, from: number): void {
     if (this.#state === 'closed') return; // a write is a no-op then
     this.#closeShared();
     this.#closeRange();
@@ -231,6 +381,7 @@ export class Outbox implements Flushable, BatchMember {
       this.#endTurn();
       if (only === undefined || only.length === 0) return;
       this.turn.bytesWritten += only.length;
+      this.#flushedBytes += only.length;
       if (this.#isBehind()) this.#unsent?.add(only);
       else {
         this.#transport.write(only);
@@ -241,7 +392,10 @@ export class Outbox implements Flushable, BatchMember {
       this.#closeRange();
       this.#segments = undefined;
       this.#endTurn();
-      for (const segment of segments) this.turn.bytesWritten += segment.length;
+      for (const { length } of segments) {
+        this.turn.bytesWritten += length;
+        this.#flushedBytes += length;
+      }
       if (this.#isBehind()) for (const segment of segments) this.#unsent?.add(segment);
       else {
         this.#transport.writeAll(segments);
@@ -258,9 +412,11 @@ export class Outbox implements Flushable, BatchMember {
     if (this.#transport.pendingBytes > 0) return;
     if (this.#unsent !== undefined && this.#writeUnsent(this.#unsent) === 'behind') return;
     this.#largest = 0;
-    if (!this.#isCongested || this.#state === 'closed') return;
-    this.#isCongested = false;
-    this.#owner.onWritable();
+    if (this.#state === 'closed') return;
+    const hadResponses = this.#responseBytes > 0;
+    this.#responseBytes = 0;
+    if (hadResponses) this.#owner.onResponsesSent();
+    this.#resume();
   }
 
   /** Drops what was gathered, and gathers nothing more. Flush first what should still leave. */
@@ -270,6 +426,8 @@ export class Outbox implements Flushable, BatchMember {
     this.#slab = undefined;
     this.#segments = undefined;
     this.#gathered = 0;
+    this.#discardDeferred();
+    this.#pace?.close();
     const unsent = this.#unsent;
     if (unsent !== undefined && unsent.bytes > 0) this.#transport.writeAll(unsent.rest());
   }
@@ -284,13 +442,25 @@ export class Outbox implements Flushable, BatchMember {
   #isBehind(): boolean {
     if (this.#unsent !== undefined) return true;
     if (this.#transport.pendingBytes === 0) return false;
-    this.#unsent = this.#newUnsent();
+    this.#unsent = new Unsent(this.turn.waiting, this.#giveUpOnce());
     this.#transport.reportDrain?.();
     return true;
   }
 
-  #newUnsent(): Unsent {
-    return new Unsent(this.turn.waiting, (bytes) => this.#owner.onOverflow(bytes, 'node_queue'));
+  /** What the node calls when it has no memory left for this client, perhaps for unsent and for deferred bytes. */
+  #giveUpOnce(): (bytes: number) => void {
+    if (this.#giveUp !== undefined) return this.#giveUp;
+    let isGivenUp = false;
+    this.#giveUp = (bytes) => {
+      if (!isGivenUp) this.#overflow(bytes, 'node_queue');
+      isGivenUp = true;
+    };
+    return this.#giveUp;
+  }
+
+  #overflow(bytes: number, limit: 'unread' | 'node_queue'): void {
+    this.#discardDeferred();
+    this.#owner.onOverflow(bytes, limit);
   }
 
   /** Counts what the kernel has not taken at once of a large write from the beginning. */
@@ -343,13 +513,17 @@ export class Outbox implements Flushable, BatchMember {
 
   #appendReference(bytes: Buffer): void {
     if (this.#state === 'closed') return; // a write is a no-op then
+    this.#gatherReference(bytes);
+    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
+  }
+
+  #gatherReference(bytes: Buffer): void {
     this.#closeShared(); // in the order of writing
     this.#closeRange();
     this.#push(bytes);
     this.#schedule();
     this.#gathered += bytes.length;
     this.#largest = Math.max(this.#largest, bytes.length);
-    if (this.#gathered > FLUSH_EARLY_BYTES) this.flush(); // what waits is bounded
   }
 
   #push(segment: Buffer): void {
@@ -399,16 +573,20 @@ export class Outbox implements Flushable, BatchMember {
   #checkWaiting(bytes: number): void {
     this.#checkShare(bytes);
     // A client with nothing else waiting gets a message of any size.
-    if (bytes - this.#largest > this.#limits.bytesMax) this.#owner.onOverflow(bytes, 'unread'); // what waits is bounded
+    if (bytes - this.#largest > this.#limits.bytesMax) this.#overflow(bytes, 'unread'); // what waits is bounded
   }
 
   #checkShare(pending: number): void {
     if (pending === 0 || this.#isCongested) return;
     if (pending <= Math.min(this.#limits.highWaterBytes, this.turn.waiting.share)) return;
-    this.#isCongested = true;
     // Where little may wait, the bound is below the transport's own mark, and the transport does not report by itself
     // that it has drained.
     if (this.#unsent === undefined) this.#transport.reportDrain?.();
+    this.#congest();
+  }
+
+  #congest(): void {
+    this.#isCongested = true;
     this.#owner.onCongested();
   }
 }

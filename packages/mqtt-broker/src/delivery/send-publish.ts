@@ -4,12 +4,11 @@ import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from '../log/stored-at.js';
 import type { FrameShape, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
-import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
+import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { SessionPort } from './client-port.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { lowerQoS } from './lower-qos.js';
-import type { Outbox } from './outbox.js';
-import type { SubscriptionTerms } from './session-delivery.js';
+import type { Assignment, SubscriptionTerms } from './session-delivery.js';
 
 /** A message for one client, and how its subscriptions want it. */
 export interface Sending {
@@ -100,20 +99,27 @@ export function asChanged(
 }
 
 /** Sends at QoS 0 what may wait instead: `refused` while the client has no connection or does not read. */
-export function sendQoS0(port: SessionPort | undefined, sending: Sending, stats: DeliveryStats): 'taken' | 'refused' {
-  if (port === undefined || port.congested) return 'refused';
+export function sendQoS0(
+  port: SessionPort | undefined,
+  sending: Sending & Pick<Assignment, 'isBurst'>,
+  stats: DeliveryStats,
+): 'taken' | 'refused' {
+  if (port === undefined) return 'refused';
+  if (port.congested && !(sending.isBurst === true && admitsBurst(port, sending.message))) return 'refused';
   sendPublish(port, sending, stats);
   return 'taken';
 }
 
-/** Puts a PUBLISH into the outbox again: sent before, and not acknowledged. [MQTT-3.3.1-1] */
-export function resendPublish(outbox: Outbox, frame: PublishFrame, packetId: number): void {
-  assert(packetId !== 0, 'only what is acknowledged is sent again');
-  const head = Buffer.allocUnsafe(frame.headBytes);
-  frame.copyHead(head, 0, packetId);
-  head[0] = (head[0] ?? 0) | DUP;
-  outbox.write(head);
-  if (frame.payload !== undefined) outbox.writePart(frame.tightPayload(frame.payload));
+/** Whether a message of QoS 0 that cannot wait elsewhere may be sent to a port that is congested. */
+function admitsBurst(port: SessionPort, message: OutgoingMessage): boolean {
+  return !port.isLeaving && port.outbox.admitsBurst(message.heldBytes);
+}
+
+/** Sends at QoS 0 what cannot wait elsewhere: it is queued in a burst, and dropped beyond that. */
+export function sendOrDrop(port: SessionPort, sending: Sending, stats: DeliveryStats): void {
+  if (!port.congested || admitsBurst(port, sending.message)) sendPublish(port, sending, stats);
+  else if (!port.isLeaving)
+    stats.onCongested(port.outbox.burstRefusal, { client: port.clientId, topic: sending.message.topicName });
 }
 
 export function shapeFor({ version }: SessionPort, { message, terms }: Sending, qos: QoS): FrameShape {

@@ -41,6 +41,8 @@ export interface Assignment {
    * comes back.
    */
   readonly onDetach: 'return' | 'keep';
+  /** Set for a message of QoS 0 that is dropped unless a congested member queues it. */
+  readonly isBurst?: boolean;
 }
 
 /**

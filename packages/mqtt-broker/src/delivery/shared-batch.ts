@@ -19,51 +19,58 @@ const BYTES_MAX = 256 * 1024;
 
 /** An outbox, as a batch sees it. */
 export interface BatchMember {
-  readonly clientId: string;
   readonly closed: boolean;
-  readonly congested: boolean;
+  readonly isDeferring: boolean;
   /** Bytes of the batch from `from` on are the member's too, until it calls left(). */
-  joinShared(batch: SharedBatch, from: number): void;
+  joinShared(batch: JoinedBatch, from: number): void;
 }
 
-export class SharedBatch {
+/** A batch, as its members see it. */
+export interface JoinedBatch {
+  readonly messages: number;
+  readonly length: number;
+  view(from: number, to: number): Buffer;
+  left(member: BatchMember): void;
+}
+
+export class SharedBatch<Member extends BatchMember> {
   readonly #turn: WriteTurn;
-  readonly #onDropped: ((members: readonly BatchMember[]) => void) | undefined;
+  readonly #onSkipped: ((members: readonly Member[]) => void) | undefined;
   /** Frames that were appended. */
   messages = 0;
   #buffer: Buffer = Buffer.alloc(0);
   #length = 0;
-  #apart: BatchMember[];
-  #skipped: BatchMember[] = [];
+  #apart: Member[];
+  #skipped: Member[] = [];
   #view: { readonly from: number; readonly to: number; readonly buffer: Buffer; readonly bytes: Buffer } | undefined;
   #joined = 0;
 
   /**
-   * `members` get every frame, until the batch is abandoned for another set. `onDropped` hears which
-   * members were passed over with a frame because their sockets are congested.
+   * `members` get every frame, until the batch is abandoned for another set. `onSkipped` hears which
+   * members were passed over with a frame because they defer their messages.
    */
   constructor(
     turn: WriteTurn,
     options: {
-      readonly members: readonly BatchMember[];
-      readonly onDropped?: (members: readonly BatchMember[]) => void;
+      readonly members: readonly Member[];
+      readonly onSkipped?: (members: readonly Member[]) => void;
     },
   ) {
     this.#turn = turn;
     this.#apart = [...options.members];
-    this.#onDropped = options.onDropped;
+    this.#onSkipped = options.onSkipped;
   }
 
   get length(): number {
     return this.#length;
   }
 
-  /** Copies the frame for every member that is not congested. */
+  /** Copies the frame for every member that does not defer its messages. */
   append(frame: FramePlace): void {
     const length = frame.headBytes;
     this.#makeRoom(length);
     if (this.#apart.length > 0) this.#rejoin();
-    if (this.#skipped.length > 0) this.#onDropped?.(this.#skipped);
+    if (this.#skipped.length > 0) this.#onSkipped?.(this.#skipped);
     if (this.#joined === 0) return;
     this.messages++;
     copyFrame(frame, this.#buffer, this.#length);
@@ -82,7 +89,7 @@ export class SharedBatch {
   }
 
   /** Called by a member that closes its segment: own bytes follow, or it is flushed or closed. */
-  left(outbox: BatchMember): void {
+  left(outbox: Member): void {
     this.#apart.push(outbox); // no longer joined
     this.#joined--;
     assert(this.#joined >= 0, 'who leaves a batch had joined it');
@@ -93,7 +100,7 @@ export class SharedBatch {
     this.#apart = [];
     for (const outbox of apart) {
       if (outbox.closed) continue; // gone for good
-      if (outbox.congested) this.#skipped.push(outbox);
+      if (outbox.isDeferring) this.#skipped.push(outbox);
       else {
         this.#joined++;
         outbox.joinShared(this, this.#length);

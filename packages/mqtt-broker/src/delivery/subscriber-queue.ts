@@ -64,6 +64,11 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     return this.length >= queuedMessagesMax || this.#backlog.bytes >= queuedBytesMax;
   }
 
+  /** Whether publishers are asked to wait. */
+  get isCrowded(): boolean {
+    return this.#backlog.isFull;
+  }
+
   peek(): T | undefined {
     return this.#waiting.peek();
   }

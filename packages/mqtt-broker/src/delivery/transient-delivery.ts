@@ -202,5 +202,6 @@ export class TransientDelivery<Session extends { readonly clientId: string }>
   #wait(waiting: Waiting): void {
     this.#queue ??= new SubscriberQueue(this.#deps);
     this.#queue.push(waiting, { clientId: this.#session.clientId });
+    if (this.#queue.isCrowded) this.#link?.port.outbox.hurry();
   }
 }

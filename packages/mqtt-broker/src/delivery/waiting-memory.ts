@@ -55,7 +55,8 @@ export interface Block {
 /** A client with bytes that wait. */
 export interface Holder {
   readonly heldBytes: number;
-  giveUp(bytes: number): void;
+  /** All holders of one client share this function. */
+  readonly giveUp: (bytes: number) => void;
 }
 
 /** The memory of all connections of one broker that are behind. */
@@ -85,6 +86,10 @@ export class WaitingMemory {
   /** The bytes that one client may have waiting now. */
   get share(): number {
     return Math.max(0, this.#bytesMax * USED_SHARE - this.bytes - this.queuedBytes) * SHARE_OF_FREE;
+  }
+
+  get clientsBehind(): number {
+    return new Set(Array.from(this.behind, ({ giveUp }) => giveUp)).size;
   }
 
   /** How many pieces of memory it has from the system. */

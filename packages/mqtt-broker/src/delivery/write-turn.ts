@@ -11,7 +11,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { Traces } from '../insight/traces.js';
-import type { FramePlace } from '../protocol/publish-frame.js';
+import { type FramePlace, tightCopy } from '../protocol/publish-frame.js';
 import { WaitingMemory } from './waiting-memory.js';
 
 export interface Flushable {
@@ -22,9 +22,15 @@ export interface Flushable {
 /** Large enough that a busy turn allocates a few, small enough that a slow socket pins little with its rest. */
 const SLAB_BYTES = 64 * 1024;
 
+/**
+ * From this size on a PUBLISH is written from where it lies for all its receivers. With 200 of them copies take most of
+ * the time, because they need new memory all the time.
+ */
+export const SHARED_FRAME_BYTES = 1024;
+
 /** Flushes the outboxes of one broker that got bytes in a turn. */
 export class WriteTurn {
-  readonly #clock: Clock;
+  readonly clock: Clock;
   readonly waiting: WaitingMemory;
   #dirty: Flushable[] = [];
   /** An emptied list to use next, so that a turn allocates none. */
@@ -35,6 +41,8 @@ export class WriteTurn {
   #taken = 0;
   /** The last large frame, and the part of it that all its receivers get alike. */
   #large: { readonly frame: FramePlace; readonly shared: Buffer } | undefined;
+  /** The last frame that was deferred, and a copy of that part. */
+  #deferred: { readonly frame: FramePlace; readonly copy: Buffer } | undefined;
   /** Traces of the packets that are sent to clients under observation. */
   traces: Traces;
   /** Bytes handed to transports, of all outboxes. */
@@ -43,7 +51,7 @@ export class WriteTurn {
   packetsWritten = 0;
 
   constructor(clock: Clock, waiting = new WaitingMemory(clock, Number.POSITIVE_INFINITY)) {
-    this.#clock = clock;
+    this.clock = clock;
     this.waiting = waiting;
     this.traces = new Traces(clock);
   }
@@ -53,13 +61,14 @@ export class WriteTurn {
     this.#dirty.push(flushable);
     if (this.#scheduled === 'yes') return;
     this.#scheduled = 'yes';
-    this.#clock.setImmediate(this.#flushAll);
+    this.clock.setImmediate(this.#flushAll);
   }
 
   /** Writes everything gathered so far. Tests and shut-down call this; otherwise the turn does. */
   flushAll(): void {
     this.#scheduled = 'no';
     this.#large = undefined;
+    this.#deferred = undefined;
     const flushing = this.#dirty;
     this.#dirty = this.#spare ?? []; // a flush may schedule again, and may call this again
     this.#spare = undefined;
@@ -78,6 +87,12 @@ export class WriteTurn {
       this.#large = { frame, shared: source.subarray(start + from, start + headBytes) };
     }
     return this.#large.shared;
+  }
+
+  /** Like sharedPart(), in memory of its own: for bytes that may wait for long. */
+  sharedCopy(frame: FramePlace, from: number): Buffer {
+    if (this.#deferred?.frame !== frame) this.#deferred = { frame, copy: tightCopy(this.sharedPart(frame, from)) };
+    return this.#deferred.copy;
   }
 
   /** Reserves `length` bytes of `slab` and returns where they begin. A new slab may be in place afterwards. */

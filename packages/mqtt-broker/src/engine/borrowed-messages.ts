@@ -55,8 +55,8 @@ export class BorrowedMessages {
     const common = { message, terms, at, onDetach: 'return' } as const;
     if (number === 0) {
       if (session?.groupTermsFor(message) === undefined) return;
-      if (session.take({ ...common, owner: NOBODY }, stats) !== 'taken')
-        stats.drop('congested', { client: clientId, topic: message.topicName });
+      if (session.take({ ...common, owner: NOBODY, isBurst: true }, stats) !== 'taken')
+        stats.onCongested(session.openPort?.outbox.burstRefusal, { client: clientId, topic: message.topicName });
       return;
     }
     const answer = (outcome: LoanOutcome) => from.send(FrameType.returned, encodeOutcome(number, outcome));

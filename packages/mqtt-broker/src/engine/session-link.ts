@@ -16,7 +16,7 @@ import { AckQueue } from '../delivery/ack-queue.js';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/local-message.js';
-import { sendQoS0 } from '../delivery/send-publish.js';
+import { sendOrDrop } from '../delivery/send-publish.js';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import type { OwnershipCheck } from '../metadata/ownership-check.js';
@@ -244,7 +244,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
     const outgoing = new OutgoingMessage(fields, nowMs, 'lent');
     const terms = { qos: message.qos, retainAsPublished: true, subscriptionIdentifiers: undefined };
     if (message.qos > 0) this.session.delivery.deliver(outgoing, terms);
-    else sendQoS0(this.port, { message: outgoing, terms }, this.#deps.stats);
+    else sendOrDrop(this.port, { message: outgoing, terms }, this.#deps.stats);
   }
 
   onWritable(): void {

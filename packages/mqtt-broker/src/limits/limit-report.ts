@@ -22,6 +22,7 @@ export const LIMIT_SETTINGS = {
   subscriptions: 'mqtt.limits.max_subscriptions',
   node_subscriptions: 'mqtt.limits.max_node_subscriptions',
   queue: 'mqtt.limits.max_queued_messages, mqtt.limits.max_queued_bytes',
+  burst: 'mqtt.limits.max_burst_bytes, mqtt.limits.max_burst_ms',
   node_queue: 'mqtt.limits.max_node_queued_bytes',
   unread: 'mqtt.limits.max_unread_bytes',
   retention: 'journal.retention_ms, journal.retention_total_bytes, journal.retention_bytes',

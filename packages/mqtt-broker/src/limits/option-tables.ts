@@ -161,7 +161,7 @@ export const CONNECTION_OPTIONS = {
   /**
    * Keep alive for clients of MQTT 5 that ask for a longer one or for none, in seconds; 0 leaves it to them.
    *
-   * Default 0: the keep-alive of TCP finds dead peers, and a battery device that speaks twice a day has reasons.
+   * Default 0: a battery device that speaks twice a day has reasons.
    */
   keepAliveSecondsMax: {
     setting: 'mqtt.limits.max_keep_alive_seconds',
@@ -169,6 +169,19 @@ export const CONNECTION_OPTIONS = {
     standard: 0,
     low: 0,
     high: 65_535,
+  },
+  /**
+   * Seconds of silence after which the server probes a client with keep alive 0, and disconnects it if its machine does
+   * not respond; 0 never probes. Clients with a keep alive are not probed.
+   *
+   * Default 3,600: long enough for a radio to sleep. The upper bound is that of Linux for TCP_KEEPIDLE.
+   */
+  idleProbeSeconds: {
+    setting: 'mqtt.limits.idle_probe_seconds',
+    changes: 'on reload',
+    standard: 3600,
+    low: 0,
+    high: 32_767,
   },
   /**
    * Topic aliases a client of MQTT 5 may bind.
@@ -207,11 +220,30 @@ export const CONNECTION_OPTIONS = {
    */
   permissionTimeoutMs: { standard: 5_000, low: 1, high: HOUR_MS },
   /**
-   * Bytes a client has not read, above which QoS 0 is dropped for it, it is not read from, and QoS 1 and 2 wait.
+   * Bytes a client has not read, above which QoS 0 counts as a burst, and QoS 1 and 2 wait.
    *
    * Default 256 KiB: a burst of a thousand small messages passes.
    */
   outboxHighWaterBytes: { standard: 256 * KiB, low: KiB, high: ANY },
+  /**
+   * Bytes of QoS 0 messages queued for one client whose socket is full, within max_node_queued_bytes. Beyond it they
+   * are dropped and counted until the client has caught up.
+   *
+   * Default 16 MiB: the births of a large Sparkplug plant, or some pictures.
+   */
+  burstBytesMax: {
+    setting: 'mqtt.limits.max_burst_bytes',
+    changes: 'on reload',
+    standard: 16 * MiB,
+    low: 0,
+    high: ANY,
+  },
+  /**
+   * Milliseconds for which that queue may grow. If it still grows after that, QoS 0 is dropped in the same way.
+   *
+   * Default 10,000: it bounds how old the messages of a client get that is always too slow.
+   */
+  burstMsMax: { setting: 'mqtt.limits.max_burst_ms', changes: 'on reload', standard: 10_000, low: 0, high: DAY_MS },
   /**
    * A client for which more waits, in bytes, and one message more, because it does not read, is disconnected.
    *
@@ -305,7 +337,8 @@ export const SESSION_OPTIONS = {
    */
   maximumQoS: { standard: 2, choices: [0, 1, 2] },
   /**
-   * QoS 1 and 2 messages sent to one client and not yet acknowledged by it.
+   * QoS 1 and 2 messages sent to one client and not yet acknowledged by it. On a slow link fewer are sent at a time,
+   * by the client's measured pace.
    *
    * Default 1,024: at 64 bytes and a round trip of 1 ms that is a million messages per second; it bounds what a
    * reconnect must resend.

@@ -7,6 +7,10 @@ export interface RefusalLog {
   say(fields: { readonly address: string; readonly [field: string]: unknown }, message: string): void;
 }
 
+/** The log message for a connection that is closed because `step` was not complete within the connect timeout. */
+export const connectTimedOut = (step: string): string =>
+  `a client was closed: ${step} was not complete in time. For slow links, raise mqtt.limits.connect_timeout_ms`;
+
 const PREFIX = 'a client was refused: ';
 
 export function refusalLog(log: LimitedLog, { events }: LimitReport): RefusalLog {

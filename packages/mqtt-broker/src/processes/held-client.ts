@@ -46,7 +46,7 @@ export class HeldClient implements TransportReceiver {
     if (this.#unreported >= LEFT_STEP_BYTES && this.#state === 'keeps up') this.#report();
   }
 
-  /** Called for a frame of the server that has no bytes. */
+  /** Called for a frame of the server that has no bytes. Each of them flushes. */
   onOrder(kind: FrameKind, value: number): void {
     this.flush();
     const transport = this.#transport;
@@ -55,7 +55,8 @@ export class HeldClient implements TransportReceiver {
       this.#readOrPause();
     } else if (kind === FrameKind.ended) transport.end();
     else if (kind === FrameKind.closed) transport.destroy();
-    else if (kind === FrameKind.admitted) transport.admitted?.();
+    else if (kind === FrameKind.admitted)
+      transport.admitted?.({ keepAliveSeconds: value & 0xffff, probeSeconds: value >>> 16 });
     else if (kind === FrameKind.leave && transport.leave !== undefined) transport.leave();
     else if (kind === FrameKind.leave) transport.end();
   }

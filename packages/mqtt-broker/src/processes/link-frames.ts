@@ -16,9 +16,11 @@
 //                                                         ones (0), or large ones, counted from 1 on
 //   forget   -                                            `again` refers to nothing that was sent before
 //   leave    -                                            as `ended`, for a client that has nothing more to say
-//   admitted -                                            the client was let in
+//   admitted -                                            the client was accepted: seconds until a probe (upper 16
+//                                                         bits), and its keep alive
 //   gathered so many bytes of a large message have come   -
 //   counted  a frame of the carrier has come              -
+//   flush    -                                            write what has come so far on its own
 //
 // `bytes` reach the receiver in as many parts as they come in. All other bodies are short, and come whole.
 
@@ -38,6 +40,7 @@ export const FrameKind = {
   admitted: 12,
   gathered: 13,
   counted: 14,
+  flush: 15,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

@@ -7,7 +7,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
+import type { ClientTransport, Liveness, PeerAddress, TransportReceiver } from '../transport/transport.js';
 import { ALL_CLIENTS_BYTES_MAX, CLIENT_BYTES_MAX, LEFT_STEP_BYTES, READ_STEP_BYTES } from './flow.js';
 import type { Link } from './link.js';
 import { FrameKind } from './link-frames.js';
@@ -67,8 +67,13 @@ export class LinkedTransport implements ClientTransport {
     for (const chunk of chunks) this.write(chunk);
   }
 
-  admitted(): void {
-    if (this.kind === 'ws' || this.kind === 'wss') this.#send(FrameKind.admitted);
+  admitted({ keepAliveSeconds, probeSeconds }: Liveness): void {
+    if (this.kind === 'ws' || this.kind === 'wss' || probeSeconds > 0)
+      this.#counted.link.sendValue(FrameKind.admitted, this.#number, (probeSeconds << 16) | keepAliveSeconds);
+  }
+
+  endRecord(): void {
+    this.#send(FrameKind.flush);
   }
 
   pause(): void {

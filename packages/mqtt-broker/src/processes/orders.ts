@@ -49,6 +49,6 @@ export interface Opened extends Pick<ClientTransport, 'kind' | 'peer'> {
  * Rises with every change of the frames. A server that was updated on the disk and still runs would start newer
  * listener processes.
  */
-export const FRAMES_VERSION = 1;
+export const FRAMES_VERSION = 2;
 
 export const ALIVE_EVERY_MS = 1000;

@@ -11,9 +11,9 @@ import type { LargeMessages } from '../delivery/large-messages.js';
 import type { MessageListener } from '../delivery/local-message.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
 import type { Outbox } from '../delivery/outbox.js';
-import { isAsked, sendPublish } from '../delivery/send-publish.js';
+import { isAsked, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
 import type { SubscriptionTerms } from '../delivery/session-delivery.js';
-import { type BatchMember, SharedBatch } from '../delivery/shared-batch.js';
+import { SharedBatch } from '../delivery/shared-batch.js';
 import type { CountedTopic } from '../insight/live-topics.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { StoredAt } from '../log/stored-at.js';
@@ -80,7 +80,11 @@ interface Arrival {
 interface WideBatches {
   /** The receivers that `batches` were built for. */
   readonly receivers: readonly Receiver<Session>[];
-  readonly batches: readonly { readonly version: 4 | 5; readonly batch: SharedBatch; readonly members: number }[];
+  readonly batches: readonly {
+    readonly version: 4 | 5;
+    readonly batch: SharedBatch<Outbox>;
+    readonly members: number;
+  }[];
   /** Receivers that get frames of their own. */
   readonly apart: readonly Receiver<Session>[];
 }
@@ -96,9 +100,8 @@ export class Dispatcher {
   readonly #large: LargeMessages;
   readonly #others: WantingBrokers | undefined;
   readonly #changed: ChangedSubscriptions | undefined;
-  /** The payload of the message that goes to many now. */
-  #wideBytes = 0;
-  #wideTopic = '';
+  /** The message that goes to many now. */
+  #wide: OutgoingMessage | undefined;
 
   constructor(deps: {
     readonly index: SessionIndex;
@@ -236,9 +239,8 @@ export class Dispatcher {
   #deliverQoS0(message: OutgoingMessage, terms: SubscriptionTerms & Pick<Receiver<Session>, 'session'>): void {
     const port = terms.session.openPort;
     if (port === undefined) return; // QoS 0 does not wait for anybody
-    if (port.congested && !this.#large.mayFollow(port, message)) {
-      if (!port.isLeaving) this.#stats.drop('congested', { client: terms.session.clientId, topic: message.topicName });
-    } else sendPublish(port, { message, terms }, this.#stats);
+    if (port.congested) sendOrDrop(port, { message, terms }, this.#stats);
+    else sendPublish(port, { message, terms }, this.#stats);
     if (port.congested) this.#large.fill(port, message);
   }
 
@@ -257,12 +259,12 @@ export class Dispatcher {
     }
     for (const { version, batch, members } of batches) {
       const frame = plainFrame(message, version);
-      this.#wideBytes = message.payload.length;
-      this.#wideTopic = message.topicName;
+      this.#wide = message;
       assert(frame.payload === undefined, 'what is gathered for many lies whole in its frame: nothing else is copied');
       batch.append(frame);
-      this.#stats.onDelivered(this.#wideBytes, members);
+      this.#stats.onDelivered(message.payload.length, members);
     }
+    this.#wide = undefined;
     this.#deliverEach(message, apart, undefined);
   }
 
@@ -288,17 +290,33 @@ export class Dispatcher {
       else if (port.version === 5) v5.push(port.outbox);
       else v4.push(port.outbox);
     }
-    const stats = this.#stats;
-    const onDropped = (members: readonly BatchMember[]) => {
-      const named = Math.min(members.length, DROPS_NAMED_MAX);
-      for (let i = 0; i < named; i++) stats.drop('congested', { client: members[i]?.clientId, topic: this.#wideTopic });
-      if (members.length > named) stats.drop('congested', { topic: this.#wideTopic }, members.length - named);
-      stats.onDelivered(this.#wideBytes, -members.length);
-    };
     const batches: WideBatches['batches'][number][] = [];
-    if (v4.length > 0) batches.push({ version: 4, batch: shared(v4, onDropped), members: v4.length });
-    if (v5.length > 0) batches.push({ version: 5, batch: shared(v5, onDropped), members: v5.length });
+    if (v4.length > 0) batches.push(this.#batchOf(v4, 4));
+    if (v5.length > 0) batches.push(this.#batchOf(v5, 5));
     return { receivers, batches, apart };
+  }
+
+  #batchOf(members: readonly Outbox[], version: 4 | 5): WideBatches['batches'][number] {
+    const [first] = members;
+    assert(first, 'a batch has members');
+    const onSkipped = (skipped: readonly Outbox[]) => this.#deferOrDrop(skipped, version);
+    return { version, batch: new SharedBatch(first.turn, { members, onSkipped }), members: members.length };
+  }
+
+  /** Gives the current message to the members that its batch has skipped. */
+  #deferOrDrop(members: readonly Outbox[], version: 4 | 5): void {
+    const message = this.#wide;
+    assert(message, 'a batch skips members while a message is dispatched');
+    const { topicName: topic } = message;
+    const frame = plainFrame(message, version);
+    let dropped = 0;
+    for (const outbox of members) {
+      if (!outbox.congested || outbox.admitsBurst(frame.bytes)) outbox.writeFrame(frame, 0);
+      else if (++dropped <= DROPS_NAMED_MAX)
+        this.#stats.onCongested(outbox.burstRefusal, { client: outbox.clientId, topic });
+    }
+    if (dropped > DROPS_NAMED_MAX) this.#stats.drop('congested', { topic }, dropped - DROPS_NAMED_MAX);
+    this.#stats.onDelivered(message.payload.length, -dropped);
   }
 }
 
@@ -311,13 +329,6 @@ function plainFrame(message: OutgoingMessage, version: 4 | 5): PublishFrame {
 function atQoS0(receiver: Receiver<Session>): Receiver<Session> {
   const { toPublisher } = receiver;
   return { ...receiver, qos: 0, toPublisher: toPublisher && { ...toPublisher, qos: 0 } };
-}
-
-/** Makes the batch of at least one outbox. */
-function shared(members: readonly Outbox[], onDropped: (members: readonly BatchMember[]) => void): SharedBatch {
-  const [first] = members;
-  assert(first, 'a batch has members');
-  return new SharedBatch(first.turn, { members, onDropped });
 }
 
 function isDurable(match: SessionMatch): boolean {

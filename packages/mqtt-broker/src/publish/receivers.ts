@@ -99,7 +99,7 @@ export function fateOf(message: AskedMessage, receiver: Receiver<Session>): Fate
   if (port !== undefined && packetBytes > port.maximumPacketSize) return 'too large';
   if (lowerQoS(message.qos, terms.qos) === 0) {
     if (port === undefined) return 'not kept';
-    return port.congested ? 'slow' : 'got';
+    return port.isLeaving || port.outbox.burstRefusal !== undefined ? 'slow' : 'got';
   }
   if (port === undefined) return session.lifetime === 'durable' ? 'away' : 'not kept';
   if (session.delivery.room > 0) return 'got';

@@ -92,8 +92,11 @@ export class ShareDispatcher {
     // what was given back goes out before anything new
     const busy = backlog.returned.length > 0 || backlog.waiting.length > 0;
     if (message.qos === 0) {
-      if (this.#handOut(backlog, { message, at: undefined }) === 'refused')
-        this.#deps.stats.drop('congested', { client: shareName(group), topic: message.topicName });
+      if (this.#handOut(backlog, { message, at: undefined }) === 'taken') return;
+      if (this.#handOut(backlog, { message, at: undefined, isBurst: true }) === 'taken') return;
+      const dropped = { client: shareName(group), topic: message.topicName };
+      if (group.members.some(({ session }) => session.isConnected)) this.#deps.stats.onCongested(undefined, dropped);
+      else this.#deps.stats.drop('congested', dropped); // no limit is reached: QoS 0 is not stored for offline members
     } else if (busy || this.#handOut(backlog, { message, at: stored }) === 'refused')
       this.#wait(backlog, { message, at: stored });
   }
@@ -151,13 +154,15 @@ export class ShareDispatcher {
   }
 
   #wait(backlog: ShareBacklog, waiting: WaitingMessage): void {
+    const wasCrowded = backlog.waiting.isCrowded;
     if (waiting.at !== undefined) backlog.putOff(waiting.at);
     else if (backlog.waiting.push(waiting, backlog.name) === 'dropped') return;
+    if (!wasCrowded && backlog.waiting.isCrowded) for (const { session } of backlog.group.members) session.hurry?.();
     this.#working.set(backlog.group, backlog);
   }
 
   /** Offers the message to one member after the other, until one takes it. */
-  #handOut(backlog: ShareBacklog, waiting: WaitingMessage): 'taken' | 'refused' {
+  #handOut(backlog: ShareBacklog, waiting: Offered): 'taken' | 'refused' {
     if (this.#state === 'paused') return 'refused';
     const { message } = waiting;
     const tried = new Set<GroupMember>();
@@ -172,16 +177,17 @@ export class ShareDispatcher {
 
   #offer(
     backlog: ShareBacklog,
-    { member, waiting }: { readonly member: SharedSubscription<GroupMember>; readonly waiting: WaitingMessage },
+    { member, waiting }: { readonly member: SharedSubscription<GroupMember>; readonly waiting: Offered },
   ): 'taken' | 'refused' {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = member;
-    const { message, at } = waiting;
+    const { message, at, isBurst = false } = waiting;
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
     const terms: SubscriptionTerms = { qos, retainAsPublished, subscriptionIdentifiers };
     const isAcknowledged = lowerQoS(message.qos, qos) > 0;
     if (isAcknowledged) backlog.assign(at);
     backlog.owner ??= this.#ownerFor(backlog);
-    const outcome = session.take({ owner: backlog.owner, message, terms, at, onDetach: 'return' }, this.#deps.stats);
+    const assignment: Assignment = { owner: backlog.owner, message, terms, at, onDetach: 'return', isBurst };
+    const outcome = session.take(assignment, this.#deps.stats);
     if (isAcknowledged && outcome === 'refused') backlog.settle(at);
     return outcome;
   }
@@ -262,6 +268,8 @@ export class ShareDispatcher {
     return isInTime(message, this.#deps.clock.wallTime(), this.#deps.stats, group);
   }
 }
+
+type Offered = WaitingMessage & Pick<Assignment, 'isBurst'>;
 
 function backlogKey({ group, filter }: { readonly group: string; readonly filter: string }): string {
   return `${group}/${filter}`; // a group holds no slash

@@ -321,8 +321,12 @@ export class Session implements GroupMember {
     const { message, terms } = assignment;
     const port = this.openPort;
     if (port?.mayRead?.(message.topicName) === false) return 'refused'; // another member may read it
-    if (lowerQoS(message.qos, terms.qos) === 0) return sendQoS0(port, assignment, stats);
-    return this.delivery.deliverAssigned(assignment);
+    if (lowerQoS(message.qos, terms.qos) > 0) return this.delivery.deliverAssigned(assignment);
+    return sendQoS0(port, assignment, stats);
+  }
+
+  hurry(): void {
+    this.openPort?.outbox.hurry();
   }
 
   record(): Required<SessionRecord> {

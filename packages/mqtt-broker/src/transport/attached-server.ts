@@ -32,7 +32,6 @@ export interface AttachOptions {
 
 type Deps = Pick<OpenListenerDeps, 'refusals' | 'packetBytes' | 'reached' | 'clock'>;
 
-const TCP_KEEP_ALIVE_MS = 60_000;
 const taken = new WeakMap<WebServer, Set<string>>();
 
 /** Serves MQTT at a path of the server until the function that is returned is called. Errors: INVALID_OPTION. */
@@ -66,7 +65,7 @@ export function attachTo(
   const onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
     const wanted = withoutSlash(pathOf(request));
     if (wanted === asked) {
-      request.socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+      request.socket.setKeepAlive(false); // it would end a connection before the MQTT keep alive does
       take({ request, stream, head }, peerOfSocket(request.socket));
     } else if (!paths.has(wanted) && server.listenerCount('upgrade') === paths.size) {
       const [first] = paths; // nobody else answers, and one of ours does

@@ -10,8 +10,6 @@ import { messageLimits } from './websocket-upgrade.js';
 
 /** Sockets accepted at once beyond what a listener serves wait in the kernel. */
 const BACKLOG = 4096;
-/** After this long without traffic the kernel checks whether a peer still exists. */
-const TCP_KEEP_ALIVE_MS = 60_000;
 
 /**
  * Binds and listens. Errors: ADDRESS_IN_USE; INVALID_OPTION for certificates that do not load and for networks that
@@ -39,7 +37,6 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
         certificates,
         allowHalfOpen,
         timeoutMs: connectTimeoutMs,
-        tcpKeepAliveMs: TCP_KEEP_ALIVE_MS,
         clock,
         refusals,
       }),

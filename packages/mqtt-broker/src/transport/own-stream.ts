@@ -9,8 +9,6 @@ import { peerOfSocket } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import type { ClientTransport, PeerAddress } from './transport.js';
 
-const TCP_KEEP_ALIVE_MS = 60_000;
-
 /**
  * The transport of a stream that an embedding program hands over. The origin of a stream that is no socket is unknown:
  * unless `peer` says `scope: 'loopback'`, it counts as remote, and its client has to prove who it is. Errors:
@@ -20,7 +18,7 @@ export function transportOf(stream: Duplex, peer: Partial<PeerAddress> | undefin
   if (!(stream instanceof Duplex))
     throw new MqttError('INVALID_OPTION', 'acceptStream() takes a Duplex of node:stream, such as a socket');
   if (!(stream instanceof Socket)) return new StreamTransport(stream, 'memory', { ...ELSEWHERE, ...known(peer) });
-  stream.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+  stream.setNoDelay(true).setKeepAlive(false); // it would end a connection before the MQTT keep alive does
   const kind = stream instanceof TLSSocket ? 'tls' : 'tcp';
   return new StreamTransport(stream, kind, { ...peerOfSocket(stream), ...known(peer) });
 }

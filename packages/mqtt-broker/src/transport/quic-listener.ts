@@ -9,31 +9,29 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { SecureContextOptions } from 'node:tls';
 import type { QUICConnection, QUICServer, QUICStream } from '@matrixai/quic';
-import { assert } from '@robustmq/stdx/assert';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { connectTimedOut } from '../limits/refusal-log.js';
 import { MqttError } from '../protocol/errors.js';
+import { closedBecause } from './connection-closed.js';
 import { bindError, type Listener, type OpenListenerDeps } from './listener.js';
 import type { ResolvedListener } from './listener-options.js';
 import { StreamTransport } from './stream-transport.js';
 import { hostOfUrl } from './tcp-listener.js';
 import { TlsCredentials } from './tls-credentials.js';
-import { type PeerAddress, plainAddress, scopeOf } from './transport.js';
+import { type Liveness, type PeerAddress, plainAddress, scopeOf } from './transport.js';
 import { WebStreamDuplex } from './web-stream-duplex.js';
 
 type Quic = typeof import('@matrixai/quic');
 
 /**
- * A connection on which nothing arrives for so long is gone, in milliseconds; answers to KEEP_ALIVE_MS count. Phones
- * sleep for minutes.
+ * The server offers no idle timeout: it is negotiated before CONNECT, and would override the MQTT keep alive. One that
+ * the client offers still applies. [RFC 9000 §10.1]
  */
-const IDLE_TIMEOUT_MS = 300_000;
-/**
- * After this time of silence the client is asked for a sign of life. Otherwise a client whose keep alive is longer than
- * IDLE_TIMEOUT_MS would be closed. Most routers forget a UDP flow that rests for longer. [RFC 9000 §10.1.2]
- */
+const NO_IDLE_TIMEOUT = 0;
+/** Interval of PING frames, which keep the UDP flow in routers and reset the client's idle timer. [RFC 9000 §10.1.2] */
 const KEEP_ALIVE_MS = 30_000;
-assert(KEEP_ALIVE_MS < IDLE_TIMEOUT_MS, 'who answers is not taken for gone');
 /** Bytes a client may send before we take them: what a paused connection holds at most. */
 const RECEIVE_WINDOW_BYTES = 1_048_576;
 
@@ -55,7 +53,7 @@ export async function listenQuic(
       ...pem(credentials.serverOptions),
       applicationProtos: ['mqtt'],
       verifyPeer: false,
-      maxIdleTimeout: IDLE_TIMEOUT_MS,
+      maxIdleTimeout: NO_IDLE_TIMEOUT,
       keepAliveIntervalTime: keepAliveMs,
       initialMaxData: RECEIVE_WINDOW_BYTES,
       initialMaxStreamDataBidiRemote: RECEIVE_WINDOW_BYTES,
@@ -111,12 +109,15 @@ class QuicClients {
 
   take(connection: QUICConnection): void {
     const { events } = this.#quic;
-    const { clock, sockets, connectTimeoutMs } = this.#deps;
+    const { clock, sockets, connectTimeoutMs, refusals } = this.#deps;
     const address = plainAddress(connection.remoteHost);
     const peer: PeerAddress = { address, port: connection.remotePort, scope: scopeOf(address) };
     const client = { destroy: () => void hangUp(connection) };
     if (sockets.enter(client, peer.address) === 'full') return;
-    const deadline = clock.setTimer(connectTimeoutMs, client.destroy);
+    const deadline = clock.setTimer(connectTimeoutMs, () => {
+      refusals.say({ address }, connectTimedOut('its CONNECT'));
+      client.destroy();
+    });
     connection.addEventListener(events.EventQUICConnectionStopped.name, () => {
       deadline.cancel();
       sockets.leave(client);
@@ -143,7 +144,39 @@ class QuicClients {
   ): void {
     const duplex = new WebStreamDuplex(stream);
     duplex.once('close', () => void hangUp(connection));
-    this.#deps.accept(new StreamTransport(duplex, 'quic', peer));
+    this.#deps.accept(new QuicTransport(duplex, peer, { connection, clock: this.#deps.clock }));
+  }
+}
+
+/** Probes by counting packets: a peer that exists acknowledges the PING frames of the server. */
+class QuicTransport extends StreamTransport {
+  readonly #duplex: WebStreamDuplex;
+  readonly #connection: QUICConnection;
+  readonly #clock: Clock;
+  #timer: Timer | undefined;
+
+  constructor(duplex: WebStreamDuplex, peer: PeerAddress, deps: { connection: QUICConnection; clock: Clock }) {
+    super(duplex, 'quic', peer);
+    this.#duplex = duplex;
+    this.#connection = deps.connection;
+    this.#clock = deps.clock;
+    duplex.once('close', () => this.#timer?.cancel());
+  }
+
+  override admitted({ probeSeconds }: Liveness): void {
+    if (probeSeconds > 0 && !this.#duplex.destroyed) this.#probe(Math.max(probeSeconds * 1000, 2 * KEEP_ALIVE_MS));
+  }
+
+  #probe(intervalMs: number): void {
+    const before = this.#packetsReceived;
+    this.#timer = this.#clock.setTimer(intervalMs, () => {
+      if (this.#packetsReceived > before) this.#probe(intervalMs);
+      else this.#duplex.destroy(closedBecause('no response within mqtt.limits.idle_probe_seconds'));
+    });
+  }
+
+  get #packetsReceived(): number {
+    return Reflect.get(this.#connection, 'conn').stats().recv; // the connection of quiche, which the types leave out
   }
 }
 

@@ -18,7 +18,6 @@ it('knows whom a socket speaks for, also when an older one with its port closes 
     certificates: 'ignored',
     allowHalfOpen: 'no',
     timeoutMs: 1000,
-    tcpKeepAliveMs: 1000,
     clock,
     refusals: new LimitedLog(clock, nullLogger),
   });
@@ -27,7 +26,6 @@ it('knows whom a socket speaks for, also when an older one with its port closes 
       remoteAddress: '192.0.2.1',
       remotePort: 5,
       setNoDelay: () => socket,
-      setKeepAlive: () => socket,
     });
     const passed = once(behind, 'connection');
     acceptor.server.emit('connection', socket);

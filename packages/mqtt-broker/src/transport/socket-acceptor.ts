@@ -28,7 +28,6 @@ export interface SocketAcceptorOptions {
   readonly certificates: 'ignored' | 'trusted';
   /** Time limit from the accepted socket to a whole header, in milliseconds. */
   readonly timeoutMs: number;
-  readonly tcpKeepAliveMs: number;
   readonly clock: Clock;
   readonly refusals: RefusalLog;
 }
@@ -49,7 +48,7 @@ export class SocketAcceptor {
     assert(!behind.listening, 'clients come to a server through its acceptor, which counts them');
     this.#behind = behind;
     this.#options = options;
-    const { tcpKeepAliveMs, sockets, trusted } = options;
+    const { sockets, trusted } = options;
     let inherits = false;
     behind.emit('listening'); // a server of HTTP begins to time requests then
     const allowHalfOpen = options.allowHalfOpen === 'yes';
@@ -64,14 +63,13 @@ export class SocketAcceptor {
       if (trusted.has(address)) this.#readHeader(socket);
       else this.#behind.emit('connection', socket);
     };
-    const keeping = { noDelay: true, keepAlive: true, keepAliveInitialDelay: tcpKeepAliveMs };
-    this.second = createServer({ allowHalfOpen, ...keeping }, take);
+    this.second = createServer({ allowHalfOpen, noDelay: true }, take);
     this.server = createServer({ allowHalfOpen }, (socket) => {
-      if (!inherits) socket.setNoDelay(true).setKeepAlive(true, tcpKeepAliveMs);
+      if (!inherits) socket.setNoDelay(true);
       take(socket);
     });
     this.server.on('listening', () => {
-      inherits = setForAll(this.server, tcpKeepAliveMs);
+      inherits = setForAll(this.server);
       acceptQuickly(this.server);
     });
   }
@@ -92,7 +90,9 @@ export class SocketAcceptor {
   #readHeader(socket: Socket): void {
     const { clock, timeoutMs } = this.#options;
     let read: Buffer = Buffer.alloc(0);
-    const timer = clock.setTimer(timeoutMs, () => this.#refuse(socket, 'it did not come in time'));
+    const timer = clock.setTimer(timeoutMs, () =>
+      this.#refuse(socket, 'it did not come in time (mqtt.limits.connect_timeout_ms)'),
+    );
     const onReadable = (): void => {
       for (let chunk = take(socket); chunk !== undefined; chunk = take(socket)) {
         read = read.length === 0 ? chunk : Buffer.concat([read, chunk]);
@@ -156,15 +156,11 @@ export function peerBehind(proxy: PeerAddress, source: Source | 'local' | 'unkno
  * so they cost no system calls for each client. Returns whether it is so here. Node has the calls for sockets only, and
  * an equal handle behind both.
  */
-function setForAll(server: Server, tcpKeepAliveMs: number): boolean {
-  assert(tcpKeepAliveMs % 1000 === 0, 'the kernel counts the time of keep alives in seconds');
+function setForAll(server: Server): boolean {
   const handle: unknown = Reflect.get(server, '_handle');
   if (process.platform !== 'linux' || typeof handle !== 'object' || handle === null) return false;
-  const set = (name: string, ...args: unknown[]) => {
-    const method: unknown = Reflect.get(handle, name);
-    return typeof method === 'function' && method.apply(handle, args) === 0;
-  };
-  return set('setNoDelay', true) && set('setKeepAlive', true, tcpKeepAliveMs / 1000);
+  const setNoDelay: unknown = Reflect.get(handle, 'setNoDelay');
+  return typeof setNoDelay === 'function' && setNoDelay.call(handle, true) === 0;
 }
 
 function take(socket: Socket): Buffer | undefined {

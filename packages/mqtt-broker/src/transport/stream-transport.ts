@@ -1,6 +1,7 @@
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
-import type { ClientTransport, PeerAddress, TransportReceiver } from './transport.js';
+import type { ClientTransport, Liveness, PeerAddress, TransportReceiver } from './transport.js';
 
 const NOTHING = Buffer.alloc(0);
 
@@ -42,6 +43,10 @@ export class StreamTransport implements ClientTransport {
     socket.allowHalfOpen = true;
     socket.on('data', onData).on('end', onEnd).on('drain', onDrain).on('error', onError).on('close', onClose);
     if (socket.closed) onClose.call(socket); // it does not say so again to who listens now
+  }
+
+  admitted({ probeSeconds }: Liveness): void {
+    startProbing(this.#socket, probeSeconds);
   }
 
   write(bytes: Buffer): void {
@@ -93,6 +98,11 @@ export class StreamTransport implements ClientTransport {
   }
 }
 
+/** Turns TCP keepalive on, if the stream is a socket and `seconds` is not 0. */
+export function startProbing(stream: Duplex, seconds: number): void {
+  if (seconds > 0 && stream instanceof Socket) stream.setKeepAlive(true, seconds * 1000);
+}
+
 const transportOf = Symbol('transport');
 
 interface BoundSocket extends Duplex {
@@ -113,7 +123,7 @@ function onDrain(this: BoundSocket): void {
 
 function onError(this: BoundSocket, error: Error): void {
   const transport = this[transportOf];
-  if (transport) transport.failure = error.message;
+  if (transport) transport.failure = error.message || error.name; // errors of QUIC have no message
 }
 
 function onClose(this: BoundSocket): void {
@@ -132,7 +142,7 @@ function onClose(this: BoundSocket): void {
  */
 export function unsentBytesOf(socket: Duplex): number {
   const handle: unknown = Reflect.get(socket, '_handle');
-  const queued: unknown =
-    typeof handle === 'object' && handle !== null ? Reflect.get(handle, 'writeQueueSize') : undefined;
+  // The handle of TLS reports its encrypted buffer, which changes only when a write ends. Its parent is that of TCP.
+  const queued: unknown = Object(Object(handle)._parent ?? handle).writeQueueSize;
   return socket.writableLength + (typeof queued === 'number' ? queued : 0);
 }

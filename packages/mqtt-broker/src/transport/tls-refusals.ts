@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { RefusalLog } from '../limits/refusal-log.js';
+import { connectTimedOut, type RefusalLog } from '../limits/refusal-log.js';
 import { pskFailureOf } from './pre-shared-keys.js';
 import type { PeerAddress } from './transport.js';
 
@@ -82,5 +82,5 @@ const FAILURES: Readonly<Record<string, string>> = {
   ERR_SSL_UNSUPPORTED_PROTOCOL: 'a client was refused: it speaks only versions of TLS that are older than min_version',
   ERR_SSL_NO_SHARED_CIPHER:
     'a client was refused: it has no cipher in common with this server and the kind of its private key',
-  ERR_TLS_HANDSHAKE_TIMEOUT: 'a client was closed: it did not end the TLS handshake in time',
+  ERR_TLS_HANDSHAKE_TIMEOUT: connectTimedOut('its TLS handshake'),
 };

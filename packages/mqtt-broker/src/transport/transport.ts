@@ -58,6 +58,14 @@ export interface TransportReceiver {
  */
 export const REUSED_BYTES_MAX = 8192;
 
+/** How a dead client is detected. A transport has no timeout of its own for a client that was accepted. */
+export interface Liveness {
+  /** The negotiated MQTT keep alive. */
+  readonly keepAliveSeconds: number;
+  /** The transport probes the peer after this much silence, and closes if it does not respond; 0: it never does. */
+  readonly probeSeconds: number;
+}
+
 export interface ClientTransport {
   /** `memory` for every carrier of the embedding program that is no socket. */
   readonly kind: 'tcp' | 'tls' | 'ws' | 'wss' | 'quic' | 'memory';
@@ -73,8 +81,10 @@ export interface ClientTransport {
   /** Writes in one system call where the carrier can. The buffers do not change while any of pendingBytes are left. */
   write(bytes: Buffer): void;
   writeAll(chunks: readonly Buffer[]): void;
+  /** For a carrier that joins writes: what follows is not to share a TLS record with what was written. */
+  endRecord?(): void;
   /** The client was let in: what it sends may be large from now on. */
-  admitted?(): void;
+  admitted?(liveness: Liveness): void;
   /** Stops and restarts onBytes. */
   pause(): void;
   resume(): void;

@@ -1,6 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
+import { connectTimedOut } from '../limits/refusal-log.js';
 import { foreignProtocolOf } from '../protocol/foreign-protocol.js';
 import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener.js';
 import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';
@@ -43,6 +44,8 @@ export async function listenWebSocket(options: WebSocketListenerOptions, accept:
   server.on('clientError', (error: RequestError, socket: Socket) => {
     const why = error.rawPacket && mistakeIn(error.rawPacket);
     if (why !== undefined) refusals.say({ address: peerOf(socket).address }, `a client was refused: ${why}`);
+    if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT')
+      refusals.say({ address: peerOf(socket).address }, connectTimedOut('its WebSocket request'));
     const status = STATUS_OF_ERROR[error.code ?? ''] ?? '400 Bad Request';
     if (socket.writable) socket.write(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
     socket.destroy();

@@ -7,7 +7,7 @@ import type { TransportReceiver } from './transport.js';
 import { WebSocketTransport } from './websocket-transport.js';
 
 /** A client whose frames are those that the test emits. */
-function openTransport() {
+function openTransport({ mayBeProxied } = { mayBeProxied: true }) {
   const answers: string[] = [];
   const frames = { read: 0 };
   const clock = new ManualClock();
@@ -21,6 +21,7 @@ function openTransport() {
   const transport = new WebSocketTransport(socket as unknown as WebSocket, {
     kind: 'ws',
     peer: { address: '127.0.0.1', port: 1, scope: 'loopback' },
+    mayBeProxied,
     stream: new PassThrough(),
     clock,
     strangerBytesMax: 1000,
@@ -59,7 +60,7 @@ it('A client that is sent nothing hears of the broker before a proxy closes its 
   const { socket, transport, clock, pings } = openTransport();
   await clock.advance(60_000);
   expect(pings).toEqual([]); // nobody has let it in
-  transport.admitted();
+  transport.admitted({ keepAliveSeconds: 1200, probeSeconds: 0 });
   await clock.advance(60_000);
   expect(pings).toEqual([85_000, 110_000]);
   transport.write(Buffer.alloc(1));
@@ -70,4 +71,14 @@ it('A client that is sent nothing hears of the broker before a proxy closes its 
   expect(pings).toHaveLength(3); // it does not read
   socket.emit('close', 1000);
   expect(clock.pendingTimers).toBe(0);
+});
+
+it.each([
+  [600, 2],
+  [1200, 0],
+])('A direct client with a keep alive of %d s gets %d pings in a minute', (keepAliveSeconds, count) => {
+  const { transport, clock, pings } = openTransport({ mayBeProxied: false });
+  transport.admitted({ keepAliveSeconds, probeSeconds: 0 });
+  clock.advance(60_000);
+  expect(pings).toHaveLength(count);
 });

@@ -13,8 +13,8 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { WebSocket } from 'ws';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
-import { unsentBytesOf } from './stream-transport.js';
-import type { ClientTransport, PeerAddress, TransportReceiver } from './transport.js';
+import { startProbing, unsentBytesOf } from './stream-transport.js';
+import type { ClientTransport, Liveness, PeerAddress, TransportReceiver } from './transport.js';
 
 const NORMAL_CLOSURE = 1000;
 const UNSUPPORTED_DATA = 1003;
@@ -29,10 +29,17 @@ const PONG_PENDING_BYTES_MAX = 256 * 1024;
 const LOOK_EVERY_MS = 25_000;
 const PROXY_SILENCE_MS_MAX = 60_000;
 assert(2 * LOOK_EVERY_MS < PROXY_SILENCE_MS_MAX, 'the broker pings each client before a proxy closes its connection');
+/**
+ * Linux closes a connection whose data is unacknowledged for 15 minutes (tcp_retries2). With a longer keep alive than
+ * this, a ping to a sleeping client would end the connection before MQTT does.
+ */
+const PINGED_KEEP_ALIVE_SECONDS_MAX = 600;
 
 export interface WebSocketCarrier {
   readonly kind: 'ws' | 'wss';
   readonly peer: PeerAddress;
+  /** Whether the request has the headers of a proxy, or comes from this machine. */
+  readonly mayBeProxied: boolean;
   /** The stream that carries the frames. */
   readonly stream: Duplex;
   readonly clock: Clock;
@@ -123,10 +130,11 @@ export class WebSocketTransport implements ClientTransport {
     });
   }
 
-  admitted(): void {
+  admitted({ keepAliveSeconds, probeSeconds }: Liveness): void {
     this.#stopCounting();
     this.#carrier.stream.on('data', this.#gather);
-    this.#lookLater();
+    startProbing(this.#carrier.stream, probeSeconds);
+    if (this.#carrier.mayBeProxied || keepAliveSeconds <= PINGED_KEEP_ALIVE_SECONDS_MAX) this.#lookLater();
   }
 
   write(bytes: Buffer): void {

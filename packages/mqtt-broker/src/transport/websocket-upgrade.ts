@@ -101,7 +101,9 @@ export function upgradesTo(
       refuse(stream, refusal);
       return;
     }
-    const carrier = { kind: isTls ? 'wss' : 'ws', peer, stream, clock, strangerBytesMax, onTooLarge } as const;
+    const mayBeProxied = client !== from || from.scope === 'loopback';
+    const kind = isTls ? 'wss' : 'ws';
+    const carrier = { kind, peer, mayBeProxied, stream, clock, strangerBytesMax, onTooLarge } as const;
     sockets.handleUpgrade(request, stream, head, (socket) => accept(new WebSocketTransport(socket, carrier)));
   };
 }

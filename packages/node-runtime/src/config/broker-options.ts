@@ -100,6 +100,13 @@ export const BROKER_OPTIONS = {
       sentence:
         'Keep alive for clients of MQTT 5 that ask for a longer one or for none, in seconds; 0 leaves it to them.',
     },
+    idle_probe_seconds: {
+      standard: 3600,
+      low: 0,
+      high: 32767,
+      sentence:
+        'Seconds of silence after which the server probes a client with keep alive 0, and disconnects it if its machine does not respond; 0 never probes. Clients with a keep alive are not probed.',
+    },
     max_outbound_topic_aliases: {
       standard: 32,
       low: 0,
@@ -112,6 +119,20 @@ export const BROKER_OPTIONS = {
       high: 3600000,
       sentence: 'Milliseconds a new connection has until its CONNECT is complete.',
     },
+    max_burst_bytes: {
+      standard: 16777216,
+      low: 0,
+      high: 9007199254740991,
+      sentence:
+        'Bytes of QoS 0 messages queued for one client whose socket is full, within max_node_queued_bytes. Beyond it they are dropped and counted until the client has caught up.',
+    },
+    max_burst_ms: {
+      standard: 10000,
+      low: 0,
+      high: 86400000,
+      sentence:
+        'Milliseconds for which that queue may grow. If it still grows after that, QoS 0 is dropped in the same way.',
+    },
     max_unread_bytes: {
       standard: 75497472,
       low: 1024,
@@ -123,7 +144,8 @@ export const BROKER_OPTIONS = {
       standard: 1024,
       low: 1,
       high: 65535,
-      sentence: 'QoS 1 and 2 messages sent to one client and not yet acknowledged by it.',
+      sentence:
+        "QoS 1 and 2 messages sent to one client and not yet acknowledged by it. On a slow link fewer are sent at a time, by the client's measured pace.",
     },
     max_queued_messages: {
       standard: 10000,

@@ -1,0 +1,26 @@
+import type { ClientIdentity } from '../access/authorizer.js';
+import { connectTimedOut } from '../limits/refusal-log.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import type { ConnectionDeps } from './connection-deps.js';
+
+const TIMEOUTS = {
+  'awaiting-connect': { reason: ReasonCode.keepAliveTimeout, cause: 'CONNECT did not arrive in time' },
+  authenticating: { reason: ReasonCode.notAuthorized, cause: 'the authentication took too long' },
+  connecting: { reason: ReasonCode.serverUnavailable, cause: 'the admission of the client took too long' },
+} as const;
+
+/** The phases of a connection before CONNACK. */
+export type LoginPhase = keyof typeof TIMEOUTS;
+
+/** Logs that a phase has timed out, and returns the reason for closing the connection. */
+export function reportLoginTimeout(
+  phase: LoginPhase,
+  { clientId, peer: { address }, isTurnedAway }: ClientIdentity & { readonly isTurnedAway: boolean },
+  { refusals, limits }: Pick<ConnectionDeps, 'refusals' | 'limits'>,
+): { readonly reason: ReasonCode; readonly cause: string } {
+  const timeout = TIMEOUTS[phase];
+  if (isTurnedAway) return timeout; // the limit on connections is logged, and sets a shorter timeout
+  if (phase === 'awaiting-connect') refusals.say({ address }, connectTimedOut('its CONNECT'));
+  else refusals.say({ clientId, address, limitMs: limits.admissionTimeoutMs }, `a client was closed: ${timeout.cause}`);
+  return timeout;
+}

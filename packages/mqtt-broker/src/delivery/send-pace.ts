@@ -1,0 +1,185 @@
+// Bounds the unacknowledged bytes towards one client by the rate at which it acknowledges them.
+//
+// Buffers of kernels and proxies take megabytes, and a PINGRESP cannot overtake what is in them. Only acknowledgements
+// tell what has arrived. So the limit follows the measured time from sending a message to its acknowledgement, and
+// keeps that time near a target well within the keep alive.
+//
+//   - One message is always admitted, whatever its size.
+//   - The limit at most doubles in a round trip: a shaped link passes a first burst faster than it can sustain.
+//   - A client that acknowledges in batches looks like a slow link, until it has been silent for longer than the
+//     slowest link needs. Then the limit is lifted for this connection, and only the count in send-window.ts applies.
+//   - The clock is read twice in a round trip at most, and not at all while little is in flight.
+
+import { KiB } from '@robustmq/stdx/byte-size';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+
+/** The slowest link that is told from a client that withholds its acknowledgements: 10 kbit/s, and its round trip. */
+const SLOWEST_BYTES_PER_MS = 1.25;
+const SLOWEST_ROUND_TRIP_MS = 1500;
+/** Less than the second for which publishers wait for a full queue (limits/backlog.ts). */
+const HURRIED_MS = 600;
+const INITIAL_BYTES_MAX = 32 * KiB;
+/** Client libraries commonly wait ten seconds for a response, whatever their keep alive. */
+const PREFERRED_TARGET_MS = 5000;
+const TARGET_MS_MIN = 1000;
+/** The limit oscillates between these multiples of what the link carries in the target time. */
+const SHRINK_TO = 0.75;
+const GROW_TO = 1.25;
+
+export interface SendPaceOptions {
+  readonly clock: Clock;
+  /** Above 0. */
+  readonly keepAliveMs: number;
+  /** What the connection has sent before the first paced message, and in how much time. */
+  readonly earlier: { readonly bytes: number; readonly ms: number };
+  /** Called when the limit is lifted. */
+  readonly onLifted: () => void;
+}
+
+/** A measurement: ends when the client has acknowledged up to the position `end`. */
+interface Sample {
+  readonly startMs: number;
+  readonly bytes: number;
+  readonly end: number;
+  /** Whether the limit kept a message back: only then is there a reason to raise it. */
+  readonly isLimited: boolean;
+}
+
+const NO_POSITIONS = new Float64Array(0);
+
+export class SendPace {
+  readonly #options: SendPaceOptions;
+  readonly #initialBytes: number;
+  readonly #targetMsMax: number;
+  #targetMs: number;
+  #limit: number;
+  /** Positions in the sequence of all paced bytes. An acknowledgement proves that all before it has arrived. */
+  #sent = 0;
+  #acknowledged = 0;
+  /** By packet id, the position at which its PUBLISH ends. */
+  #ends = NO_POSITIONS;
+  #firstBytes = 0;
+  #sample: Sample | undefined;
+  /** Consecutive samples above the target. */
+  #lateSamples = 0;
+  #isMeasured = false;
+  #isBlocked = false;
+  #isHurried = false;
+  #silence: Timer | undefined;
+
+  constructor(options: SendPaceOptions) {
+    this.#options = options;
+    this.#targetMsMax = Math.max(TARGET_MS_MIN, options.keepAliveMs / 4);
+    this.#targetMs = Math.min(PREFERRED_TARGET_MS, this.#targetMsMax);
+    this.#initialBytes = Math.min(INITIAL_BYTES_MAX, this.#targetMsMax * SLOWEST_BYTES_PER_MS);
+    this.#limit = this.#initialBytes;
+  }
+
+  /** True between the first message and the second. */
+  get hasSentOne(): boolean {
+    return this.#sent > 0 && this.#sent === this.#firstBytes;
+  }
+
+  /** Whether a message of this size may be sent now. If not, ask again after acknowledged() or `onLifted`. */
+  admits(bytes: number): boolean {
+    const inflight = this.#sent - this.#acknowledged;
+    this.#isBlocked = inflight > 0 && inflight + bytes > this.#limit;
+    if (!this.#isBlocked) return true;
+    if (this.#sample?.isLimited !== true) this.#startSample();
+    if (this.#silence === undefined) this.#watchSilence();
+    return false;
+  }
+
+  sent(packetId: number, bytes: number): void {
+    if (this.#sent === 0) this.#firstBytes = bytes;
+    this.#sent += bytes;
+    if (packetId >= this.#ends.length) this.#growEnds(packetId);
+    this.#ends[packetId] = this.#sent;
+    if (this.#sample === undefined && this.#sent - this.#acknowledged > this.#initialBytes) this.#startSample();
+  }
+
+  /** PUBACK or PUBREC has arrived. */
+  acknowledged(packetId: number): void {
+    const end = this.#ends[packetId] ?? 0;
+    if (end <= this.#acknowledged) return;
+    this.#acknowledged = end;
+    const sample = this.#sample;
+    if (sample === undefined || end < sample.end) return;
+    this.#sample = undefined;
+    if (this.#limit !== Number.POSITIVE_INFINITY) this.#adapt(sample, this.#options.clock.now() - sample.startMs);
+  }
+
+  /** Messages for this client are about to be dropped: one that has acknowledged nothing is not waited for as long. */
+  hurry(): void {
+    if (this.#isHurried || this.#acknowledged > 0 || !this.#isBlocked) return;
+    this.#isHurried = true;
+    this.#silence?.cancel();
+    this.#watchSilence();
+  }
+
+  close(): void {
+    this.#isBlocked = false;
+    this.#silence?.cancel();
+  }
+
+  #growEnds(packetId: number): void {
+    const ends = new Float64Array(Math.min(0x1_0000, Math.max(8, 2 * packetId)));
+    ends.set(this.#ends);
+    this.#ends = ends;
+  }
+
+  #startSample(): void {
+    const end = this.#sent;
+    const startMs = this.#options.clock.now();
+    this.#sample = { startMs, end, bytes: end - this.#acknowledged, isLimited: this.#isBlocked };
+  }
+
+  #adapt({ bytes, isLimited }: Sample, tookMs: number): void {
+    this.#isMeasured ||= isLimited;
+    this.#lateSamples = tookMs > this.#targetMs ? this.#lateSamples + 1 : 0;
+    // Late again although the limit was lowered: the delay is a long round trip or a timer of the client, and no queue.
+    if (this.#lateSamples >= 2) this.#targetMs = Math.min(this.#targetMsMax, 2 * tookMs);
+    const bytesInTarget = (bytes * this.#targetMs) / tookMs;
+    if (tookMs <= this.#targetMs) {
+      const raised = Math.min(2 * Math.max(bytes, this.#limit), GROW_TO * bytesInTarget);
+      if (isLimited) this.#limit = Math.max(this.#limit, raised);
+    } else if (this.#lateSamples >= 3 && tookMs > bytes / SLOWEST_BYTES_PER_MS + SLOWEST_ROUND_TRIP_MS)
+      this.#limit = Number.POSITIVE_INFINITY;
+    else this.#limit = Math.min(this.#limit, SHRINK_TO * bytesInTarget);
+  }
+
+  /** For how long a client on the slowest link may acknowledge nothing; the more it has shown, the longer. */
+  #silenceTimeoutMs(): number {
+    const { keepAliveMs, earlier } = this.#options;
+    // Clients wait one keep alive before they ping, and one for the response.
+    const transferMs = (bytes: number) => Math.min(2 * keepAliveMs, bytes / SLOWEST_BYTES_PER_MS);
+    if (this.#acknowledged > 0) {
+      const outageMs = this.#isMeasured ? keepAliveMs : this.#targetMsMax;
+      return transferMs(this.#sent - this.#acknowledged) + SLOWEST_ROUND_TRIP_MS + outageMs;
+    }
+    if (this.#isHurried) return HURRIED_MS;
+    const earlierMs = Math.min(this.#targetMsMax, Math.max(0, earlier.bytes / SLOWEST_BYTES_PER_MS - earlier.ms));
+    return earlierMs + transferMs(this.#firstBytes) + SLOWEST_ROUND_TRIP_MS;
+  }
+
+  #watchSilence(): void {
+    const { clock } = this.#options;
+    const acknowledged = this.#acknowledged;
+    const timer = clock.setTimer(this.#silenceTimeoutMs(), () =>
+      // After a stall of the event loop, timers fire before the sockets are read.
+      clock.setImmediate(() => {
+        if (this.#silence !== timer) return;
+        this.#silence = undefined;
+        if (!this.#isBlocked) return;
+        if (this.#acknowledged > acknowledged) this.#watchSilence();
+        else this.#lift();
+      }),
+    );
+    this.#silence = timer;
+  }
+
+  #lift(): void {
+    this.#limit = Number.POSITIVE_INFINITY;
+    this.#options.onLifted();
+  }
+}
