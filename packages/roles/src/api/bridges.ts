@@ -3,6 +3,10 @@
 import * as z from 'zod';
 import { missing } from './fields.js';
 
+export const BridgeName = z.strictObject({
+  name: z.string().max(256).describe('As in the configuration: `[bridges.NAME]`.'),
+});
+
 export const BridgeRow = z.object({
   name: z.string().describe('As in the configuration: `[bridges.NAME]`.'),
   node: z.number().describe('The node that has the bridge now.'),

@@ -19,7 +19,7 @@ export {
   User,
   Users,
 } from './access.js';
-export { BridgeRow, Bridges, OrphanedQueue } from './bridges.js';
+export { BridgeName, BridgeRow, Bridges, OrphanedQueue } from './bridges.js';
 export {
   Client,
   ClientQuery,

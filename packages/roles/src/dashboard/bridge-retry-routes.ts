@@ -1,20 +1,17 @@
 // POST /bridge/retry and POST /bridge/resend.
 
-import * as z from 'zod';
-import { Done } from '../api/index.js';
+import { BridgeName, Done } from '../api/index.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
 import type { Cluster } from './cluster.js';
 import type { Answer, Input } from './questions.js';
 import { plural } from './words.js';
 
-const input = z.strictObject({ name: z.string().max(256).describe('As in the configuration: `[bridges.NAME]`.') });
-
 export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
   return [
     route({
       ...{ method: 'POST', path: '/bridge/retry', role: 'operate', about: 'Has a waiting bridge retry at once' },
-      ...{ input, output: Done },
+      ...{ input: BridgeName, output: Done },
       changes: ({ name }) => `had the bridge ${name} retry`,
       answer: async ({ name }) => {
         await askOwner(cluster, { name, resend: false });
@@ -23,7 +20,7 @@ export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
     }),
     route({
       ...{ method: 'POST', path: '/bridge/resend', role: 'operate', about: 'Resends the dead letters of a bridge' },
-      ...{ input, output: Done },
+      ...{ input: BridgeName, output: Done },
       changes: ({ name }) => `resent the dead letters of the bridge ${name}`,
       answer: async ({ name }) => {
         const { letters = 0, unrouted = 0, hasMore } = await askOwner(cluster, { name, resend: true });
