@@ -26,7 +26,7 @@ const stream = (...streams: string[]): BrokerOptions => ({ engine: { streams } }
 
 describe('An ambiguous access rule', () => {
   it.each([
-    ['deny publish plant/door user=guest', /contains a space; .* write "plant\/door user=guest"/],
+    ['deny publish plant/door user=guest', /contains a space; .* inside the entry: "plant\/door user=guest"/],
     ['deny publish guest plant/#', /contains a space/],
     ['deny publish plant/door, plant/gate', /a comma/],
     ['deny publish plant/door;plant/gate', /semicolon/],

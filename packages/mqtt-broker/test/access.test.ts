@@ -215,7 +215,7 @@ describe('A token (attack 37)', () => {
       const jwt = await open({ keyFile: await newFile('key', content), algorithms: [algorithm] });
       return (await jwt.authenticate(credentials({ password }))).kind;
     };
-    for (const saved of [`${secret}\r\n`, `\ufeff${secret}`, Buffer.from(`\ufeff${secret}\r\n`, 'utf16le')]) {
+    for (const saved of [`${secret} \r\n`, `\ufeff${secret}`, Buffer.from(`\ufeff${secret}\r\n`, 'utf16le')]) {
       expect(await check(saved, 'HS256', await signed(secret))).toBe('accepted');
       expect(await check(saved, 'HS256', await signed(`${secret}x`))).toBe('refused');
     }

@@ -61,6 +61,7 @@ it('A point between thousands gets a warning', () => {
   expect(load('[mqtt.limits]\nmax_connections = 10.000').warnings).toEqual([
     expect.stringMatching(/:2: mqtt.limits.max_connections = 10.000 means 10. Write 10000/),
   ]);
+  expect(printConfig(load('mqtt.limits.max_connections = 10.000'))).toMatch(/^# warning: .* means 10\./);
   expect(load('[mqtt.limits]\nmax_connections = 10 # not = 10.000').warnings).toEqual([]);
 });
 
@@ -77,6 +78,7 @@ it('A variable that ends with PORT gets a warning, unless Kubernetes has set it'
 it.each([
   ['[log]\n\u00a0level = "warn"', /:2:1: not TOML: the line contains a no-break space \(U\+00A0\)/],
   ['[log]\nlevel =\u200b"warn"', /an invisible character \(U\+200B\)/],
+  ['```toml\n[log]\n```', /:1:1: not TOML: this is the code fence of Markdown/],
   ['[mqtt.listeners.tls]\nmin_version = 1.3', /min_version must be text in quotes: write "1.3"/],
   ['[bridges.a]\npassword = 1234', /password must be text: put it in quotes/],
 ])('The cause is named for %j', (toml, message) => {

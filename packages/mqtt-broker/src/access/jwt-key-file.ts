@@ -20,12 +20,13 @@ export async function readKeyFile(file: string, algorithms: readonly string[]): 
   const text = textOf(bytes);
   const symmetric = algorithms.filter((one) => one.startsWith('HS'));
   if (!isPem && symmetric.length === algorithms.length) {
-    // A secret is text as an editor saved it, or raw bytes. Only the issuer knows which, so both are tried.
+    // A secret is text as an editor saved it, or raw bytes. Only the issuer knows which, so each is tried.
     const raw = bytes.at(-1) === 0x0a ? bytes.subarray(0, -1) : bytes;
     const secret = text === undefined ? raw : Buffer.from(text.replace(/[\r\n]+$/, ''));
     if (secret.length < SECRET_BYTES_MIN)
       throw invalid(`has ${secret.length} bytes: a secret has at least ${SECRET_BYTES_MIN}`);
-    return (secret.equals(raw) ? [secret] : [secret, raw]).map((key) => async () => key);
+    const readings = [secret, Buffer.from(text?.trim() ?? ''), raw].filter(({ length }) => length >= SECRET_BYTES_MIN);
+    return readings.filter((key, at) => at === 0 || !key.equals(secret)).map((key) => async () => key);
   }
   const isJson = !isPem && text?.trimStart().startsWith('{') === true;
   if (!isPem && !isJson)

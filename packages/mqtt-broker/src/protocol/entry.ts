@@ -170,7 +170,7 @@ export class EntryTokens {
     if (this.#quotedAtStart(text) === text) return unquote(text);
     const mistake = mistakeIn(text, mistakes);
     if (mistake === undefined) return text;
-    const literally = `If exactly this topic is meant, write ${inQuotes(text, this.#advised)}`;
+    const literally = `If exactly this topic is meant, quote it inside the entry: ${inQuotes(text, this.#advised)}`;
     if (PLAIN_QUOTED.exec(text)?.[0] === text)
       this.suspect(`the quotes are part of the topic. Write ${quoteTopic(unquote(text))} for the topic without them`);
     else this.suspect(`the topic ${JSON.stringify(text)} contains ${mistake}. ${literally}`);

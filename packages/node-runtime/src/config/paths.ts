@@ -6,10 +6,10 @@ import { homedir } from 'node:os';
 import type { Assignment, Warn } from './assignment.js';
 import { settingAt } from './setting-tree.js';
 
-const PATH_SETTINGS = new Set(['data_path', 'data_dirs', 'cert', 'key', 'ca', 'crl', 'password_file', 'key_file']);
+const PATH_SETTING = /^(?:data_path|data_dirs|cert|key|ca|crl|\w+_file)$/;
 
 export const isPathSetting = (path: readonly string[]): boolean =>
-  PATH_SETTINGS.has(settingAt(path)?.path.at(-1) ?? '');
+  PATH_SETTING.test(settingAt(path)?.path.at(-1) ?? '');
 
 /** Expands `~` and removes a line end. A path that exists as it is written stays, because it may hold data. */
 export function withIntendedPaths(assignment: Assignment, warn: Warn): Assignment {

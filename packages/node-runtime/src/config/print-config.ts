@@ -19,7 +19,7 @@ const WORKED_OUT = new Set([
  * version may have better ones.
  */
 export function printConfig(loaded: LoadedConfig, defaults: 'settings' | 'comments' = 'settings'): string {
-  const lines: string[] = [];
+  const lines = (loaded.warnings ?? []).map((warning) => `# warning: ${warning.replace(/\p{Cc}/gu, ' ')}`);
   let table = '';
   for (const setting of settingsIn(loaded.config)) {
     const above = setting.path.slice(0, -1).join('.');

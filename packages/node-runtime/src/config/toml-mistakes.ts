@@ -48,6 +48,7 @@ function twice(path: readonly string[], before: TomlLines): string | undefined {
 
 function noAssignment(written: string): string | undefined {
   const line = written.trim();
+  if (line.startsWith('```')) return 'this is the code fence of Markdown: remove the line';
   if (line.startsWith('['))
     return `a table is written [name], alone in its line, and not ${line.replace(/=.*/, '= …')}`;
   const [, key, colon, value] = /^([\w.-]+)\s*(:?)\s*(.*)$/.exec(line) ?? [];
