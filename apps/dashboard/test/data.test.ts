@@ -105,6 +105,8 @@ describe('the tree of topics', () => {
   test('keeps the readings of three minutes', () => {
     const tree = new TopicTree();
     for (const atMs of [700_000, 900_000, 950_000]) take(tree, [row('t', { atMs, value: payload(String(atMs)) })]);
+    tree.clear();
+    take(tree, [row('t', { atMs: 950_000, value: payload('950000') })]); // a new stream repeats it
     expect(tree.readings('t').map((reading) => reading.timeMs)).toEqual([900_000, 950_000]);
   });
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import mqtt, { type MqttClient } from 'mqtt';
-import { ServerProcess } from '../src/server-process.js';
+import { repositoryRoot, ServerProcess } from '../src/server-process.js';
 
 let directory = '';
 const running: ServerProcess[] = [];
@@ -88,3 +88,13 @@ describe('SIGUSR1 and SIGUSR2', () => {
     expect(server.transcript()).not.toContain('Debugger');
   }, 60_000);
 });
+
+it('the launcher of a clone becomes the server, so that SIGKILL reaches it', async () => {
+  const server = new ServerProcess({ launcher: join(repositoryRoot, 'bin/robust-server'), dataPath: directory });
+  running.push(server);
+  const client = await connect((await server.ready()).mqtt);
+  const closed = new Promise<void>((resolve) => client.on('error', () => {}).once('close', resolve));
+  server.signal('SIGKILL');
+  await closed;
+  expect(client.connected).toBe(false);
+}, 60_000);

@@ -54,7 +54,7 @@ export class TopicTree {
 
   take({ items, gone, more, seen }: LiveEvents['topics'], nowMs: number): void {
     for (const row of items) {
-      if (row.atMs !== this.#rows.get(row.path)?.atMs) this.#read(row, nowMs);
+      this.#read(row, nowMs);
       this.#rows.set(row.path, row);
     }
     for (const path of gone) {
@@ -77,7 +77,8 @@ export class TopicTree {
     const known = this.#readings.get(path) ?? new Map<string, Reading[]>();
     for (const { path: field, value } of fieldsOf(payload)) {
       const before = known.get(field);
-      if (value === undefined || (before === undefined && this.#numbers >= NUMBERS_MAX)) continue;
+      if (value === undefined || before?.at(-1)?.timeMs === timeMs) continue; // only the rate has changed
+      if (before === undefined && this.#numbers >= NUMBERS_MAX) continue;
       if (before === undefined) this.#numbers++;
       const recent = before?.filter((reading) => reading.timeMs > nowMs - KEPT_MS).slice(1 - READINGS_MAX) ?? [];
       this.#readings.set(path, known.set(field, [...recent, { timeMs, value }]));

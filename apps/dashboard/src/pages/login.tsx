@@ -20,6 +20,9 @@ export function LoginPage(): JSX.Element {
       </div>
       <form onSubmit={submit}>
         <h1>Log in</h1>
+        <p class="lost-t" role="alert">
+          {refusedLogin.value}
+        </p>
         <label>
           Name
           <input name="name" autocomplete="username" required />
@@ -28,9 +31,6 @@ export function LoginPage(): JSX.Element {
           Password
           <input name="password" type="password" autocomplete="current-password" required />
         </label>
-        <p class="lost-t" role="alert">
-          {refusedLogin.value}
-        </p>
         <div>
           <button type="submit" class="main">
             Log in

@@ -131,23 +131,18 @@ function NoFlow({ state: { now } }: { state: State }): JSX.Element {
   if (flow.value === undefined || now.in !== 0 || garden.value.isRunning)
     return <p class="dim pending">Waiting for the next messages, to see who publishes them …</p>;
   return (
-    <>
-      <p>
-        {now.clients === 1 ? '1 client is' : `${plural(now.clients ?? 0, 'client')} are`} connected. Nobody publishes
-        now.{' '}
-        {may('operate') && (
-          <>
-            <a href={link('topics')}>Publish a message</a> to see who gets it, or{' '}
-            <button type="button" class="plain" onClick={startGarden}>
-              start the demo garden
-            </button>
-            .{' '}
-          </>
-        )}
-        The picture below is an example.
-      </p>
-      <FlowPicture flow={EXAMPLE} label="An example: who publishes and who receives" />
-    </>
+    <p class="pending">
+      {now.clients === 1 ? '1 client is' : `${plural(now.clients ?? 0, 'client')} are`} connected. Nobody publishes now.{' '}
+      {may('operate') && (
+        <>
+          <a href={link('topics')}>Publish a message</a> to see who gets it, or{' '}
+          <button type="button" class="plain" onClick={startGarden}>
+            start the demo garden
+          </button>
+          .
+        </>
+      )}
+    </p>
   );
 }
 

@@ -113,7 +113,9 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
 /** The node may have only the beginning of the last message, and all of it as the retained one. */
 function newestOf({ last, retained }: Topic): TopicMessage | undefined {
   const isSame = last?.isRetained && last.payload.bytes === retained?.payload.bytes;
-  return isSame && last.payload.isCut ? { ...last, payload: retained.payload } : (last ?? retained);
+  return isSame && last.payload.isCut
+    ? { ...last, payload: retained.payload }
+    : (last ?? (retained && { ...retained, isRetained: true }));
 }
 
 function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): JSX.Element {
@@ -186,7 +188,7 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
           )}
           <br />
           QoS {message.qos}
-          {isRetained && ', retained'}, {bytes(payload.bytes)}
+          {isRetained && message.isRetained && ', retained'}, {bytes(payload.bytes)}
         </p>
         <PayloadActions payload={payload} topic={topicName} />
       </div>

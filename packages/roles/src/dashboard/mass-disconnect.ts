@@ -15,7 +15,7 @@ const EVENTS_MAX = 5_000;
 /** The times of the numbers are rounded. */
 const MARGIN_MS = 2_500;
 
-export interface ClientCount {
+interface ClientCount {
   readonly atMs: number;
   readonly clients: number;
 }
