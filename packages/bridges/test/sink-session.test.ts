@@ -131,6 +131,7 @@ describe('messages for a target that is no broker', () => {
     const { two } = await start({
       batchMax: 1,
       concurrency: 2,
+      window: 2000,
       write: async (batch) => {
         const payload = batch.map(text).join();
         gate.inFlight++;
@@ -191,6 +192,14 @@ describe('messages for a target that is no broker', () => {
     await two.idle();
     expect(accepted).toEqual(['b1', 'b2', 'a1', 'a2']);
     expect([two.bridge.state.kind, two.bridge.numbers.refused]).toEqual(['connected', 0]);
+  });
+
+  it('pass more deferred messages than a client may have in flight', async () => {
+    const { two, accepted, publish } = await concurrent((payload) => payload.startsWith('a'));
+    await using _ = two;
+    for (let round = 0; round < 11; round++) await publish(...Array.from({ length: 100 }, () => 'a'));
+    await publish('b');
+    expect(accepted).toEqual(['b']);
   });
 
   it('are dead letters if they keep failing while later ones of their topic succeed', async () => {

@@ -60,6 +60,8 @@ export interface Sink {
    * delays only its own topic. Without it, the target gets all messages in one order, one batch at a time.
    */
   readonly concurrency?: number | undefined;
+  /** How many messages the bridge holds unacknowledged. When all of them are deferred, nothing else is sent. */
+  readonly window?: number;
   /** Connects without writing, and says what it finds there. A target without it is first reached by write(). */
   check?(): Promise<string[]>;
   /** Called instead of check() when a session begins, where that would fail for a fault of some messages only. */

@@ -20,10 +20,12 @@ export interface KafkaOptions extends KafkaClusterOptions {
 }
 
 const BATCH = 2000;
+const WINDOW = 16_384;
 
 export class KafkaSink implements Sink {
   readonly batchMax: number = BATCH;
   readonly concurrency: number = 1;
+  readonly window: number = WINDOW;
   readonly #configured: readonly string[];
   readonly #cluster: KafkaCluster;
   readonly #topics: KafkaTopics;

@@ -41,8 +41,8 @@ export interface SinkSessionDeps {
 }
 
 /** What waits beside the batch that is written. Messages of QoS 0 know no other bound. */
-const WAITING_MAX = { messages: 4000, bytes: 16 * 1024 * 1024 } as const;
-/** Messages in flight from this broker: the more there are, the further other topics get past a deferred one. */
+const WAITING_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
+/** Messages in flight from this broker, unless the sink has a window of its own. */
 const WINDOW_MIN = 1024;
 /** A message that was deferred so often is reported. */
 const STALLED_AFTER = 3;
@@ -133,7 +133,7 @@ export class SinkSession {
   async #open(): Promise<void> {
     const { name, queue } = this.#options;
     const { sink } = this.#deps;
-    const window = Math.max(2 * sink.batchMax, WINDOW_MIN);
+    const window = sink.window ?? Math.max(2 * sink.batchMax, WINDOW_MIN);
     const source = await StreamSource.open(
       { queue, window },
       {

@@ -6,6 +6,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
+import { isBridge } from '../access/bridge-names.js';
 import type { CurrentRights } from '../access/current-rights.js';
 import type { AwayPlaces } from '../delivery/away-places.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -79,7 +80,9 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
   }
 
   get options(): DurableDeliveryDeps['options'] {
-    return this.#broker.options;
+    const { options } = this.#broker;
+    // A bridge chooses its window: it leaves messages unacknowledged while later ones pass them.
+    return isBridge(this.clientId) ? { inflightMax: 65_535, queuedBytesMax: options.queuedBytesMax } : options;
   }
 
   get stats(): DurableDeliveryDeps['stats'] {
