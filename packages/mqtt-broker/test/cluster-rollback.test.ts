@@ -3,7 +3,7 @@
 import { expect, it } from '@jest/globals';
 import { assert } from '@robustmq/stdx/assert';
 import { parseShardId } from '@robustmq/storage-adapter';
-import { Cluster } from './cluster-fixture.js';
+import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 
 it('sessions and subscriptions that began after the lost messages get all later ones', async () => {
@@ -40,5 +40,29 @@ it('sessions and subscriptions that began after the lost messages get all later 
     await cluster.pass(1_000);
     expect([clientId, client.payloads]).toEqual([clientId, sent]);
   }
+  await cluster.close();
+});
+
+it.each(['one', 'many'] as const)('a replay whose cursor is lost goes on from its subscription: %s', async (mode) => {
+  const cluster = new Cluster({ streams: ['sensors t'] }, mode);
+  const publish = async (life: Life, payload: string) => {
+    (await cluster.connect(life, { clientId: 'p' })).publish('t', payload);
+    await cluster.pass(100);
+  };
+  const before = await cluster.start(1);
+  const reader = await cluster.connect(before, durable('reader'));
+  await publish(before, 'before the subscription');
+  reader.subscribe('$replay/latest/t');
+  await cluster.pass(100);
+  await cluster.during(reader.disconnect());
+  await cluster.stop(before);
+  cluster.disk.groups.clear();
+
+  const after = await cluster.start(1);
+  await publish(after, 'after the failover');
+  await cluster.stop(after);
+  const back = await cluster.connect(await cluster.start(1), durable('reader'));
+  await cluster.pass(1_000);
+  expect(back.payloads).toEqual(['after the failover']);
   await cluster.close();
 });

@@ -333,6 +333,10 @@ export class ReplaySubscriptions {
         else cursors.restored(replay, replay.cursors());
         return position;
       }
+      // The storage has lost the cursor. "Latest" still means the end at the time of the subscription.
+      const offset = replay.record.since.get(shard) ?? replay.session.beginnings[shard];
+      if (start.kind === 'latest' && offset !== undefined)
+        return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });
     }
     return await findReplayStart(start, { storage, shard: id, end });
   }
