@@ -28,7 +28,7 @@ export interface EntrySyntax<Value extends object> {
   readonly parse: (tokens: EntryTokens) => Value | string;
 }
 
-export type ParsedEntry<Value> =
+type ParsedEntry<Value> =
   | { readonly kind: 'valid'; readonly value: Value; readonly ambiguity: string | undefined }
   | { readonly kind: 'invalid'; readonly message: string };
 
@@ -84,7 +84,7 @@ const ARROW = ' -> ';
 const PLAIN_QUOTED = /^(?:"[^"]*"|'[^']*')/;
 const MARKED_QUOTED = /^#"(?:[^"\\]|\\.)*"/;
 
-export class EntryTokens {
+class EntryTokens {
   /** The text that has not been consumed yet. */
   rest: string;
   /** The first reason why the entry may be a mistake. */
