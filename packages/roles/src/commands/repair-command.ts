@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline/promises';
 import type { Readable } from 'node:stream';
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import { nodeDisk } from '@robustmq/wal';
-import { damageInWords, losesData } from '../node/damage-words.js';
+import { damageInWords, repairPrompt } from '../node/damage-words.js';
 import { type DirectoryDamage, repairDirectory } from '../node/repair-directory.js';
 import { metaRefusal } from './meta-refusal.js';
 import type { RepairDirectoryFlags } from './recovery-flags.js';
@@ -44,8 +44,7 @@ async function isConfirmed(damage: DirectoryDamage, input: RepairTerminal['input
   if (input.isTTY !== true) return false;
   const lines = createInterface({ input, output: process.stderr });
   try {
-    const action = losesData(damage) ? 'discard what is lost, and keep the rest' : 'repair';
-    return (await lines.question(`type yes to ${action}: `)).trim() === 'yes';
+    return (await lines.question(repairPrompt(damage))).trim() === 'yes';
   } finally {
     lines.close();
   }

@@ -25,7 +25,10 @@ export function damageInWords(damage: DirectoryDamage): string[] {
   return lines;
 }
 
-export const losesData = ({ lostMessages, lostChanges, mayLackChanges }: DirectoryDamage): boolean =>
+export const repairPrompt = (damage: DirectoryDamage): string =>
+  `type yes to ${losesData(damage) ? 'discard what is lost, and keep the rest' : 'repair'}: `;
+
+const losesData = ({ lostMessages, lostChanges, mayLackChanges }: DirectoryDamage): boolean =>
   lostMessages.length + lostChanges > 0 || mayLackChanges;
 
 const replaceIt = [
