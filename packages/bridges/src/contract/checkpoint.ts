@@ -1,5 +1,5 @@
 // A checkpoint names the last message of a stream that a reader has processed. An offset alone cannot do that: offsets
-// restart in a renamed stream and in one in memory, and are reused after storage has lost its tail.
+// restart in a renamed stream, and are reused after storage has lost its tail.
 
 import type { ReadStream, StreamEntry } from './read-stream.js';
 import type { SinkMessage } from './sink.js';

@@ -53,7 +53,7 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const all = await subscribeTo(wanted, options, deps);
   const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>
     one.filter === other.filter && one.shard === other.shard;
-  // The cursor is below `since` only if the stream has gone back, as one in memory does with a restart.
+  // The cursor is below `since` only if the stream has gone back, as when storage has lost its tail.
   const older = (before?.filters ?? [])
     .filter((one) => wanted.some(isAlike(one)))
     .map((one) => ({

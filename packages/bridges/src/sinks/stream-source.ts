@@ -45,7 +45,7 @@ interface Subscription {
   readonly isRetired: boolean;
 }
 
-const OFFSET_DIGITS_MAX = 15;
+const OFFSET_DIGITS_MAX = 24;
 
 export class StreamSource {
   readonly connection: ClientConnection;

@@ -55,10 +55,10 @@ const ACKNOWLEDGED = ',acknowledged';
 
 function parsePlace(text: string): ReplayPlace | undefined {
   if (text === 'earliest' || text === 'latest') return { kind: text };
-  const [, offset] = /^offset-(\d{1,15})$/.exec(text) ?? [];
-  if (offset !== undefined) return { kind: 'offset', offset: Number(offset) };
-  const [, shard, from, until] = /^range-(\d{1,5})-(\d{1,15})-(\d{1,15})$/.exec(text) ?? [];
-  if (shard !== undefined)
+  const [, offset] = /^offset-(\d{1,24})$/.exec(text) ?? [];
+  if (Number.isSafeInteger(Number(offset))) return { kind: 'offset', offset: Number(offset) };
+  const [, shard, from, until] = /^range-(\d{1,5})-(\d{1,16})-(\d{1,16})$/.exec(text) ?? [];
+  if (Number.isSafeInteger(Number(until)))
     return { kind: 'offset', offset: Number(from), range: { shard: Number(shard), until: Number(until) } };
   if (/^\d{1,15}$/.test(text)) return { kind: 'time', timestampMs: Number(text) };
   if (!/^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,3})?)?Z$/.test(text)) return undefined;

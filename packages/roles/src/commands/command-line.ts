@@ -42,6 +42,17 @@ export async function runApp(app: App, argv: readonly string[]): Promise<void> {
   await runMain(async (context) => (await readCommand(programOf(app, context), argv))?.(), { program: app.name });
 }
 
+const GROUPS = {
+  config: 'look at the configuration',
+  ...CLIENT_GROUP,
+  ...RETAINED_GROUP,
+  ...BROKER_GROUP,
+  ...BRIDGE_GROUP,
+  ...ACCESS_GROUPS,
+  ...JOURNAL_GROUP,
+  ...META_GROUP,
+};
+
 export function programOf(app: App, context: Required<RunContext>): Program<Outcome> {
   const load = (flags: ConfigFlags) => loadFor(app, context, flags);
   /** Loads the configuration for commands that speak with a running cluster. */
@@ -55,16 +66,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
     name: app.name,
     about: app.summary,
     version: app.version,
-    groups: {
-      config: 'look at the configuration',
-      ...CLIENT_GROUP,
-      ...RETAINED_GROUP,
-      ...BROKER_GROUP,
-      ...BRIDGE_GROUP,
-      ...ACCESS_GROUPS,
-      ...JOURNAL_GROUP,
-      ...META_GROUP,
-    },
+    groups: GROUPS,
     commands: [
       ...serverCommands(app, context, load),
       dashboardCommand(async (flags) => printLink(load(flags), terminal)),
