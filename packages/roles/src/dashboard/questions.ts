@@ -252,7 +252,7 @@ export const QUESTIONS = {
       events: z.array(brokerEvent),
       /** When the broker of the node started. */
       sinceMs: z.number().optional(),
-      /** Its start, or the time of the last event that it discarded. */
+      /** The start of the broker, or the time of the last event that it discarded. */
       completeSinceMs: z.number().optional(),
     }),
   },
