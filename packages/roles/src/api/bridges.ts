@@ -42,7 +42,3 @@ export const Bridges = z.object({
   missing,
 });
 export type Bridges = z.infer<typeof Bridges>;
-
-export const BridgeName = z.strictObject({
-  name: z.string().max(256).describe('As in the configuration: `[bridges.NAME]`.'),
-});
