@@ -169,6 +169,11 @@ export async function startBrokerRole(
     });
   const bridges = await startBridgeRole(node, broker, records);
   if (claim.serves === 'alone') return endingFirst(bridges, broker);
+  return endingFirst(bridges, joinOthers(node, broker));
+}
+
+/** Adds the health checks and operator commands of a broker that serves beside others. */
+function joinOthers(node: Node, broker: RunningBroker): SharedBroker {
   const shared = new SharedBroker(node, broker);
   // Others that are heard go without the metadata as well. One that is cut off alone is taken off the list, and then
   // hears nobody.
@@ -180,7 +185,7 @@ export async function startBrokerRole(
   node.health.bind('clock', () => checkClocks(broker.cluster?.skewed ?? []));
   node.facts.order = (order) => shared.follow(order);
   node.facts.isDrained = () => shared.isDrained;
-  return endingFirst(bridges, shared);
+  return shared;
 }
 
 /** Bridges end before their broker does: what they have under way is acknowledged, or waits for the next owner. */
