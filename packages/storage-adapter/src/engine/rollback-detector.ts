@@ -30,7 +30,7 @@ export class RollbackError extends StorageError {
   readonly rollbacks: readonly Rollback[];
 
   constructor(engine: string, rollbacks: readonly Rollback[]) {
-    const [first] = rollbacks;
+    const first = rollbacks.find(({ from, to }) => from < to); // empty shards may be missing too
     const where = first && ` of shard ${first.shard}, which ended at ${first.to} and then at ${first.from}`;
     super('CLAIM_FENCED', `${engine} has lost the newest records${where ?? ''}`);
     this.rollbacks = rollbacks;
