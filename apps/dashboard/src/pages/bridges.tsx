@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
-import type { BridgeRow, Bridges as BridgesAnswer } from '../data/contract.js';
+import type { BridgeRow, Bridges as BridgesAnswer, OrphanedQueue } from '../data/contract.js';
 import { useAnswer } from '../data/use-answer.js';
 import { duration, whole } from '../words.js';
 
 /** Nothing where no bridge is configured. */
 export function Bridges(): JSX.Element | null {
   const { answer } = useAnswer<BridgesAnswer>('/bridges', 2_000);
-  if (answer === undefined || answer.items.length === 0) return null;
+  if (answer === undefined || (answer.items.length === 0 && answer.orphaned === undefined)) return null;
   return (
     <section>
       <h2>Bridges</h2>
@@ -25,6 +25,9 @@ export function Bridges(): JSX.Element | null {
         <tbody>
           {answer.items.map((row) => (
             <BridgeLine key={row.name} row={row} />
+          ))}
+          {answer.orphaned?.map((queue) => (
+            <OrphanLine key={queue.name} queue={queue} />
           ))}
         </tbody>
       </table>
@@ -51,6 +54,25 @@ function BridgeLine({ row }: { row: BridgeRow }): JSX.Element {
       <td class="num" data-t="Refused">
         {whole(refused)}
       </td>
+      <td data-t="Node">{node}</td>
+    </tr>
+  );
+}
+
+function OrphanLine({ queue: { name, node, say, behindMs } }: { queue: OrphanedQueue }): JSX.Element {
+  return (
+    <tr>
+      <td>
+        <b>{name}</b>
+      </td>
+      <td data-t="State">
+        <span class="st lost lost-t">not configured</span>
+        <div class="dim">
+          <bdi>{say}</bdi>
+        </div>
+      </td>
+      <td data-t="Behind">{behindMs < 1000 ? 'no' : duration(behindMs)}</td>
+      <td class="num" data-t="Refused" />
       <td data-t="Node">{node}</td>
     </tr>
   );

@@ -2,6 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { isBridge } from '../access/bridge-names.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import type { DurableDelivery } from '../delivery/durable-delivery.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
@@ -124,9 +125,12 @@ export class EngineSessions {
     stored: StoredSession,
     found: { readonly positions: readonly number[]; readonly recovered: RecoveredLog['sessions'] },
   ): Promise<void> {
-    const { clientId, subscriptions, record } = stored;
+    const { clientId, record } = stored;
     const { positions, recovered } = found;
-    const { cursors, owedRetained } = this.#deps.messages;
+    const { cursors, owedRetained, replays } = this.#deps.messages;
+    const subscriptions = isBridge(clientId)
+      ? await Promise.all(stored.subscriptions.map((one) => replays.pinned(clientId, one)))
+      : stored.subscriptions;
     const session = this.registry.factory.restore(stored, { positions, recovered: recovered.get(clientId) });
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const dropped = await this.#surroundings.subscriptions.restore(session, subscriptions);

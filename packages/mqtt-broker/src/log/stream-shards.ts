@@ -8,7 +8,7 @@
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { ShardConfig } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
-import { covers, topicMatches } from '../protocol/topic-filter.js';
+import { covers, overlaps, topicMatches } from '../protocol/topic-filter.js';
 import type { SlotHolder } from './shard-slots.js';
 import { DEFAULT_STORAGE } from './storage-rules.js';
 import { isKindOfStore, type ResolvedStreamPolicy } from './stream-policy.js';
@@ -38,6 +38,11 @@ export class StreamShards {
   /** The stream that keeps everything the filter can match. */
   covering(topicFilter: string): Stream | undefined {
     return this.#streams.find((stream) => covers(stream.topicFilter, topicFilter));
+  }
+
+  /** Whether the shard is that of a configured stream which has no topic of the filter. */
+  excludes(shard: number, filter: string): boolean {
+    return this.#streams.some((stream) => stream.shard === shard && !overlaps(stream.topicFilter, filter));
   }
 
   /** Errors: STREAM_NOT_KEPT. */

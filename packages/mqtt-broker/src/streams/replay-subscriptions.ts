@@ -89,6 +89,27 @@ export class ReplaySubscriptions {
     return isBridge(clientId) && shard < this.#deps.ids.length ? shard : undefined;
   }
 
+  /**
+   * Pins a bridge's replay of an earlier version to its shard, where the upgrade has changed its stream too.
+   * Its cursor names all shards of its time, and is 0 in all but its own. Errors: StorageError.
+   */
+  async pinned(clientId: string, record: SubscriptionRecord): Promise<SubscriptionRecord> {
+    const { storage, streams, ids } = this.#deps;
+    const [, filter] = /^\$replay\/[^/]*\/(.*)$/s.exec(record.topicFilter) ?? [];
+    if (filter === undefined || record.shard !== undefined) return record;
+    const offsets = await storage.committedOffsets(this.#consumerOf(clientId, record));
+    const known = offsets.map(({ shard }) => ids.indexOf(shard)).filter((shard) => shard > 0);
+    const moved = offsets.find(({ offset }) => offset > 0);
+    const present = streams.covering(filter)?.shard;
+    if (moved === undefined && present !== undefined && known.includes(present)) return record;
+    const shard = moved ? ids.indexOf(moved.shard) : Math.max(...known.filter((one) => !streams.excludes(one, filter)));
+    return shard > 0 && shard !== present ? { ...record, shard } : record;
+  }
+
+  #consumerOf(clientId: string, { topicFilter }: SubscriptionRecord): string {
+    return `mqtt/${this.#deps.tenant}/replays/${clientId}/${topicFilter}`;
+  }
+
   of(session: Session, topicFilter: string): Replay | undefined {
     return this.#bySession.get(session)?.get(topicFilter);
   }
@@ -248,7 +269,7 @@ export class ReplaySubscriptions {
       ...asked,
       session,
       shards: this.#deps.ids.length,
-      consumer: `mqtt/${this.#deps.tenant}/replays/${session.clientId}/${record.topicFilter}`,
+      consumer: this.#consumerOf(session.clientId, record),
       onProgress: (replay) => {
         if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, shard);
         if (replay.until !== undefined && !replay.isUnreadRange) this.#onRangesChanged(session);

@@ -1,20 +1,23 @@
 // Bridges on the command line.
 
-import type { ExitCode } from '@robustmq/node-runtime';
+import type { Config, ExitCode, LoadedConfig } from '@robustmq/node-runtime';
 import { type Command, command } from '../program/program.js';
+import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
 export const BRIDGE_GROUP = { bridges: 'connections that pass messages on to other systems' };
 
 const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the name that the bridge had' } as const;
 
-export function bridgeCommands(run: {
-  readonly list: (flags: ConfigFlags & { readonly json?: boolean | undefined }) => Promise<ExitCode>;
-  readonly check: (name: string, flags: ConfigFlags) => Promise<ExitCode>;
-  readonly deliver: (queue: { readonly name: string; readonly to: string }, flags: ConfigFlags) => Promise<ExitCode>;
-  readonly discard: (name: string, flags: ConfigFlags) => Promise<ExitCode>;
-  readonly import: (file: string) => Promise<ExitCode>;
-}): Command<Promise<ExitCode>>[] {
+interface BridgeCommandDeps {
+  readonly load: (flags: ConfigFlags) => LoadedConfig;
+  /** The configuration as the server runs. */
+  readonly running: (flags: ConfigFlags) => Promise<Config>;
+  readonly terminal: Pick<AccessTerminal, 'print' | 'remark'>;
+}
+
+export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): Command<Promise<ExitCode>>[] {
+  const server = async (flags: ConfigFlags) => ({ loaded: load(flags), config: await running(flags) });
   return [
     command({
       typed: 'bridges list',
@@ -22,7 +25,7 @@ export function bridgeCommands(run: {
       args: {},
       flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
       examples: [{ typed: 'bridges list', does: 'of all nodes, from any of them' }],
-      run: run.list,
+      run: async (flags) => (await import('./look-at-bridges.js')).listBridges(load(flags), flags, terminal),
     }),
     command({
       typed: 'bridges check <name>',
@@ -30,7 +33,8 @@ export function bridgeCommands(run: {
       args: { name: { type: 'string', demandOption: true, describe: 'the name of its table in the configuration' } },
       flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges check cloud --config robust-server.toml', does: 'before you start the server' }],
-      run: ({ name, ...flags }) => run.check(name, flags),
+      run: async ({ name, ...flags }) =>
+        (await import('./look-at-bridges.js')).tryBridge(load(flags).config, name, terminal),
     }),
     command({
       typed: 'bridges deliver <name>',
@@ -38,7 +42,8 @@ export function bridgeCommands(run: {
       args: { name: FORMER_NAME },
       flags: { ...CONFIG_FLAGS, to: { type: 'string', demandOption: true, describe: 'the bridge that sends it' } },
       examples: [{ typed: 'bridges deliver cloud --to head_office', does: 'after cloud was renamed to head_office' }],
-      run: ({ name, to, ...flags }) => run.deliver({ name, to }, flags),
+      run: async ({ name, to, ...flags }) =>
+        (await import('./orphan-commands.js')).deliverQueue(await server(flags), { name, to }, terminal),
     }),
     command({
       typed: 'bridges discard <name>',
@@ -46,7 +51,8 @@ export function bridgeCommands(run: {
       args: { name: FORMER_NAME },
       flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges discard cloud', does: 'its messages are not sent' }],
-      run: ({ name, ...flags }) => run.discard(name, flags),
+      run: async ({ name, ...flags }) =>
+        (await import('./orphan-commands.js')).discardQueue(await server(flags), name, terminal),
     }),
     command({
       typed: 'bridges import <file>',
@@ -61,7 +67,7 @@ export function bridgeCommands(run: {
           does: 'comments name what has no counterpart',
         },
       ],
-      run: ({ file }) => run.import(file),
+      run: async ({ file }) => (await import('./import-bridges.js')).importBridges(file, terminal),
     }),
   ];
 }

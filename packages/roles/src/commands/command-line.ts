@@ -57,7 +57,6 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
   const load = (flags: ConfigFlags) => loadFor(app, context, flags);
   /** Loads the configuration for commands that speak with a running cluster. */
   const running = (flags: ConfigFlags) => asRunning(load(flags));
-  const server = async (flags: ConfigFlags) => ({ loaded: load(flags), config: await running(flags) });
   /** Loads the configuration for commands that work on the existing data directory of a node. */
   const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
   const remark = (text: string) => process.stderr.write(`${text}\n`);
@@ -81,16 +80,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       }),
       ...sessionCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      ...bridgeCommands({
-        list: async (flags) => (await import('./look-at-bridges.js')).listBridges(load(flags), flags, terminal),
-        check: async (name, flags) =>
-          (await import('./look-at-bridges.js')).tryBridge(load(flags).config, name, terminal),
-        deliver: async (queue, flags) =>
-          (await import('./orphan-commands.js')).deliverQueue(await server(flags), queue, terminal),
-        discard: async (name, flags) =>
-          (await import('./orphan-commands.js')).discardQueue(await server(flags), name, terminal),
-        import: async (file) => (await import('./import-bridges.js')).importBridges(file, terminal),
-      }),
+      ...bridgeCommands({ load, running, terminal }),
       ...retryCommands(load, terminal),
       ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
       tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),

@@ -1,6 +1,16 @@
 import { expect, it } from '@jest/globals';
 import { allBridges } from './look-at-bridges.js';
 
+it('names a queue without a bridge and its commands, unless a node of an earlier version runs that bridge', () => {
+  const cloud = { name: 'cloud', filters: ['s/#'], queued: 100, behindMs: 5000, isGrowing: false };
+  const holder = { node: 1, bridges: [], orphaned: [cloud] };
+  expect(allBridges({ answers: [], bridges: [holder] }, [])).toMatchObject([
+    { ...cloud, state: 'orphaned', say: expect.stringMatching(/up to 100 .*deliver cloud --to.*discard cloud/) },
+  ]);
+  const earlier = { node: 2, bridges: [{ name: 'cloud', state: 'connected', behindMs: 0, refused: 0 } as const] };
+  expect(allBridges({ answers: [], bridges: [holder, earlier] }, [])).toMatchObject([{ state: 'connected' }]);
+});
+
 it('names bridges that no node has, as on a node that is cut off', () => {
   const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
   expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toEqual([

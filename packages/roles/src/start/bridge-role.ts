@@ -1,11 +1,12 @@
 // The bridges of a node. Their code is loaded only where one is configured.
 
 import type { StartBridgesDeps } from '@robustmq/bridges';
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { chosenFor } from '@robustmq/stdx/chosen-for';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { BridgeRecords } from '../node/bridge-records.js';
+import { BridgeRecords } from '../node/bridge-records.js';
 import { behindMsOf, bridgeReports } from '../node/bridge-report.js';
 import type { Node } from '../node/node.js';
 import { orphanInWords, orphansAmong, sessionNamesAt } from '../node/orphaned-queues.js';
@@ -36,26 +37,33 @@ const SEARCH_AGAIN_MS = 10_000;
 
 /**
  * Brings the queues in line with the configuration. To be awaited before the listeners open: a message that is
- * acknowledged earlier would miss a new bridge. Errors: CONFIG_INVALID, MetaError.
+ * acknowledged earlier would miss a new bridge. Errors: CONFIG_INVALID.
  */
-export async function prepareBridges(node: BridgeNode, broker: RunningBroker, records: BridgeRecords): Promise<void> {
+export async function prepareBridges(node: BridgeNode, broker: RunningBroker, meta: MetaClient): Promise<void> {
   const { config, clock, prng, log } = node;
+  const records = new BridgeRecords(meta);
   await checkBridges(config);
   const names = Object.keys(config.bridges);
   // a node with a full disk starts for reading
   await records
     .configure(config.node_id, names)
     .catch((error: unknown) => log.warn(`the names of the bridges could not be stored: ${errorMessage(error)}`));
-  // In a cluster a queue is closed only where it is certain that no node has its bridge, serving or not.
-  const [known, used] =
-    broker.cluster === undefined
-      ? [await sessionNamesAt(broker), names]
-      : [await records.names(), [...names, ...(await records.configured()).values()].flat()];
-  const removed = known.filter((name) => !used.includes(name));
+  const removed = (await closableQueues(broker, records)).filter((name) => !names.includes(name));
   if (names.length + removed.length === 0) return;
   const { prepareQueues } = await import('@robustmq/bridges');
   const deps = { clock, prng: prng.fork('queues'), logger: log.child({ part: 'bridge' }), broker, records };
   await prepareQueues({ configured: config.bridges, removed }, deps);
+}
+
+/** In a cluster a queue is closed only where it is certain that no node has its bridge, serving or not. */
+async function closableQueues(broker: RunningBroker, records: BridgeRecords): Promise<string[]> {
+  if (broker.cluster === undefined) return await sessionNamesAt(broker);
+  try {
+    const used = [...(await records.configured()).values()].flat();
+    return (await records.names()).filter((name) => !used.includes(name));
+  } catch {
+    return []; // they are reported as growing, and the next start closes them
+  }
 }
 
 /** Names the queues that no bridge reads in the log, and from now on for `bridges list`. */
@@ -75,9 +83,10 @@ async function reportOrphans(node: BridgeNode, broker: RunningBroker, records: B
 export async function startBridgeRole(
   node: BridgeNode,
   broker: RunningBroker,
-  records: BridgeRecords,
+  meta: MetaClient,
 ): Promise<AsyncDisposable | undefined> {
   const { config, clock, prng, log, metrics, facts } = node;
+  const records = new BridgeRecords(meta);
   await reportOrphans(node, broker, records);
   if (!hasBridges(config)) return undefined;
   if (config.journal.retention_bytes === 0 && config.journal.retention_total_bytes === 0)

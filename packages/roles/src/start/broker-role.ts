@@ -29,7 +29,6 @@ import { BrokerClaim, type StandByReason } from '../claim/broker-claim.js';
 import type { HolderAddress } from '../claim/holder-watch.js';
 import { type BrokerPlace, SharedPlace } from '../claim/shared-place.js';
 import { hasOthers, servesBesideOthers } from '../claim/who-serves.js';
-import { BridgeRecords } from '../node/bridge-records.js';
 import { copiesNow } from '../node/message-copies.js';
 import type { Node } from '../node/node.js';
 import { typedCommand } from '../node/typed-command.js';
@@ -120,7 +119,6 @@ export async function startBrokerRole(
   const logger = log.child({ part: 'broker' });
   const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
   const isOneOfSeveral = claim.serves === 'beside others' || (await hasOthers(config, meta.client).catch(() => true));
-  const records = new BridgeRecords(meta.client);
   const deps = {
     ...{ steps: node.steps, onProgress: node.steps.progress, onWarnings: await reportWarnings(node) },
     datedBy: isOneOfSeveral ? 'several machines' : 'this machine',
@@ -132,7 +130,7 @@ export async function startBrokerRole(
     prng: prng.fork('broker'),
     logger,
     metrics,
-    beforeListening: (opened: RunningBroker) => prepareBridges(node, opened, records),
+    beforeListening: (opened: RunningBroker) => prepareBridges(node, opened, meta.client),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const begunWith = node.reread.config ?? config;
@@ -167,7 +165,7 @@ export async function startBrokerRole(
       if (node.reread.config === last) node.reread.config = begunWith; // else the next broker of this node cannot begin
       logger.error(`settings that were read again while the broker began are not in force: ${errorMessage(error)}`);
     });
-  const bridges = await startBridgeRole(node, broker, records);
+  const bridges = await startBridgeRole(node, broker, meta.client);
   if (claim.serves === 'alone') return endingFirst(bridges, broker);
   return endingFirst(bridges, joinOthers(node, broker));
 }
