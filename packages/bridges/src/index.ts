@@ -7,6 +7,7 @@ export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
 export { importMosquitto, includedBy, type MosquittoFile } from './import/mosquitto.js';
 export type { OwnBroker } from './link/own-session.js';
 export { registerBridgeMetrics } from './metrics.js';
+export { columnWarnings } from './postgres/columns.js';
 export {
   type BridgeSettings,
   checkBridge,

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { Columns, NoRow } from '../src/postgres/columns.js';
+import { Columns, columnWarnings, NoRow } from '../src/postgres/columns.js';
 import { sinkMessage } from './sink-message.js';
 
 const valueIn = (payload: string, path: string) =>
@@ -30,3 +30,12 @@ it.each([
 it('a payload that is nested too deeply is no row', () => {
   expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(NoRow);
 });
+
+it.each(['$1', '$json.a', '{json.a}', '{{ topic }}', '$(time)', `\${json.a`, `\${json.a[-1]}`, `\${json.a[*].b}`])(
+  'the column %s gets a warning',
+  (text) => {
+    expect(columnWarnings({ a: text, b: `\${1} in \${json.a[0]}`, c: '{"time": 1}', d: 'US$' })).toEqual([
+      expect.stringMatching(/^a: /),
+    ]);
+  },
+);

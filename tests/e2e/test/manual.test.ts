@@ -299,6 +299,9 @@ it('Bridges: those of a Mosquitto go on here', async () => {
   await reader.type(page, 'robust-server bridges import', { own: { '/etc/mosquitto/': '' } });
   await run('robust-server start --config robust-server.toml').until(READY);
   await run('robust-server bridges list').until(/^cloud +(connecting|next try)/m);
+  const own = { history: 'cloud' };
+  expect(await reader.type(page, 'robust-server bridges retry', { own })).toContain('cloud retries now');
+  expect(await reader.type(page, 'robust-server bridges resend', { own })).toContain('no dead letters');
 }, 60_000);
 
 it('no command is left out', () => {

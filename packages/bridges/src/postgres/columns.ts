@@ -28,6 +28,8 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const MARKED_NUMBER = /"\\u0000(-?\d[\d.eE+-]*)"/g;
 /** A step of a path: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of a name. */
 const STEP = /\[(\d+)\]|\["([^"]*)"\]|\['([^']*)'\]|\.?((?:(?!\[(?:\d+|"[^"]*"|'[^']*')\])[^.])+)|\.(?!\[)/g;
+const MISSPELLED = /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|topic|payload|bytes|json[\w.]*)\b(?![":])[ )}]*/;
+const NO_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
 
 /** Why a message is no row. */
 export class NoRow extends Error {}
@@ -52,6 +54,19 @@ export class Columns {
       throw error instanceof NoRow ? error : new NoRow('the payload is too large or too deeply nested for a row');
     }
   }
+}
+
+/** Names what looks like a placeholder or an index, and is read as text. */
+export function columnWarnings(columns: Readonly<Record<string, string>>): string[] {
+  return Object.entries(columns).flatMap(([column, text]) =>
+    text.split(PLACEHOLDER).flatMap((part, place) => {
+      const [found] = (place % 2 === 0 ? MISSPELLED : NO_INDEX).exec(part) ?? [];
+      if (found === undefined) return [];
+      return place % 2 === 0
+        ? `${column}: ${found} is written to the column as text; a placeholder has the form \${1} or \${json.field}`
+        : `${column}: ${found} is read as part of a field name; an index has the form [0], and counts from the start`;
+    }),
+  );
 }
 
 function fillingOf(column: string, text: string): Value {

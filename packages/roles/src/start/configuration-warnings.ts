@@ -13,7 +13,8 @@ import type { Node } from '../node/node.js';
 export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Promise<readonly string[]> {
   const warnings: string[] = [];
   for (const [name, settings] of Object.entries(bridges)) {
-    const { Routes } = await import('@robustmq/bridges');
+    const { columnWarnings, Routes } = await import('@robustmq/bridges');
+    warnings.push(...columnWarnings(settings.columns).map((warning) => `bridges.${name}.columns.${warning}`));
     for (const direction of ['out', 'in'] as const) {
       try {
         Routes.of(settings[direction], (warning) => warnings.push(`bridges.${name}.${direction}: ${warning}`));
