@@ -75,6 +75,29 @@ describe('A device at 32 kbit/s with a keep alive of 15 s', () => {
   });
 });
 
+it('A device whose round trip is mistaken for a batch is paced from its second connection on', async () => {
+  await using broker = await TestBroker.start();
+  const shape = { bitsPerSecond: 32_000, delayMs: 1500 };
+  const first = await start(broker, shape, { kind: 'offline', sizes: repeat(500, 500) }, { keepAlive: 15 });
+  await received(broker, first, 500);
+  expect(first.hasGivenUp).toBe(true);
+  const second = new Device(broker, shape, { ...PERSISTENT, keepAlive: 15 });
+  await runUntil(broker, () => numbersOf(second).at(-1) === 499, 300_000);
+  expect([numbersOf(second).at(-1), second.hasGivenUp]).toEqual([499, false]);
+});
+
+it('An outage between large messages does not lift the limit', async () => {
+  await using broker = await TestBroker.start();
+  const backlog = { kind: 'clean', sizes: repeat(13, 23_000) } as const;
+  const device = await start(broker, { bitsPerSecond: 21_000 }, backlog, { keepAlive: 60 });
+  await received(broker, device, 4);
+  await runUntil(broker, () => false, 100);
+  device.outage(14_000);
+  await received(broker, device, 13);
+  expect(device.messages).toHaveLength(13);
+  expect(device.longestPingMs).toBeLessThan(25_000);
+});
+
 it('A client that reads and pings is disconnected only by a packet that takes longer than its keep alive', async () => {
   const logarithmic = (low: number, high: number) =>
     fc.noBias(fc.nat(100)).map((step) => Math.round(low * (high / low) ** (step / 100)));

@@ -317,6 +317,15 @@ it('a large message of QoS 0 does not make room for others for ever while the ne
   expect(dropped.length).toBeGreaterThan(5);
 });
 
+it('a burst at QoS 0 is queued up to the configured bound', async () => {
+  const { older, dropped, network } = pair({ unconfirmedBytesMax: 8 * MIB });
+  await settle();
+  network('slow');
+  const frame = encodeFrame(FrameType.message, Buffer.alloc(MIB));
+  for (let n = 0; n < 10; n++) older.sendFleeting(frame);
+  expect(dropped).toHaveLength(2);
+});
+
 it('QoS 0 is not dropped because of what is sent again after a break', async () => {
   const { older, dropped, network, cut, passPiece, unsentBytes } = pair();
   for (let i = 0; i < 4; i++) {

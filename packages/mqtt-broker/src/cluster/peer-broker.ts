@@ -39,8 +39,8 @@ export const MUTE_MS_MAX = 6_000;
 /** The largest message takes no longer than this with 20 Mbit/s. */
 const PASSING_MS_MAX = 120_000;
 const DIAL_AGAIN_MS = 250;
-/** QoS 0 for a broker that takes less than comes is dropped beyond it. Some thousand clients send so much in a turn. */
-const FLEETING_BYTES_MAX = 4 * MiB;
+/** QoS 0 that may wait for a broker even if `unconfirmedBytesMax` is lower: some thousand clients send it in a turn. */
+const FLEETING_BYTES_MIN = 4 * MiB;
 
 /** The place in a beat and its answer of the sender's time, in milliseconds since 1970. */
 const WALL_TIME_AT = 16;
@@ -269,8 +269,9 @@ export class PeerBroker {
     const rest = this.#payloads?.withoutPayload(frame);
     const { length } = rest ?? frame;
     const fleetingBytes = this.#frames.unsentBytes - this.#unconfirmed.bytes; // or more: what was sent may be on its way
-    const isLarge = length > FLEETING_BYTES_MAX; // a second one has no room
-    const hasRoom = fleetingBytes <= FLEETING_BYTES_MAX || (!isLarge && this.#behindLargeBytes <= FLEETING_BYTES_MAX);
+    const bytesMax = Math.max(FLEETING_BYTES_MIN, this.#deps.unconfirmedBytesMax);
+    const isLarge = length > bytesMax; // a second one has no room
+    const hasRoom = fleetingBytes <= bytesMax || (!isLarge && this.#behindLargeBytes <= bytesMax);
     if (rest === undefined && !hasRoom) {
       this.#deps.onDropped(this.#place.node);
       return;

@@ -11,7 +11,7 @@ import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js'
 import type { Permission } from '../access/permission.js';
 import type { RemovedUsers } from '../access/removed-users.js';
 import type { SessionPort } from '../delivery/client-port.js';
-import type { OutboxLimits } from '../delivery/outbox.js';
+import type { OutboxLimits } from '../delivery/outbox-contract.js';
 import type { PacketMemory } from '../delivery/packet-memory.js';
 import type { WriteTurn } from '../delivery/write-turn.js';
 import type { LinkToSession, SessionEngine } from '../engine/engine-contract.js';

@@ -15,39 +15,17 @@
 //     (unsent.ts), and holds nothing but itself.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { TracedClient } from '../insight/traces.js';
 import { packetName } from '../protocol/packets.js';
 import { DUP, PublishFrame } from '../protocol/publish-frame.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { BurstAllowance, type BurstLimits, type BurstRefusal } from './burst-allowance.js';
+import { BurstAllowance, type BurstRefusal } from './burst-allowance.js';
 import { copyFrame } from './copy-frame.js';
 import { DeferredPublishes } from './deferred-publishes.js';
+import type { OutboxLimits, OutboxOwner } from './outbox-contract.js';
 import { SendPace } from './send-pace.js';
 import type { BatchMember, JoinedBatch } from './shared-batch.js';
 import { COUNTED_BYTES_MIN, Unsent } from './unsent.js';
 import { type Flushable, SHARED_FRAME_BYTES, type WriteTurn } from './write-turn.js';
-
-export interface OutboxLimits extends BurstLimits {
-  /** Above this many bytes that the kernel has not taken, the outbox is congested. */
-  readonly highWaterBytes: number;
-  /** Above this many unread bytes the client is given up: it does not read. */
-  readonly bytesMax: number;
-}
-
-export interface OutboxOwner extends TracedClient {
-  /** The outbox was congested and everything has left. */
-  onWritable(): void;
-  /** Became congested. */
-  onCongested(): void;
-  /** The client has not read many responses: it is not to be read either, until onResponsesSent(). */
-  onResponsesPileUp(): void;
-  onResponsesSent(): void;
-  /**
-   * Called when more than `bytesMax` wait; or when all clients together have more waiting than the node may hold, and
-   * this one has been behind for longest. The owner closes the connection.
-   */
-  onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void;
-}
 
 /** From this size on copying bytes costs more than one more buffer in the write. */
 export const BY_REFERENCE_BYTES = 4096;
@@ -101,6 +79,8 @@ export class Outbox implements Flushable, BatchMember {
   /** 0 while nothing is paced. */
   #keepAliveMs = 0;
   #pacedSinceMs = 0;
+  /** Set before the first message if an earlier connection of the session was flooded. */
+  isKnownSlow = false;
   /** Created with the first message that is acknowledged. */
   #pace: SendPace | undefined;
   /** Bytes of packets other than PUBLISH that were written since the transport is behind. */
@@ -166,6 +146,11 @@ export class Outbox implements Flushable, BatchMember {
   paceFor(keepAliveSeconds: number): void {
     this.#keepAliveMs = keepAliveSeconds * 1000;
     if (keepAliveSeconds > 0) this.#pacedSinceMs = this.turn.clock.now();
+  }
+
+  /** Whether the next connection of the session is to be treated as a slow link from the start. */
+  get staysSlow(): boolean {
+    return this.#pace?.staysSlow ?? this.isKnownSlow;
   }
 
   /** To be called for PUBACK and PUBREC. */
@@ -297,7 +282,14 @@ export class Outbox implements Flushable, BatchMember {
   #newPace(): SendPace {
     const { clock } = this.turn;
     const earlier = { bytes: this.#flushedBytes + this.#gathered, ms: clock.now() - this.#pacedSinceMs };
-    return new SendPace({ clock, keepAliveMs: this.#keepAliveMs, earlier, onLifted: () => this.#resume() });
+    const { isKnownSlow } = this;
+    return new SendPace({
+      clock,
+      keepAliveMs: this.#keepAliveMs,
+      earlier,
+      isKnownSlow,
+      onLifted: () => this.#resume(),
+    });
   }
 
   #defer(frame: PublishFrame, packetId: number): void {

@@ -8,6 +8,8 @@
 //   - The limit at most doubles in a round trip: a shaped link passes a first burst faster than it can sustain.
 //   - A client that acknowledges in batches looks like a slow link, until it has been silent for longer than the
 //     slowest link needs. Then the limit is lifted for this connection, and only the count in send-window.ts applies.
+//   - A very long round trip or an early outage looks the same. If the connection then ends far behind, the next one
+//     of its session waits a whole keep alive before it lifts the limit.
 //   - The clock is read twice in a round trip at most, and not at all while little is in flight.
 
 import { KiB } from '@robustmq/stdx/byte-size';
@@ -32,6 +34,8 @@ export interface SendPaceOptions {
   readonly keepAliveMs: number;
   /** What the connection has sent before the first paced message, and in how much time. */
   readonly earlier: { readonly bytes: number; readonly ms: number };
+  /** The `staysSlow` of the session's previous connection. */
+  readonly isKnownSlow: boolean;
   /** Called when the limit is lifted. */
   readonly onLifted: () => void;
 }
@@ -62,13 +66,16 @@ export class SendPace {
   #sample: Sample | undefined;
   /** Consecutive samples above the target. */
   #lateSamples = 0;
-  #isMeasured = false;
+  /** Consecutive late samples that not even the slowest link explains. */
+  #unexplainedSamples = 0;
+  #isMeasured: boolean;
   #isBlocked = false;
   #isHurried = false;
   #silence: Timer | undefined;
 
   constructor(options: SendPaceOptions) {
     this.#options = options;
+    this.#isMeasured = options.isKnownSlow;
     this.#targetMsMax = Math.max(TARGET_MS_MIN, options.keepAliveMs / 4);
     this.#targetMs = Math.min(PREFERRED_TARGET_MS, this.#targetMsMax);
     this.#initialBytes = Math.min(INITIAL_BYTES_MAX, this.#targetMsMax * SLOWEST_BYTES_PER_MS);
@@ -78,6 +85,12 @@ export class SendPace {
   /** True between the first message and the second. */
   get hasSentOne(): boolean {
     return this.#sent > 0 && this.#sent === this.#firstBytes;
+  }
+
+  /** Whether the limit was lifted for a client that acknowledges, but less than half of what it was sent. */
+  get staysSlow(): boolean {
+    if (this.#limit !== Number.POSITIVE_INFINITY) return this.#options.isKnownSlow;
+    return this.#acknowledged > 0 && 2 * this.#acknowledged < this.#sent;
   }
 
   /** Whether a message of this size may be sent now. If not, ask again after acknowledged() or `onLifted`. */
@@ -140,11 +153,12 @@ export class SendPace {
     // Late again although the limit was lowered: the delay is a long round trip or a timer of the client, and no queue.
     if (this.#lateSamples >= 2) this.#targetMs = Math.min(this.#targetMsMax, 2 * tookMs);
     const bytesInTarget = (bytes * this.#targetMs) / tookMs;
+    const slowestMs = Math.max(this.#targetMs, bytes / SLOWEST_BYTES_PER_MS + SLOWEST_ROUND_TRIP_MS);
+    this.#unexplainedSamples = tookMs > slowestMs ? this.#unexplainedSamples + 1 : 0;
     if (tookMs <= this.#targetMs) {
       const raised = Math.min(2 * Math.max(bytes, this.#limit), GROW_TO * bytesInTarget);
       if (isLimited) this.#limit = Math.max(this.#limit, raised);
-    } else if (this.#lateSamples >= 3 && tookMs > bytes / SLOWEST_BYTES_PER_MS + SLOWEST_ROUND_TRIP_MS)
-      this.#limit = Number.POSITIVE_INFINITY;
+    } else if (this.#unexplainedSamples >= 3) this.#limit = Number.POSITIVE_INFINITY;
     else this.#limit = Math.min(this.#limit, SHRINK_TO * bytesInTarget);
   }
 
@@ -153,7 +167,7 @@ export class SendPace {
     const { keepAliveMs, earlier } = this.#options;
     // Clients wait one keep alive before they ping, and one for the response.
     const transferMs = (bytes: number) => Math.min(2 * keepAliveMs, bytes / SLOWEST_BYTES_PER_MS);
-    if (this.#acknowledged > 0) {
+    if (this.#acknowledged > 0 || this.#isMeasured) {
       const outageMs = this.#isMeasured ? keepAliveMs : this.#targetMsMax;
       return transferMs(this.#sent - this.#acknowledged) + SLOWEST_ROUND_TRIP_MS + outageMs;
     }

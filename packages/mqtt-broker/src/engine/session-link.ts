@@ -125,6 +125,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
     this.#state = 'started';
     assert(this.session.link === this, 'a connection that may send has the session');
     if (this.session.hasIncoming) this.session.incoming.connectionBegins();
+    this.port.outbox.isKnownSlow = this.session.hasSlowLink;
     this.session.delivery.start(this);
     this.#deps.surroundings.onStarted(this.session);
   }
@@ -264,6 +265,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
 
   retire(): void {
     assert(this.#state !== 'retired', 'a connection leaves its session once');
+    if (this.#state === 'started') this.session.hasSlowLink = this.port.outbox.staysSlow;
     this.#state = 'retired';
     for (const reason of this.#holds ?? []) if (typeof reason !== 'string') reason.forget(this);
   }

@@ -113,6 +113,8 @@ export class Session implements GroupMember {
   readonly #makeWriter: ((session: Session) => RecordWriter) | undefined;
   #writer: RecordWriter | undefined;
   link: LinkToClient | undefined;
+  /** Whether an earlier connection was sent more than its link carried (send-pace.ts). */
+  hasSlowLink = false;
   seat = NO_SEAT;
   state: 'open' | 'ended' = 'open';
   /** The user it belongs to; undefined for an anonymous one. */
