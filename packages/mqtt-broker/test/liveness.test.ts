@@ -1,8 +1,10 @@
 // No timer below MQTT ends a connection before its keep alive does.
 
 import { once } from 'node:events';
-import { Socket } from 'node:net';
+import { type AddressInfo, Socket } from 'node:net';
+import { connect, createServer, type TLSSocket } from 'node:tls';
 import { afterEach, expect, it, jest } from '@jest/globals';
+import { MiB } from '@robustmq/stdx/byte-size';
 import { nullLogger } from '@robustmq/stdx/logger';
 import mqtt from 'mqtt';
 import { createBroker } from '../src/index.js';
@@ -10,11 +12,14 @@ import { heldElsewhere } from '../src/testing/held-elsewhere.js';
 import { TestBroker } from '../src/testing/index.js';
 import { memoryLink } from '../src/testing/memory-transport.js';
 import { TestClient } from '../src/testing/test-client.js';
+import { unsentBytesOf } from '../src/transport/stream-transport.js';
 import type { Liveness } from '../src/transport/transport.js';
 import { newAuthority, toFiles } from './test-certificates.js';
 
 const authority = await newAuthority('test authority');
-const tls = { certificates: [await toFiles(await authority.issue({ commonName: 'server', hosts: ['localhost'] }))] };
+const { cert, key } = await authority.issue({ commonName: 'server', hosts: ['localhost'] });
+const certificate = { cert, key };
+const tls = { certificates: [await toFiles(certificate)] };
 const KINDS = ['tcp', 'tls', 'ws', 'wss'] as const;
 const listenerOf = (kind: (typeof KINDS)[number]) => ({ kind, host: '127.0.0.1', port: 0, tls });
 
@@ -62,4 +67,23 @@ it.each([
   await once(socket, 'close');
   const message = expect.stringMatching(new RegExp(`${step}.*mqtt.limits.connect_timeout_ms`));
   expect(lines).toContainEqual([expect.objectContaining({ address: '127.0.0.1' }), message]);
+});
+
+it('Progress within one large write is visible over TLS', async () => {
+  const server = createServer(certificate).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const reader = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });
+  const [writer] = (await once(server, 'secureConnection')) as [TLSSocket];
+  writer.write(Buffer.alloc(32 * MiB)); // more than the kernel takes
+  let bytesRead = 0;
+  const unsent: number[] = [];
+  for await (const chunk of reader) {
+    if (bytesRead > MiB) unsent.push(unsentBytesOf(writer));
+    bytesRead += chunk.length;
+    if (bytesRead > 12 * MiB) break;
+  }
+  writer.destroy();
+  server.close();
+  expect(unsent.at(-1)).toBeLessThan(unsent[0] ?? 0);
 });

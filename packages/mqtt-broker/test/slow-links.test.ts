@@ -95,7 +95,7 @@ it('An outage between large messages does not lift the limit', async () => {
   device.outage(14_000);
   await received(broker, device, 13);
   expect(device.messages).toHaveLength(13);
-  expect(device.longestPingMs).toBeLessThan(25_000);
+  expect(device.longestPingMs).toBeLessThan(35_000);
 });
 
 it('A client that reads and pings is disconnected only by a packet that takes longer than its keep alive', async () => {

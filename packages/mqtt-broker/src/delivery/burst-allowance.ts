@@ -38,7 +38,7 @@ export class BurstAllowance {
   #refusalOf(bytes: number): BurstRefusal | undefined {
     const { burstBytes, burstMs, highWaterBytes } = this.#limits;
     if (bytes > burstBytes) return 'burst';
-    if (bytes > this.#turn.waiting.share) return 'node_queue';
+    if (bytes > this.#turn.waiting.deferredShare(highWaterBytes)) return 'node_queue';
     if (bytes <= Math.max(highWaterBytes, this.#peakBytes)) return undefined;
     const nowMs = this.#turn.clock.now();
     this.#endsAtMs ??= nowMs + burstMs;

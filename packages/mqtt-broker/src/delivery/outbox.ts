@@ -297,7 +297,8 @@ export class Outbox implements Flushable, BatchMember {
     this.#closeShared(); // later frames of the batch must not overtake this one
     this.#deferred ??= new DeferredPublishes(this.turn, this.#giveUpOnce());
     this.#deferred.push(frame, packetId);
-    const bytesMax = Math.min(this.#limits.highWaterBytes * DEFERRED_HIGH_WATERS, this.turn.waiting.share);
+    const { highWaterBytes } = this.#limits;
+    const bytesMax = Math.min(highWaterBytes * DEFERRED_HIGH_WATERS, this.turn.waiting.deferredShare(highWaterBytes));
     if (!this.#isCongested && this.#deferred.heldBytes > bytesMax) this.#congest();
   }
 

@@ -33,6 +33,15 @@ describe('WaitingMemory', () => {
     expect(memory.bytes).toBeGreaterThan(40 * MIB);
   });
 
+  it('leaves others their ordinary share after the bursts of clients that never read', () => {
+    const { memory, client } = start(64 * MIB);
+    for (let clients = 0; clients < 50; clients++) {
+      const one = client();
+      while (one.bytes < memory.deferredShare(MIB / 4)) one.add(Buffer.alloc(8000));
+    }
+    expect(memory.share).toBeGreaterThan(MIB / 4);
+  });
+
   it('counts what many wait for once', () => {
     const { memory, client } = start(64 * MIB);
     const large = Buffer.alloc(MIB);

@@ -28,6 +28,9 @@ const SPARE_SLABS = 2;
 /** The part of the free memory that one client may have, once USED_SHARE of the bound is used. */
 const SHARE_OF_FREE = 1 / 8;
 const USED_SHARE = 2 / 3;
+/** The part of the bound that bursts may fill, and the part of its free rest that one client may have. */
+const BURSTS_SHARE = 1 / 2;
+const BURST_SHARE_OF_FREE = 1 / 6;
 /**
  * The part of the bound from which on clients are given up. The rest is for bytes that are read and not yet written,
  * and for garbage.
@@ -86,6 +89,15 @@ export class WaitingMemory {
   /** The bytes that one client may have waiting now. */
   get share(): number {
     return Math.max(0, this.#bytesMax * USED_SHARE - this.bytes - this.queuedBytes) * SHARE_OF_FREE;
+  }
+
+  /**
+   * The bytes that one client may have deferred now. Above `ordinaryBytes` they come from a smaller part of the memory,
+   * so that the bursts of a few clients that never read do not use up the `share` of all others.
+   */
+  deferredShare(ordinaryBytes: number): number {
+    const spare = (this.#bytesMax * BURSTS_SHARE - this.bytes - this.queuedBytes) * BURST_SHARE_OF_FREE;
+    return Math.max(spare, Math.min(ordinaryBytes, this.share));
   }
 
   get clientsBehind(): number {
