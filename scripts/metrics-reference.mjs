@@ -67,7 +67,7 @@ const EXPLAINED = {
   mqtt_messages_stored_total:
     'Messages appended to storage: only those that a persistent session, a stream or a retained topic wants.',
   mqtt_messages_dropped_total:
-    'Messages that did not reach a session they matched, by `reason`: `congested` (QoS 0, and the socket of the client is full), ' +
+    'Messages that did not reach a session they matched, by `reason`: `congested` (QoS 0, beyond what is queued for a burst), ' +
     "`queueFull`, `tooLarge` (for the client's maximum packet size), `expired`, `hook` (an embedding program said so), `revoked` (the " +
     'client lost the right to read them, or to publish a will or a delayed message).',
   mqtt_limits_reached_total: 'How often a [limit](limits.md) was reached, by `limit`.',

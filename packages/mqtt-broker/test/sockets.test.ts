@@ -103,15 +103,22 @@ describe('MQTT.js', () => {
 
 describe('A listener', () => {
   const onLinux = process.platform === 'linux' ? it : it.skip;
-  onLinux('has the kernel look after clients that say nothing', async () => {
+  onLinux.each([
+    [0, true],
+    [1200, false],
+  ])('has the kernel probe a client with keep alive %d: %s', async (keepAlive, isProbed) => {
     await using broker = await open({ listeners: [{ kind: 'tcp', ...loopback }] });
     const port = broker.addresses[0]?.port ?? 0;
     const socket = connect({ ...loopback, port });
-    await once(socket, 'connect');
+    socket.write(encodeConnect({ ...CONNECT, keepAlive }));
+    await once(socket, 'data');
     const at = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`;
-    const sockets = (await readFile('/proc/net/tcp', 'utf8')).split('\n').map((line) => line.trim().split(/\s+/));
-    const timers = sockets.filter(([, local, , state]) => local === at && state === '01').map((fields) => fields[5]);
-    expect(timers).toEqual([expect.stringMatching(/^02:/)]); // that of keep alive
+    let timer: string | undefined;
+    do {
+      const sockets = (await readFile('/proc/net/tcp', 'utf8')).split('\n').map((line) => line.trim().split(/\s+/));
+      timer = sockets.find(([, local, , state]) => local === at && state === '01')?.[5];
+    } while (timer?.startsWith('01:')); // the retransmission timer of CONNACK hides the others
+    expect(timer).toMatch(isProbed ? /^02:/ : /^00:/); // that of TCP keepalive, or none
     socket.destroy();
   });
 

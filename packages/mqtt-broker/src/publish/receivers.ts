@@ -24,7 +24,7 @@ export interface AskedMessage {
  *   behind      the client has not acknowledged what it was sent before
  *   away        the client is not connected, and its session lives
  *   not kept    the client is not connected, and nothing waits at QoS 0
- *   slow        the client does not read from its socket, and nothing waits at QoS 0
+ *   slow        the client does not read from its socket, and its queue for QoS 0 is full
  *   queue full  as much waits for the client as may
  *   too large   the client has said that it takes no packet so large
  *   no local    the client has published the message itself, and asked not to get such

@@ -48,7 +48,7 @@ export function stateInWords(state: ClientState, waiting: number): string | unde
 
 /** Reasons why messages for a client are dropped, by the labels of `mqtt_messages_dropped_total`. */
 export const DROPS: Readonly<Record<string, string>> = {
-  congested: 'it reads too slowly, and nothing waits at QoS 0',
+  congested: 'it reads too slowly, and its queue for QoS 0 is full',
   queueFull: 'its queue is full',
   tooLarge: 'it takes no packet so large',
   expired: 'the message expiry interval was over',
@@ -58,7 +58,7 @@ export const DROPS: Readonly<Record<string, string>> = {
 
 /** Advice for a client that loses messages, by the labels of `DROPS`. */
 export const DROPS_TODO: Readonly<Record<string, ToDo[]>> = {
-  congested: [{ say: 'Have it read faster, or subscribe at QoS 1: then messages wait for it.' }],
+  congested: [{ say: 'Have it read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' }],
   queueFull: [
     { say: 'Have it read faster, or keep its session: then messages wait on the disk, and not in a queue.' },
     { say: 'If its queue is too short for it, raise mqtt.limits.max_queued_messages and max_queued_bytes.' },
