@@ -2,6 +2,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Duration, milliseconds } from '@robustmq/stdx/duration';
+import { hash32 } from '@robustmq/stdx/hash32';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
@@ -73,6 +74,8 @@ export function checkBridge(settings: BridgeSettings): void {
   checkSink(settings);
 }
 
+type QueueSettings = Pick<BridgeSettings, 'url' | 'out' | 'table' | 'columns'>;
+
 /** Nodes that start together take the session from each other. */
 const PREPARE = { attempts: 5, pauseMs: 200 } as const;
 
@@ -85,7 +88,7 @@ export async function prepareQueues(
     configured,
     removed,
   }: {
-    readonly configured: Readonly<Record<string, Pick<BridgeSettings, 'url' | 'out'>>>;
+    readonly configured: Readonly<Record<string, QueueSettings>>;
     readonly removed: readonly string[];
   },
   deps: QueueDeps & Pick<StartBridgesDeps, 'logger' | 'prng'>,
@@ -120,8 +123,8 @@ export async function prepareQueues(
   ]);
 }
 
-function queueOptionsOf(name: string, { url, out }: Pick<BridgeSettings, 'url' | 'out'>): QueueOptions {
-  return { name, out, isIdentified: !url.every(isBrokerUrl) };
+function queueOptionsOf(name: string, { url, out, table, columns }: QueueSettings): QueueOptions {
+  return { name, out, target: hash32(JSON.stringify([url, table, columns])), isIdentified: !url.every(isBrokerUrl) };
 }
 
 /** The bridges connect by themselves. Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */

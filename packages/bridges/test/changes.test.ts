@@ -1,5 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { prepareQueues } from '../src/index.js';
 import { ChangingEdge, type EdgeConfig } from './changing-edge.js';
+import { TwoBrokers, taken } from './two-brokers.js';
 
 const STREAM = ['one s/#'];
 const numbered = (topic: string, from: number, count: number) =>
@@ -55,6 +59,19 @@ it('a message for a sink is a dead letter where its route makes no name of its t
   await using edge = await ChangingEdge.start('sink', { out: [`s/# -> \${1}`] });
   for (const topic of ['s', 's/a']) await edge.publish(topic, 1);
   expect([await edge.drain(), edge.two.bridge.numbers.refused]).toEqual([['a 1'], 1]);
+});
+
+it('an owner with the old routes follows a node that has started with a wider filter', async () => {
+  await using two = await TwoBrokers.start();
+  const reader = await two.cloud.connect();
+  await reader.subscribe('#');
+  await two.startBridge({ out: ['s/a/#'] }, { isShared: true });
+  const configured = { cloud: { url: ['mqtt://cloud'], out: [`s/# -> new/\${1}`] } };
+  await prepareQueues({ configured, removed: [] }, { ...two.queueDeps, logger: nullLogger, prng: createPrng(1) });
+  await two.advance(10_000);
+  for (const topicName of ['s/a/1', 's/b/1']) await two.edge.broker.publish({ topicName, payload: 'x', qos: 1 });
+  await two.advance(10_000);
+  expect(taken(reader).map(({ topicName }) => topicName)).toEqual(['s/a/1', 'new/b/1']);
 });
 
 it('no client reads a range of the log', async () => {

@@ -5,6 +5,8 @@ import type { Checkpoint } from './checkpoint.js';
 export interface QueueRecord {
   /** The routes of `out` that the session was last subscribed for. */
   readonly out: readonly string[];
+  /** A hash of the settings that said where messages go then. */
+  readonly target?: number | undefined;
   /** Routes of earlier configurations, the newest first, while messages are queued for them. */
   readonly previous: readonly string[];
   /** The oldest first. */

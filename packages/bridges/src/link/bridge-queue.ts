@@ -12,12 +12,16 @@ export interface QueueDeps {
   readonly broker: OwnBroker;
   readonly clock: Clock;
   readonly records: QueueRecords;
+  /** Whether other nodes serve too, whose configuration may be newer. */
+  readonly isShared?: boolean;
 }
 
 export interface QueueOptions {
   readonly name: string;
   /** The routes that messages are queued for from now on. */
   readonly out: readonly string[];
+  /** A hash of the settings that say where messages go. */
+  readonly target?: number;
   /** Whether messages are to say which subscription has brought them. */
   readonly isIdentified: boolean;
 }
@@ -30,7 +34,7 @@ export interface Queue {
   readonly active: readonly (QueuedFilter & { readonly topicFilter: string })[];
   /** Subscriptions of earlier configurations that have a backlog. */
   readonly retired: readonly BridgeSubscription[];
-  /** The routes that these had. */
+  /** Routes for messages that those of this node do not cover. */
   readonly previous: readonly string[];
 }
 
@@ -38,15 +42,23 @@ export interface Queue {
 const ROUNDS_MAX = 3;
 
 /** Whether a node has prepared the queue for these routes and the present streams. Errors: MetaError. */
-export async function isPrepared({ name, out }: QueueOptions, { broker, records }: QueueDeps): Promise<boolean> {
+export async function isPrepared(
+  { name, out, target }: QueueOptions,
+  { broker, records }: QueueDeps,
+): Promise<boolean> {
   const record = await records.get(name);
   const isCurrent = ({ filter, shard }: QueuedFilter) => broker.insight.bridges.shardOf(filter) === shard;
-  return record !== undefined && isDeepStrictEqual(record.out, out) && record.filters.every(isCurrent);
+  return (
+    record !== undefined &&
+    record.target === target &&
+    isDeepStrictEqual(record.out, out) &&
+    record.filters.every(isCurrent)
+  );
 }
 
 /** Takes the session to this broker, and has it queue what `out` names. Errors: UNREACHED, MetaError, StorageError. */
 export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
-  const { name, out } = options;
+  const { name, out, target } = options;
   const { broker, records } = deps;
   const before = await records.get(name);
   const wanted = Routes.of(out).filters.map((filter) => ({ filter, shard: broker.insight.bridges.shardOf(filter) }));
@@ -68,6 +80,7 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const previous = retired.length === 0 ? [] : [...new Set([...earlier, ...(before?.previous ?? [])])];
   const record: QueueRecord = {
     out,
+    target,
     previous: previous.slice(0, ROUTES_MAX),
     filters: [...older, ...newer],
     resent: before?.resent,
@@ -112,9 +125,21 @@ export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue |
   return undefined;
 }
 
+/**
+ * In a rolling restart the owner may still have the old routes. It follows those of the node that started last, as long
+ * as they are for the same target: or it would end a filter whose messages that node acknowledges.
+ */
+async function prepareOwn(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
+  const record = deps.isShared ? await deps.records.get(options.name) : undefined;
+  if (record === undefined || record.target !== options.target || isDeepStrictEqual(record.out, options.out))
+    return await prepareQueue(options, deps);
+  const queue = await prepareQueue({ ...options, out: record.out }, deps);
+  return { ...queue, previous: [...record.out, ...queue.previous].slice(0, ROUTES_MAX) };
+}
+
 /** The queue that the bridge reads next. Errors: those of prepareQueue(). */
 export async function nextQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
-  const own = await prepareQueue(options, deps);
+  const own = await prepareOwn(options, deps);
   for (const name of await deps.records.assignedTo(options.name)) {
     const assigned = await closeQueue(name, deps);
     if (assigned !== undefined) return assigned;
@@ -133,7 +158,7 @@ export async function isOutdated(bridge: string, queue: Queue, { broker, records
 
 /** A backlog leaves under the route that it was queued for, unless a present route covers its topic. */
 export function routesOf(out: Routes, { retired, previous }: Queue): Routes {
-  if (retired.length === 0) return out;
+  if (retired.length + previous.length === 0) return out;
   return out.followedBy(
     Routes.of(previous),
     retired.map(({ filter }) => filter),

@@ -98,7 +98,7 @@ export async function startBridgeRole(
     ...{ clock, prng: prng.fork('bridges'), logger: log.child({ part: 'bridge' }) },
     clusterId: await broker.clusterId(),
     isOwner: (name) => ownerOf(name, broker, config) === config.node_id,
-    ...{ broker, records },
+    ...{ broker, records, isShared: broker.cluster !== undefined },
   };
   const bridges = startBridges(config.bridges, deps);
   facts.startedBridges = bridges;
