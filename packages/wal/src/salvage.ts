@@ -111,7 +111,8 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
 
 /**
  * Lets a log begin anew with these frames. What it had stays in its files until they are used again: whoever wants it
- * copies them before. After a crash the log is as it was or as it became.
+ * copies them before. After a crash the log has all of these frames or none. The old frames may still precede them, so
+ * the new ones must supersede those.
  */
 export async function replaceLog(
   disk: Disk,
@@ -121,11 +122,13 @@ export async function replaceLog(
   const numbers = logFileNumbers(await disk.list(directory));
   const number = Math.max(0, ...numbers) + 1;
   const first = await sequenceBehind(disk, directory);
-  const path = `${directory}/${logFileName(number)}`;
+  // Under the name of a missing file, a partial write would look like the torn end of an intact log and hide the loss.
+  const temporary = `${directory}/replacement.tmp`;
   const { growBytes, fileBytes } = resolveWalOptions({ directory });
-  const file = await disk.open(path, 'read-write');
+  const file = await disk.open(temporary, 'read-write');
   let position = 0;
   try {
+    await file.truncate(0);
     const encoder = new GroupEncoder();
     for (const [at, { kind, payload: parts }] of frames.entries()) {
       const length = parts.reduce((sum, part) => sum + part.length, 0);
@@ -142,6 +145,7 @@ export async function replaceLog(
   } finally {
     await file.close();
   }
+  await disk.rename(temporary, `${directory}/${logFileName(number)}`);
   await syncDirectoryOnce(disk, directory);
   const durable = first + frames.length;
   await storeCheckpoint(disk, directory, {

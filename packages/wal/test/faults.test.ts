@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { FRAME_HEADER_BYTES } from '../src/frame.js';
-import { salvageLog, Wal, WalError, type WalFrame, type WalOptions } from '../src/index.js';
+import { copyFiles, replaceLog, salvageLog, Wal, WalError, type WalFrame, type WalOptions } from '../src/index.js';
 import { SimDisk, SimDiskFault } from '../src/testing/index.js';
 import { LogUnderFaults, SMALL } from './log-under-faults.js';
 
@@ -445,5 +445,41 @@ describe('the contract of append', () => {
     await expect(failing).rejects.toBe(owner);
     const { wal: again } = await open();
     expect(again.nextSequence).toBe(1);
+  });
+});
+
+describe('a power loss during a repair', () => {
+  it('leaves a log with a missing file refused or replaced, and never hides the loss', async () => {
+    const outcomes = new Set<string>();
+    for (let operations = 0, isDone = false; !isDone; operations++) {
+      for (let seed = 0; seed < 8; seed++) {
+        disk = new SimDisk(createPrng(`replaced ${operations} ${seed}`));
+        await appendGroups((await open()).wal, 2);
+        await disk.remove('/log/0000000001.wal');
+        await disk.syncDirectory('/log');
+        disk.kill();
+        disk.haltAfter(operations);
+        isDone = (await codeOf(replaceLog(disk, '/log', [{ kind: 1, payload: [Buffer.from('new')] }]))) === 'resolved';
+        disk.crash();
+        const found = await open().then(
+          ({ frames }) => frames.map(({ payload }) => String(payload)).join(),
+          ({ code }: WalError) => code,
+        );
+        expect(isDone ? ['new'] : ['CORRUPT', 'new']).toContain(found);
+        outcomes.add(found);
+      }
+    }
+    expect([...outcomes]).toEqual(['CORRUPT', 'new']);
+  });
+
+  it('leaves a complete backup once the files are copied', async () => {
+    const { wal } = await open();
+    await appendGroups(wal, 12);
+    await wal.close();
+    for (let seed = 0; seed < 5; seed++) {
+      await copyFiles(disk, { from: '/log', to: `/backup${seed}` });
+      disk.crash();
+      expect((await open({ directory: `/backup${seed}` })).frames).toHaveLength(12);
+    }
   });
 });
