@@ -1,7 +1,7 @@
 // The Maintenance service of a real node, asked over gRPC as etcdctl asks it.
 
 import { createHash } from 'node:crypto';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { credentials, Metadata, Server, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js';
@@ -110,6 +110,12 @@ it('hands out a snapshot that etcdctl takes for whole, and from which the state 
   expect(await again.client.get('k39')).toMatchObject({ value: Buffer.alloc(20_000, 39) });
   expect((await again.client.put('after', Buffer.from('1'))).revision).toBe(revision + 1);
   await again.close();
+
+  // Each restore founds another cluster, so nodes of the two reject each other.
+  await restoreSnapshot(to('twin'), { prng });
+  const clusterIdIn = async (name: string) =>
+    JSON.parse(await readFile(join(directory, name, 'meta.json'), 'utf8')).cluster_id;
+  expect(await clusterIdIn('twin')).not.toBe(await clusterIdIn('restored'));
 
   const damages: [string, (bytes: Buffer) => Buffer][] = [
     ['a bit', (bytes) => Buffer.concat([bytes.subarray(0, 1000), Buffer.from([1, 2]), bytes.subarray(1002)])],

@@ -14,7 +14,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { copyFiles, type Disk, replaceLog } from '@robustmq/wal';
 import { allMembers, incarnationOf } from '../core/membership.js';
 import type { Membership, NodeId } from '../core/types.js';
-import { GROUP_IDS, type GroupName, isGroupName } from '../driver/group-id.js';
+import { GROUP_IDS, type GroupId, type GroupName, isGroupName } from '../driver/group-id.js';
 import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/identity-text.js';
 import type { RecoveredLog } from '../driver/log-store.js';
 import { clusterIdOf, IdentityFile } from '../driver/node-identity.js';
@@ -100,7 +100,11 @@ class Mending {
     const states = await this.#readStates();
     const logs = await this.#readLog();
     const salvaged = logs ? undefined : await this.#salvageLog();
-    if (!logs && states.some(({ applied }) => !applied)) return 'both the log and the state are damaged';
+    // The new log is built from the states: without one, the entries of its group would be dropped unreported.
+    const hasState = (group: GroupId) => states.some(({ name }) => GROUP_IDS[name] === group);
+    const lacksState = salvaged && ![GROUP_IDS.metadata, ...salvaged.groups].every(hasState);
+    if (lacksState || (!logs && states.some(({ applied }) => !applied)))
+      return 'both the log and the state are damaged';
     const memberships = states.map(({ applied }) => applied?.membership);
     for (const { name, applied, why } of states) {
       const log = logs?.get(name);

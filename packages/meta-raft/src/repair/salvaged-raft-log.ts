@@ -14,6 +14,7 @@ export interface DamagedFile {
 
 interface SalvagedGroup {
   readonly entries: Map<number, Entry>;
+  lastIndex: number;
   term: number;
 }
 
@@ -64,8 +65,14 @@ export class SalvagedRaftLog {
   }
 
   #take({ group, reset, base, entries, hardState }: LogPart): void {
-    const known = this.#groups.get(group) ?? { entries: new Map<number, Entry>(), term: 0 };
+    const known = this.#groups.get(group) ?? { entries: new Map<number, Entry>(), lastIndex: 0, term: 0 };
     this.#groups.set(group, known);
+    // As in replay, a write replaces all entries from its first index on.
+    const from = reset ? reset.index + 1 : entries[0]?.index;
+    if (from !== undefined) {
+      for (; known.lastIndex >= from; known.lastIndex--) known.entries.delete(known.lastIndex);
+      known.lastIndex = entries.at(-1)?.index ?? known.lastIndex;
+    }
     for (const entry of entries) known.entries.set(entry.index, entry);
     known.term = Math.max(
       known.term,
