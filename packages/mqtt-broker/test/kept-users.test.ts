@@ -34,3 +34,17 @@ it('a hash that costs too little is replaced when its user logs in', async () =>
   expect(before?.buffer.byteLength).toBe(before?.length); // a user who is kept holds no other memory
   kept.close();
 });
+
+it('the upgrade of a stored password does not bring back a user who is removed meanwhile', async () => {
+  const meta = createMemoryMeta();
+  await meta.put(KEY, Buffer.from('{}')); // no verifier for SCRAM yet
+  const kept = await KeptUsers.open({ meta, tenant: 'default', clock: new ManualClock(), logger: nullLogger });
+  const transact = jest.spyOn(meta, 'transact');
+  const verified = kept.onVerified('ann', Buffer.from('secret'));
+  await meta.delete({ key: KEY });
+  transact.mockClear();
+  await verified;
+  await expect(transact.mock.results[0]?.value).resolves.toMatchObject({ succeeded: false });
+  expect(await meta.get(KEY)).toBeUndefined();
+  kept.close();
+});

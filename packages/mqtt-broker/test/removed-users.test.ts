@@ -64,11 +64,14 @@ describe('Removing a user', () => {
     expect(ann.isOpen).toBe(true);
   });
 
-  it('refuses a login that was being verified at that moment', async () => {
+  it('refuses a login that was being verified at that moment, also when another user is removed next', async () => {
     const { meta, store } = await withUsers('ann');
+    await meta.put('mqtt/default/users/bob', Buffer.from('{}'));
     const authenticate = async () => {
-      await store.removeUser('ann');
-      await broker.idle();
+      for (const name of ['ann', 'bob']) {
+        await store.removeUser(name);
+        await broker.idle();
+      }
       return { kind: 'accepted', username: 'ann' } as const;
     };
     await using broker = await TestBroker.start({ meta, hooks: { authenticators: [{ authenticate }] } });

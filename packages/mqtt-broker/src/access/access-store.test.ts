@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -94,5 +94,40 @@ it('Only the password of the user fits', async () => {
     true,
     false,
   ]);
+  expect(await store.isPassword('ann', 'wrong')).toBe(false); // a failed attempt is not cached
   expect(await store.isPassword('eve', '')).toBe(false);
+});
+
+it('A change of role does not bring back a user who is removed meanwhile', async () => {
+  const meta = createMemoryMeta();
+  await meta.put('mqtt/default/users/ann', Buffer.from('{"scram":"none"}'));
+  const store = new AccessStore(meta);
+  const transact = meta.transact.bind(meta);
+  jest.spyOn(meta, 'transact').mockImplementationOnce(async (request) => {
+    await store.removeUser('ann');
+    return await transact(request);
+  });
+  expect(await store.setRole('ann', 'operate')).toBe(false);
+  expect(await store.users()).toEqual([]);
+});
+
+it('A large set of rules that takes long to parse does not overwrite a later change', async () => {
+  const meta = createMemoryMeta();
+  const store = new AccessStore(meta);
+  const sizes: number[] = [];
+  let onBoth = () => {};
+  const watched = await watchRules({ meta, tenant: 'default', clock: new SlowClock(), logger: nullLogger }, (rules) => {
+    if (rules.length > 0 && sizes.push(rules.length) === 2) onBoth();
+  });
+  const both = new Promise<void>((resolve) => {
+    onBoth = resolve;
+  });
+  await store.setRules(
+    'sites',
+    Array.from({ length: 1000 }, (_, i) => `allow all site/${i}/#`),
+  );
+  await store.setRules('sites', ['deny all #']);
+  await both;
+  watched.close();
+  expect(sizes).toEqual([1000, 1]);
 });

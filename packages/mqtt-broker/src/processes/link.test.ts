@@ -5,8 +5,9 @@ import { FrameParser } from './link-frames.js';
 
 const CLIENTS = 100;
 
-it('sends messages of a turn once that several clients get alike', () => {
-  let sentBytes = 0;
+/** A link that writes on flush(), and what each client has received through it. */
+function linked() {
+  const sent = { bytes: 0 };
   const got = new Map<number, string>();
   const parser = new FrameParser({
     onBytes: (client, bytes) => void got.set(client, (got.get(client) ?? '') + String(bytes)),
@@ -16,13 +17,18 @@ it('sends messages of a turn once that several clients get alike', () => {
   const stream = new Duplex({
     read: () => {},
     write: (chunk: Buffer, _encoding, written) => {
-      sentBytes += chunk.length;
+      sent.bytes += chunk.length;
       parser.push(chunk);
       written();
     },
   });
   const receiver = { onBytes: () => {}, onBody: () => {}, onValue: () => {} };
   const link = new Link(stream, { later: () => {}, onClose: () => {}, receiver });
+  return { link, got, sent };
+}
+
+it('sends messages of a turn once that several clients get alike', () => {
+  const { link, got, sent } = linked();
   const messages = ['a', 'b', 'c'].map((letter) => Buffer.alloc(1000, letter));
   for (let client = 1; client <= CLIENTS; client++) {
     for (const [at, message] of messages.entries()) {
@@ -31,6 +37,26 @@ it('sends messages of a turn once that several clients get alike', () => {
     }
   }
   link.flush();
-  expect(sentBytes).toBeLessThan(3 * 1000 + CLIENTS * 3 * 25);
+  expect(sent.bytes).toBeLessThan(3 * 1000 + CLIENTS * 3 * 25);
   expect(got.get(CLIENTS)).toBe(messages.map((message, at) => `${CLIENTS}.${at}${message}`).join(''));
+});
+
+it.each([10, 1000])('sends each turn its own content of a reused buffer of %d bytes', (length) => {
+  const { link, got } = linked();
+  const buffer = Buffer.alloc(length);
+  for (const letter of ['a', 'b']) {
+    buffer.fill(letter);
+    for (const client of [1, 2]) link.sendBytes(client, buffer);
+    buffer.fill('?');
+    link.flush();
+  }
+  const expected = 'a'.repeat(length) + 'b'.repeat(length);
+  expect([...got.values()]).toEqual([expected, expected]);
+});
+
+it('sends what it has gathered before it ends', () => {
+  const { link, got } = linked();
+  link.sendBytes(1, Buffer.from('last'));
+  link.end();
+  expect(got.get(1)).toBe('last');
 });

@@ -112,3 +112,34 @@ it('reports the end of a client once, behind its last bytes', async () => {
   for (let turns = 0; turns < 20; turns++) await nextTurn();
   expect(heard.events).toEqual(['closed']);
 });
+
+it('sends the last packet of the server before it closes the connection', async () => {
+  const { client, transport, got } = connected();
+  transport.write(Buffer.from('last'));
+  transport.end();
+  await until(() => client.serverState !== 'open' && got.length > 0);
+  expect(String(Buffer.concat(got))).toBe('last');
+});
+
+it('delivers each chunk once, and then the end, to a receiver that pauses after every chunk', async () => {
+  const client = memoryLink({ later });
+  const transport = heldElsewhere(client.transport, { later });
+  const heard: string[] = [];
+  transport.open({
+    onBytes: (chunk) => {
+      heard.push(String(chunk));
+      transport.pause();
+    },
+    onDrain: () => {},
+    onEnd: () => void heard.push('end'),
+    onClose: () => {},
+  });
+  for (const text of ['a', 'b', 'c']) client.send(Buffer.from(text));
+  client.end();
+  for (let turns = 0; turns < 20; turns++) await nextTurn(); // all has arrived
+  for (let resumes = 0; resumes < 3; resumes++) {
+    transport.resume();
+    await nextTurn();
+  }
+  expect(heard).toEqual(['a', 'b', 'c', 'end']);
+});

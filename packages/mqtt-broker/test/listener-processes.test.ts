@@ -1,0 +1,98 @@
+// Both ends of a listener process, run in this process, with real sockets.
+
+import { EventEmitter, once } from 'node:events';
+import { connect } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { OpenSockets } from '../src/limits/open-sockets.js';
+import { Link } from '../src/processes/link.js';
+import { FrameKind } from '../src/processes/link-frames.js';
+import { ListenerProcess } from '../src/processes/listener-process.js';
+import { ListenerProcesses } from '../src/processes/listener-processes.js';
+import { ALIVE_EVERY_MS, FRAMES_VERSION } from '../src/processes/orders.js';
+import { RunningProcess } from '../src/processes/running-process.js';
+import { resolveListener } from '../src/transport/listener-options.js';
+import type { ClientTransport } from '../src/transport/transport.js';
+import { duplexPair } from './duplex-pair.js';
+
+class ImmediateClock extends ManualClock {
+  override setImmediate(fire: () => void): void {
+    setImmediate(fire);
+  }
+}
+
+/** A server with one listener process, which listens at a port. */
+async function listening() {
+  const clock = new ImmediateClock();
+  const events = new EventEmitter();
+  let kill = () => {};
+  const start = () => {
+    const [stream, server] = duplexPair();
+    new ListenerProcess({ server, clock, cpuSeconds: () => 0 });
+    kill = () => void server.destroy();
+    return { stream, pid: 1, ended: once(server, 'close').then(() => 'killed'), kill };
+  };
+  const logger = { ...nullLogger, info: () => void events.emit('replaced') };
+  const processes = new ListenerProcesses({ count: 1, socketsMax: 9, here: 'serves only', start, clock, logger });
+  const { port } = await processes.open(resolveListener({ kind: 'tcp', host: '127.0.0.1', port: 0 }, 'listener'), {
+    ...{ clock, logger, connectTimeoutMs: 60_000, packetBytes: { ofClients: 100, ofStrangers: 100 } },
+    ...{ sockets: new OpenSockets(9, () => {}), refusals: { say: () => {} }, reached: { reached: () => {} } },
+    accept: (transport) => void events.emit('accepted', transport),
+  });
+  const client = async () => {
+    const socket = connect(port, '127.0.0.1').on('error', () => {});
+    const closed = new Promise((resolve) => socket.once('close', resolve));
+    const [[transport]] = await Promise.all([once(events, 'accepted'), once(socket, 'connect')]);
+    const heard: string[] = [];
+    const accepted: ClientTransport = transport;
+    accepted.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: (why) => void heard.push(why) });
+    return { socket, closed, transport: accepted, heard };
+  };
+  return { clock, events, processes, client, kill: () => kill(), [Symbol.asyncDispose]: () => processes.close() };
+}
+
+// Listener processes share their port, which only Linux supports.
+(process.platform === 'linux' ? describe : describe.skip)('A listener process', () => {
+  it('delivers to each client what the server wrote for it in one turn', async () => {
+    await using server = await listening();
+    const clients = [await server.client(), await server.client()];
+    for (const [at, { transport }] of clients.entries()) transport.write(Buffer.from(`for ${at}`));
+    const received = await Promise.all(clients.map(({ socket }) => once(socket, 'data')));
+    expect(received.map(String)).toEqual(['for 0', 'for 1']);
+  });
+
+  it('is not killed while it reports', async () => {
+    await using server = await listening();
+    for (let reports = 0; reports < 20; reports++) {
+      server.clock.advance(ALIVE_EVERY_MS);
+      await nextTurn();
+    }
+    expect(server.processes.numbers).toMatchObject([{ restarts: 0, lastEnd: undefined }]);
+  });
+
+  it('that ends closes its connections at both ends, and its replacement accepts clients', async () => {
+    await using server = await listening();
+    const { closed, heard } = await server.client();
+    server.kill();
+    await closed;
+    expect(heard).toEqual([expect.stringContaining('listener process that held the connection has ended')]);
+    const replaced = once(server.events, 'replaced');
+    server.clock.advance(ALIVE_EVERY_MS);
+    await replaced;
+    await server.client();
+    expect(server.processes.numbers).toMatchObject([{ restarts: 1, clients: 1 }]);
+  });
+});
+
+it('A listener process of another version of the program is killed', async () => {
+  const [stream, server] = duplexPair();
+  const ended = once(server, 'close').then(() => 'killed');
+  const start = () => ({ stream, pid: 1, ended, kill: () => void server.destroy() });
+  const running = new RunningProcess({ start, clock: new ManualClock(), reports: nullLogger, socketsMax: 1 });
+  const receiver = { onBytes: () => {}, onBody: () => {}, onValue: () => {} };
+  const link = new Link(server, { later: queueMicrotask, onClose: () => {}, receiver });
+  link.sendBody(FrameKind.control, 0, JSON.stringify({ what: 'alive', cpuSeconds: 0, frames: FRAMES_VERSION + 1 }));
+  expect(await running.ended).toContain('restart the server');
+});
