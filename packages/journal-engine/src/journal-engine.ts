@@ -206,7 +206,10 @@ export class JournalEngine {
       writer.listen({
         onUnwritten: (segment) => flusher.onUnwritten(segment),
         onSealed: (log, segment) => void roller.close(log, segment),
-        onNearlyFull: (log) => void roller.prepare(log),
+        onNearlyFull: (log) => {
+          void roller.prepare(log);
+          this.retentionRounds.checkSize(this.shards.handleOf(log));
+        },
         onDiskFull: (reason) => state.becomeReadOnly(reason),
       });
   }

@@ -123,6 +123,34 @@ describe('segments', () => {
     await journal.close();
   });
 
+  it('are dropped by size while records arrive, before the next round of retention', async () => {
+    const world = new SimulatedJournal(SMALL);
+    const journal = await world.start();
+    const shard = await journal.storage.createShard('s', { cleanup: 'delete', retentionBytes: 6_000 });
+    for (let i = 0; i < 300; i++) await journal.storage.append(shard, texts('x'.repeat(100)));
+    expect((await journal.storage.describeShard(shard)).logStart).toBeGreaterThan(220);
+    expect((await world.files('log')).length).toBeLessThan(8);
+    await journal.close();
+  });
+
+  it('that hold the newest records survive a lower limit, until newer records replace them', async () => {
+    const world = new SimulatedJournal(SMALL);
+    const journal = await world.start();
+    const shard = await journal.storage.createShard('s', { cleanup: 'delete' });
+    const append = () => journal.storage.append(shard, texts('x'.repeat(100)));
+    while ((await world.files('log')).length < 2) await append();
+    const { end } = await journal.storage.describeShard(shard);
+    await journal.storage.createShard('s', { cleanup: 'delete', retentionBytes: 1_500 });
+    await journal.checkpoint();
+    await journal.houseKeep();
+    expect((await journal.storage.describeShard(shard)).logStart).toBe(0);
+    for (let i = 0; i < 5; i++) await append();
+    await journal.checkpoint();
+    await journal.houseKeep();
+    expect((await journal.storage.describeShard(shard)).logStart).toBeGreaterThan(end - 4);
+    await journal.close();
+  });
+
   it('go however many there are at once, more than a transaction of meta takes', async () => {
     const world = new SimulatedJournal({ ...SMALL, segmentBytes: 256, walFileBytes: 1 << 20 });
     let journal = await world.start();

@@ -30,9 +30,9 @@ export class Rounds {
     });
   }
 
-  /** Does one round now, after the one that is under way. */
-  runOnce(): Promise<void> {
-    this.#last = this.#last.then(this.#work);
+  /** Runs one round now, or other `work` in its place, after the round in progress. */
+  runOnce(work: () => Promise<void> = this.#work): Promise<void> {
+    this.#last = this.#last.then(work);
     return this.#last;
   }
 

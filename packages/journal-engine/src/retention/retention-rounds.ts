@@ -30,6 +30,7 @@ export class RetentionRounds {
   readonly #deps: RetentionRoundsDeps;
   readonly #options: RetentionRoundsOptions;
   readonly #failures: LimitedLog;
+  readonly #sizeChecks = new Set<ShardHandle>();
   readonly rounds: Rounds;
 
   constructor(options: RetentionRoundsOptions, deps: RetentionRoundsDeps) {
@@ -39,6 +40,22 @@ export class RetentionRounds {
     this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.retentionIntervalMs });
   }
 
+  /** Enforces a size limit without waiting for the next round: a minute of writes can be many times the limit. */
+  checkSize(handle: ShardHandle | undefined): void {
+    if (handle?.log.config.retentionBytes === undefined || this.rounds.isStopped || this.#sizeChecks.has(handle))
+      return;
+    this.#sizeChecks.add(handle);
+    void this.rounds.runOnce(async () => {
+      this.#sizeChecks.delete(handle);
+      if (this.#deps.shards.handleOf(handle.log) !== handle) return;
+      await this.#deps.trimmer.enforceSize(handle).catch((error: unknown) => this.#failed(handle, error));
+    });
+  }
+
+  #failed({ log }: ShardHandle, error: unknown): void {
+    this.#failures.say({ shard: log.id }, `retention waits: ${errorMessage(error)}`);
+  }
+
   async #runOnce(): Promise<void> {
     for (const handle of [...this.#deps.shards.all()]) {
       try {
@@ -46,7 +63,7 @@ export class RetentionRounds {
         await this.#deps.trimmer.enforce(handle);
         await this.#deps.compactor.compactIfDirty(handle);
       } catch (error) {
-        this.#failures.say({ shard: handle.log.id }, `retention waits: ${errorMessage(error)}`);
+        this.#failed(handle, error);
       }
     }
   }

@@ -37,6 +37,9 @@ export interface ShardTrimmerDeps {
   readonly tier: TieredSegments;
 }
 
+/** A stream stays at its size limit, so the log mentions it rarely. */
+const SIZE_LOG_INTERVAL_MS = 3_600_000;
+
 interface Trim {
   readonly before: number;
   /** The epoch of who asked for it. */
@@ -47,6 +50,7 @@ export class ShardTrimmer {
   readonly #deps: ShardTrimmerDeps;
   /** Trims that meta may have done although no answer came: the next round finishes them. */
   readonly #unanswered = new WeakMap<ShardLog, Trim>();
+  readonly #quietUntilMs = new WeakMap<ShardLog, number>();
 
   constructor(deps: ShardTrimmerDeps) {
     this.#deps = deps;
@@ -100,15 +104,29 @@ export class ShardTrimmer {
 
   /** Trims the shard by its own retention. */
   async enforce(handle: ShardHandle): Promise<void> {
-    const unanswered = this.#unanswered.get(handle.log);
+    await this.enforceSize(handle);
+    const { cleanup, retentionMs } = handle.log.config;
+    if (cleanup === 'delete' && retentionMs !== undefined)
+      await this.trim(handle, await this.#youngerThan(handle.log, retentionMs));
+  }
+
+  /** Removes the oldest segments beyond the size limit of the shard, if it has one. */
+  async enforceSize(handle: ShardHandle): Promise<void> {
+    const { log } = handle;
+    const unanswered = this.#unanswered.get(log);
     if (unanswered) await this.#trim(handle, unanswered);
-    const { cleanup, retentionMs, retentionBytes } = handle.log.config;
-    if (cleanup !== 'delete') return;
-    const before = Math.max(
-      retentionBytes === undefined ? 0 : this.#withinBytes(handle.log, retentionBytes),
-      retentionMs === undefined ? 0 : await this.#youngerThan(handle.log, retentionMs),
+    const { cleanup, retentionBytes } = log.config;
+    if (cleanup !== 'delete' || retentionBytes === undefined) return;
+    const before = this.#withinBytes(log, retentionBytes);
+    const records = before - log.logStart;
+    if (records <= 0) return;
+    await this.trim(handle, before);
+    if (this.#deps.clock.now() < (this.#quietUntilMs.get(log) ?? 0)) return;
+    this.#quietUntilMs.set(log, this.#deps.clock.now() + SIZE_LOG_INTERVAL_MS);
+    this.#deps.logger.info(
+      { shard: log.id, limitBytes: retentionBytes, records },
+      'a shard has reached its size limit: its oldest records are removed, whether or not they were delivered',
     );
-    if (before > handle.log.logStart) await this.trim(handle, before);
   }
 
   /**
@@ -136,13 +154,16 @@ export class ShardTrimmer {
     }
   }
 
-  /** Returns where the shard may begin so that it is no larger: behind whole closed segments. */
+  /**
+   * Returns where the shard may begin so that it is no larger: after whole closed segments. A segment from before the
+   * limit was lowered may hold all of the newest records, so it stays until those after it fill half of the limit.
+   */
   #withinBytes(log: ShardLog, retentionBytes: number): number {
     let bytes = log.segments.reduce((sum, segment) => sum + segment.bytes, 0);
     const gone = this.#leadingClosed(log, (segment) => {
       const tooMuch = bytes > retentionBytes;
       bytes -= segment.bytes;
-      return tooMuch;
+      return tooMuch && bytes >= retentionBytes / 2;
     });
     return gone.at(-1)?.endOffset ?? log.logStart;
   }
