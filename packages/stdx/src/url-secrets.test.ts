@@ -5,6 +5,14 @@ it.each([
   ['postgres://ann:se#c/r@et@db:5432/plant', 'postgres://ann:********@db:5432/plant'],
   ['redis://:secret@db', 'redis://:********@db'],
   ['https://example.com/in?a=1&access_token=secret&b=2', 'https://example.com/in?a=1&access_token=********&b=2'],
+  ['https://example.com/write?db=a&u=ann&p=secret&x=1', 'https://example.com/write?db=a&u=ann&p=********&x=1'],
+  [
+    'https://example.com/?code=a&auth=b&jwt=c&zipcode=1',
+    'https://example.com/?code=********&auth=********&jwt=********&zipcode=1',
+  ],
+  ['https://token@example.com/in', 'https://********@example.com/in'],
+  ['https://token:@example.com/in', 'https://********@example.com/in'],
+  ['https://ann@example.com:secret@example.com/in', 'https://********@example.com:********@example.com/in'],
   ['mqtt://[::1]:1883/path', 'mqtt://[::1]:1883/path'],
   ['mqtt://ann@broker:1883', 'mqtt://ann@broker:1883'],
 ])('%s is shown as %s', (url, masked) => {

@@ -1,19 +1,26 @@
 // URLs can hold a password or a token. Messages, logs and printed settings show them masked.
 
 const MASK = '********';
-const SECRET_PARAMETER = /([?&][\w-]{0,32}(?:pass|password|pwd|secret|token|key|sig|signature)=)[^&\s"']+/gi;
+/** `code` is the key of Azure Functions, and `p` the password of InfluxDB. */
+const SECRET_PARAMETER =
+  /([?&](?:[\w.-]{0,32}(?:pass|password|passwd|passphrase|pwd|secret|token|key|sig|signature|auth|authorization|jwt|credentials?)|code|p)=)[^&\s"']+/gi;
+/** Web services take a token as the user name of a login without a password. */
+const TOKEN_AS_USER = /(https?:\/\/)[^\s:/@"']{1,512}:?@/gi;
+
+const maskToken = (text: string): string => text.replace(TOKEN_AS_USER, `$1${MASK}@`);
+const maskParameters = (text: string): string => text.replace(SECRET_PARAMETER, `$1${MASK}`);
 
 /** Masks a value that is meant as a URL. It may be malformed, for example by `#`, `/` or a space in its password. */
-export function maskUrl(url: string): string {
+export function maskUrl(given: string): string {
+  const url = maskToken(given);
   const start = /^\s*[a-z][\w+.-]*:\/+/i.exec(url)?.[0].length ?? 0;
   const [colon, at] = [url.indexOf(':', start), url.lastIndexOf('@')];
-  const masked = colon >= 0 && colon < at ? `${url.slice(0, colon)}:${MASK}${url.slice(at)}` : url;
-  return masked.replace(SECRET_PARAMETER, `$1${MASK}`);
+  return maskParameters(colon >= 0 && colon < at ? `${url.slice(0, colon)}:${MASK}${url.slice(at)}` : url);
 }
 
 /** Masks the URLs within any text, such as the message of a library. */
 export function maskUrlsIn(text: string): string {
-  return text.replace(/(:\/\/[^\s:/"']{0,256}:)[^\s"]{0,512}@/g, `$1${MASK}@`).replace(SECRET_PARAMETER, `$1${MASK}`);
+  return maskParameters(maskToken(text).replace(/(:\/\/[^\s:/"']{0,256}:)[^\s"]{0,512}@/g, `$1${MASK}@`));
 }
 
 /** Moves the user and password of a URL into a header: fetch() refuses such a URL, and quotes it in its error. */
