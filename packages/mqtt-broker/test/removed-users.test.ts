@@ -78,6 +78,17 @@ describe('Removing a user', () => {
     expect((await broker.open().connect({})).reasonCode).toBe(ReasonCode.notAuthorized);
   });
 
+  it('from the password file locks out the last user too', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'removed-users-'));
+    const passwordFile = join(folder, 'passwords');
+    await writeFile(passwordFile, `ann:${await hashPassword('secret', Buffer.alloc(16))}\n`);
+    await using broker = await TestBroker.start({ auth: { passwordFile } });
+    await writeFile(passwordFile, '');
+    await broker.broker.reconfigure({ rules: [], limits: {} });
+    await rm(folder, { recursive: true });
+    expect((await broker.open().connect(login('ann'))).reasonCode).toBe(ReasonCode.badUserNameOrPassword);
+  });
+
   it('from the password file closes its connections, unless the name is a user elsewhere', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'removed-users-'));
     const passwordFile = join(folder, 'passwords');

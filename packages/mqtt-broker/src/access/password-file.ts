@@ -31,6 +31,7 @@ export class PasswordFile implements UserSource {
   #hashes: ReadonlyMap<string, PasswordHash>;
   #timer: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
+  hasHadUsers = false;
   onRemoved: ((usernames: readonly string[]) => void) | undefined;
 
   private constructor(path: string, deps: PasswordFileDeps, text: string) {
@@ -63,6 +64,7 @@ export class PasswordFile implements UserSource {
       if (text === this.#text) return;
       const before = this.#hashes;
       this.#hashes = parsePasswordFile(this.#path, text);
+      this.hasHadUsers ||= before.size > 0;
       this.#text = text;
       this.#refused = undefined;
       logger.info({ file: this.#path, users: this.#hashes.size }, 'a new password file is in force');
