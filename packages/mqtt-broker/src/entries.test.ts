@@ -40,10 +40,36 @@ describe('An ambiguous access rule', () => {
     ['deny all plant/door*', /no wildcard/],
     ['deny all inbox/$username', /\$\{username\}/],
     ['deny all inbox/${username', /not closed/],
+    ['deny all topic=plant/#', /a label/],
+    ['deny all mqtt://broker/plant/#', /an address/],
+    ['deny all plant/door|plant/gate', /alternatives/],
+    ['deny all plant/(door|gate)/#', /alternatives/],
+    ['deny all plant/<id>/set', /stands for others/],
+    ['deny all plant/...', /stands for others/],
+    ['deny all plant/\u2026', /an ellipsis/],
+    ['deny all [plant/door]', /brackets/],
+    ['deny all plant.>', /neither a wildcard/],
+    ['deny all plant\\door', /a backslash/],
+    ['deny all plant\u2215door', /in place of \//],
+    ['deny all plant/\u266f', /in place of #/],
+    ['deny all plant/dev-%c/#', /\$\{clientid\}/],
+    ['deny all plant/:clientid/#', /\$\{clientid\}/],
+    ['deny all user=<guest> plant/#', /a stray sign/],
+    ['deny all user=!admin plant/#', /a stray sign/],
+    ['deny all user=guest: plant/#', /a stray sign/],
     ['deny all user=ann,bob client=c a', /a rule for each name/],
   ])('is refused when new, and stays in force with a warning when configured: %s', (line, why) => {
     expect(() => parseAclRule(line)).toThrow(why);
     expect(parseConfiguredRule(line).warning).toMatch(why);
+  });
+
+  it.each([
+    'allow all user=auth0|17 users/auth0|17/#',
+    'allow all client={3f2504e0-4f89} devices/{3f2504e0-4f89}/#',
+    'allow all client=aa:bb:cc homie/aa:bb:cc/$state',
+    'allow all k%c3%bcche/lamp(1)',
+  ])('is not assumed for names that devices really have: %s', (line) => {
+    expect(parseAclRule(line).warning).toBeUndefined();
   });
 
   it('is refused with the name of the character where it cannot be parsed', () => {

@@ -148,3 +148,10 @@ it('A list and a certificate that end soon are said to, once a day', async () =>
   ]);
   credentials.close();
 });
+
+it('A crl file without a revocation list is named as the cause', async () => {
+  const options = { ...tls, crl: authority.path('chain.pem') };
+  await expect(TlsCredentials.load(options, { clock: new ManualClock(), logger: nullLogger })).rejects.toThrow(
+    /^crl .*chain.pem has no valid revocation list/,
+  );
+});

@@ -61,6 +61,7 @@ it('A point between thousands gets a warning', () => {
   expect(load('[mqtt.limits]\nmax_connections = 10.000').warnings).toEqual([
     expect.stringMatching(/:2: mqtt.limits.max_connections = 10.000 means 10. Write 10000/),
   ]);
+  expect(load('mqtt.limits = { max_sessions = 2.000, max_connections = +3.000_000 }').warnings).toHaveLength(2);
   expect(printConfig(load('mqtt.limits.max_connections = 10.000'))).toMatch(/^# warning: .* means 10\./);
   expect(load('[mqtt.limits]\nmax_connections = 10 # not = 10.000').warnings).toEqual([]);
 });

@@ -68,7 +68,7 @@ export const parseStoredRule = (line: string): AclRule => parse(line).rule;
 /** Writes the rule that allows one client one topic. */
 export function allowRuleFor(clientId: string, action: AclRule['action'], topic: string): string {
   const quote = clientId.includes('"') ? "'" : '"';
-  const client = /^[\w.:@/-]+$/.test(clientId) ? clientId : quote + clientId + quote;
+  const client = /^[\w.:@/-]+(?<!:)$/.test(clientId) ? clientId : quote + clientId + quote;
   return `allow ${action} client=${client} ${quoteTopic(topic, 'plain')}`;
 }
 
@@ -125,10 +125,13 @@ const MORE_THAN_A_NAME: readonly (readonly [RegExp, string])[] = [
   [/\$\{|^%[cu]$/, 'placeholders stand in topics: leave the name out'],
 ];
 
+/** Punctuation, a negation, or a placeholder such as `<name>` or `$username`. */
+const STRAY_SIGN = /["'`;:]$|^[`=!]|^[<[{]+[a-z_]+[>\]}]+$|^\$(?:client|user)/i;
+
 /** Why an unquoted name may be a mistake. */
 function signInName(key: 'user' | 'client', name: string | undefined): string | undefined {
   if (name === undefined || QUOTED.test(name)) return undefined;
-  const sign = oddCharacterIn(name) ?? (/["'`;]$|^[`=]/.test(name) ? 'a stray sign at its start or end' : undefined);
+  const sign = oddCharacterIn(name) ?? (STRAY_SIGN.test(name) ? 'a stray sign at its start or end' : undefined);
   const exactly = `${key}="${name}" for exactly this name`;
   if (sign !== undefined) return `the name ${name} contains ${sign}. Correct it, or write ${exactly}`;
   const more = MORE_THAN_A_NAME.find(([pattern]) => pattern.test(name));

@@ -17,4 +17,5 @@ export type {
 export type { HttpAuthOptions } from './http-authenticator.js';
 export type { HttpAuthorizerOptions } from './http-authorizer.js';
 export type { JwtOptions } from './jwt-authenticator.js';
+export { readPasswordFile } from './password-file.js';
 export { USER_ROLES, type UserRole } from './user-role.js';

@@ -192,17 +192,26 @@ type Mistakes = readonly (readonly [pattern: RegExp, what: string])[];
 const MISTAKES: Mistakes = [
   [/[-=]>|<-/, 'an arrow; a new name follows " -> ", with a space on each side'],
   [/[,;]/, 'a comma or semicolon; an entry has one topic'],
+  [/\([^)]*\||^([^/|]+\/).*\|\1/, 'alternatives with |; an entry has one topic'],
   [/ /, 'a space; options come before the topic, in lower case and without spaces, and an entry has one topic'],
   [/^["'`]|["'`]$/, 'a quote at its start or end'],
+  [/^(?:topics?|filters?|pattern)[=:]|^(?:mqtt|ws)s?:\/\//i, 'a label or an address; the topic is written alone'],
   [/^\w+=[^/]*$/, 'what looks like an option; the topic comes last'],
   [/^(?:!|-)/, 'a sign at its start; only a route excludes topics, with one "-"'],
   [/\*/, '*, which is no wildcard; + matches one level, and # all levels below'],
   [/[$\\]\d|\$\(\d+\)|(?<!\$)\{\d+\}/, `a placeholder in another syntax; the first wildcard is \${1}`],
   [
-    /(?:^|\/)%[cu](?:\/|$)|(?:\$\(?|(?<!\$)[{<])(?:client_?id|user(?:name)?)\b/i,
+    /%[cu](?![a-z\d])|(?:\$\(?|(?<!\$)[{<]|(?:^|\/):)(?:client(?:_?id)?|user(?:name)?)\b/i,
     `a placeholder in another syntax; the names of a client are \${clientid} and \${username}`,
   ],
   [/\$\{[^$}]*$/, 'a placeholder that is not closed'],
+  [
+    /(?:^|\/)(?:[<{]+[a-z_]+[>}]+|\.\.\.)(?:\/|$)/i,
+    'a level that stands for others; + matches one level, and # all levels below',
+  ],
+  [/^[(<[].*[)>\]]$/, 'brackets around it'],
+  [/>/, '>, which is neither a wildcard nor an arrow; write # or " -> "'],
+  [/\\/, 'a backslash; levels are separated by /, and nothing is escaped'],
 ];
 const FILTER_MISTAKES: Mistakes = [...MISTAKES, [/\$\{/, 'a placeholder, which is plain text in this filter']];
 

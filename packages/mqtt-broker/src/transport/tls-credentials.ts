@@ -214,7 +214,7 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
     ...(pskFile === undefined ? {} : PSK_CONTEXT),
     ...(ticketKeys === undefined ? {} : { ticketKeys }),
     ...(ca === undefined ? {} : { ca: bytes[next++] }),
-    ...(crl === undefined ? {} : { crl: listsIn(bytes[next] ?? Buffer.alloc(0)) }),
+    ...(crl === undefined ? {} : { crl: listsIn(crl, bytes[next] ?? Buffer.alloc(0)) }),
   };
   const each = certificates.map(({ cert, key }, index) => {
     const options = { ...common, cert: bytes[index * 2], key: bytes[index * 2 + 1] };
@@ -234,13 +234,17 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
   return { files: filesOf(given), bytes, keys, standard: each[0]?.options ?? common, contexts: each };
 }
 
-/**
- * Splits a file into its revocation lists, as Node reads them. A file without a list is left to OpenSSL, which says
- * what is wrong with it.
- */
-function listsIn(pem: Buffer): (string | Buffer)[] {
+/** Splits a file into its revocation lists, as Node reads them. Errors: INVALID_OPTION, if OpenSSL refuses one. */
+function listsIn(file: string, pem: Buffer): (string | Buffer)[] {
   const lists = partsOfPem(pem).filter(({ kind }) => kind === 'revocation list');
-  return lists.length === 0 ? [pem] : lists.map((list) => list.pem);
+  const crl = lists.length === 0 ? [pem] : lists.map((list) => list.pem);
+  try {
+    createSecureContext({ crl });
+    return crl;
+  } catch (cause) {
+    const why = `crl ${file} has no valid revocation list: it needs DER, or PEM with -----BEGIN X509 CRL-----`;
+    throw new MqttError('INVALID_OPTION', why, { cause });
+  }
 }
 
 /** The subjects of the certificates in a file whose issuer is not in it. OpenSSL trusts a chain only up to a root. */

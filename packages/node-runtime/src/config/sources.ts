@@ -12,7 +12,6 @@ import { settingAt } from './setting-tree.js';
 import { findTomlLines, lineOf } from './toml-lines.js';
 import { explainTomlMistake } from './toml-mistakes.js';
 
-const THOUSANDS = /^[^#]*=\s*(\d+)\.000\b/;
 /** Settings that are part of the keys in a storage: without its line end, a value would name other data. */
 const NAMES_DATA = new Set(['prefix', 'namespace']);
 
@@ -35,12 +34,17 @@ export function fileAssignments(file: string, warn: Warn): readonly Assignment[]
     const line = lineOf(lines, path);
     const origin = line === undefined ? file : `${file}:${line}`;
     // TOML reads 10.000 as a float, which passes for the whole number 10.
-    if (Number.isInteger(value) && value !== 0 && written[(line ?? 0) - 1]?.match(THOUSANDS)?.[1] === String(value))
+    if (Number.isInteger(value) && value !== 0 && hasThousandsPoint(written[(line ?? 0) - 1], path, value))
       warn(
         `${origin}: ${path.join('.')} = ${value}.000 means ${value}. Write ${value}000 or ${value}_000 for thousands`,
       );
     return { path, value, origin };
   });
+}
+
+function hasThousandsPoint(line: string | undefined, path: readonly string[], value: unknown): boolean {
+  const numbers = line?.matchAll(/([\w-]+)["']?\s*=\s*\+?(\d+)\.000(?!\d)/g) ?? [];
+  return [...numbers].some(([, key, digits]) => key === path.at(-1) && digits === String(value));
 }
 
 function readConfigFile(file: string): string {

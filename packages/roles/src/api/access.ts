@@ -43,7 +43,7 @@ const warnings = z
   .array(z.string())
   .optional()
   .describe(
-    'After a change of access rules: a sentence for each rule that is ambiguous or never applies. `say` ends with the first.',
+    'A sentence for each access rule that is ambiguous or never applies, or for a user or ban that may not have the intended effect. `say` ends with the first.',
   );
 
 export const Rules = z.object({

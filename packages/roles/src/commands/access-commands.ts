@@ -7,6 +7,7 @@ import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/change-words.js';
+import { configuredUserWarning, nameWarning } from '../node/name-warning.js';
 import { askMetadata, changeMetadata } from './ask-metadata.js';
 import { printList } from './print-list.js';
 
@@ -53,21 +54,26 @@ export async function addUser(
     (store) => store.setUser(name, password, options),
   );
   terminal.print(`${name} may log in, on every node`);
+  const warning = (await configuredUserWarning(config.mqtt.auth, name)) ?? nameWarning(name);
+  if (warning !== undefined) terminal.remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
 }
 
 export async function removeUser(
   config: Config,
   { name = '', keepConnections }: AccessFlags,
-  { print }: AccessTerminal,
+  { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
   const outcome = await changeAccess(
     config,
     (found) => (found === 'removed' ? userRemoved(name) : undefined),
     (store) => store.removeUser(name, { connections: keepConnections ? 'keep' : 'close' }),
   );
-  const connections = keepConnections ? 'its connections stay open' : 'its connections are closed on every node';
+  const warning = await configuredUserWarning(config.mqtt.auth, name);
+  const isKept = keepConnections === true || warning !== undefined;
+  const connections = isKept ? 'its connections stay open' : 'its connections are closed on every node';
   print(outcome === 'removed' ? `${name} is removed; ${connections}` : `there is no user "${name}"`);
+  if (warning !== undefined) remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
 }
 

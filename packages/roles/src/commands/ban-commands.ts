@@ -5,11 +5,12 @@ import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
 import { banAdded, banLifted } from '../node/change-words.js';
+import { nameWarning } from '../node/name-warning.js';
 import type { AccessFlags, AccessTerminal } from './access-commands.js';
 import { askMetadata, changeMetadata } from './ask-metadata.js';
 import { printList } from './print-list.js';
 
-export async function addBan(config: Config, flags: AccessFlags, { print }: AccessTerminal): Promise<ExitCode> {
+export async function addBan(config: Config, flags: AccessFlags, { print, remark }: AccessTerminal): Promise<ExitCode> {
   const ban = { ...whoOf(flags), untilMs: untilOf(flags.for), reason: flags.reason ?? 'banned by an operator' };
   await changeMetadata(
     config,
@@ -17,6 +18,8 @@ export async function addBan(config: Config, flags: AccessFlags, { print }: Acce
     (meta) => new BanStore(meta, systemClock).add(ban),
   );
   print(`${describe(ban)}, on every node; who is connected is sent away`);
+  const warning = nameWarning(ban.value);
+  if (warning !== undefined) remark(`warning: ${warning}`);
   return EXIT_CODES.ok;
 }
 

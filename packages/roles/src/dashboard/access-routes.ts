@@ -29,6 +29,7 @@ import {
   rulesSet,
   userRemoved,
 } from '../node/change-words.js';
+import { configuredUserWarning, nameWarning } from '../node/name-warning.js';
 import { ApiFailure } from './api-error.js';
 import { type ApiRoute, route } from './api-server.js';
 import type { Cluster } from './cluster.js';
@@ -55,7 +56,12 @@ export function accessRoutes(deps: AccessDeps): ApiRoute[] {
 
 const nothing = z.strictObject({});
 
-function userRoutes({ meta, changes }: AccessDeps): ApiRoute[] {
+function warned<Answer extends Done>(answer: Answer, found: readonly (string | undefined)[]): Answer {
+  const warnings = found.filter((warning) => warning !== undefined);
+  return warnings.length === 0 ? answer : { ...answer, say: `${answer.say} Warning: ${warnings[0]}.`, warnings };
+}
+
+function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
   const store = (): AccessStore => new AccessStore(meta());
   return [
     route({
@@ -74,7 +80,8 @@ function userRoutes({ meta, changes }: AccessDeps): ApiRoute[] {
       answer: async ({ name, password, role }) => {
         if (password !== undefined) {
           await asInput('name', store().setUser(name, password, { ...(role && { role }) }));
-          return { say: `${name} may log in, on every node.` };
+          const warnings = [await configuredUserWarning(config().mqtt.auth, name), nameWarning(name)];
+          return warned({ say: `${name} may log in, on every node.` }, warnings);
         }
         if (role !== undefined && !(await store().setRole(name, role))) throw noUser(name);
         return { say: role === 'none' ? `${name} has no role any more.` : `${name} has the role ${role}.` };
@@ -86,6 +93,8 @@ function userRoutes({ meta, changes }: AccessDeps): ApiRoute[] {
       changes: ({ name }) => userRemoved(name),
       answer: async ({ name, connections = 'close' }) => {
         if ((await store().removeUser(name, { connections })) === 'unknown') throw noUser(name);
+        const warning = await configuredUserWarning(config().mqtt.auth, name);
+        if (warning !== undefined) return warned({ say: `${name} is removed from the metadata.` }, [warning]);
         const outcome = connections === 'keep' ? 'stay open' : 'are closed on every node';
         return { say: `${name} cannot log in any more. Its connections ${outcome}.` };
       },
@@ -106,10 +115,8 @@ const noUser = (name: string): ApiFailure =>
 
 function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
   const store = (): AccessStore => new AccessStore(meta());
-  const withWarnings = async <Answer extends Done>(change: SetRules, answer: Answer) => {
-    const warnings = [...(await store().ruleWarnings(config().mqtt.acl.rules, change))];
-    return warnings.length === 0 ? answer : { ...answer, say: `${answer.say} Warning: ${warnings[0]}.`, warnings };
-  };
+  const withWarnings = async <Answer extends Done>(change: SetRules, answer: Answer) =>
+    warned(answer, await store().ruleWarnings(config().mqtt.acl.rules, change));
   return [
     route({
       ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in their order' },
@@ -193,7 +200,8 @@ function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
       answer: async ({ kind, value, forMs, reason }) => {
         const untilMs = forMs === undefined ? undefined : clock.wallTime() + forMs;
         await asInput('value', store().add({ kind, value, reason, untilMs }));
-        return { say: `The ${kind} ${value} is banned, on every node. Who is connected is sent away.` };
+        const say = `The ${kind} ${value} is banned, on every node. Who is connected is sent away.`;
+        return warned({ say }, [nameWarning(value)]);
       },
     }),
     route({

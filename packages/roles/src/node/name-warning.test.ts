@@ -1,0 +1,34 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+import { configuredUserWarning, nameWarning } from './name-warning.js';
+
+it.each([
+  ['\u201cpump-7\u201d', /a typographic quote/],
+  ['pump\u20137', /a typographic dash/],
+  ['"pump-7"', /a quote/],
+  ['pump-*', /no wildcard/],
+  ['ann,bob', /a comma/],
+  ['bob ', /a space/],
+])('warns of the name %s', (name, why) => {
+  expect(nameWarning(name)).toMatch(why);
+});
+
+it.each(['pump-7', 'living room', 'k\u00fcche', 'aa:bb:cc', 'CN=pump,O=plant'])('accepts the name %s', (name) => {
+  expect(nameWarning(name)).toBeUndefined();
+});
+
+it('warns of a user that the configuration or the password file defines', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'name-warning-'));
+  const hash = `$7$101$${Buffer.alloc(12).toString('base64')}$${Buffer.alloc(64).toString('base64')}`;
+  const auth = { users: { ann: hash }, password_file: join(folder, 'passwords') };
+  await writeFile(auth.password_file, `bob:${hash}\n`);
+  const warnings = await Promise.all(['ann', 'bob', 'eve'].map((name) => configuredUserWarning(auth, name)));
+  await rm(folder, { recursive: true });
+  expect(warnings).toEqual([
+    expect.stringContaining('mqtt.auth.users'),
+    expect.stringContaining(auth.password_file),
+    undefined,
+  ]);
+});

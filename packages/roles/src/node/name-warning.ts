@@ -1,0 +1,29 @@
+// Warnings for a change of a user or a ban that is accepted, and may not have the intended effect.
+
+import { readPasswordFile } from '@robustmq/mqtt-broker/access';
+import type { Config } from '@robustmq/node-runtime';
+import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
+
+const MISTAKES: readonly (readonly [pattern: RegExp, what: string])[] = [
+  [/^ | $/, 'a space at its start or end'],
+  [/^["'`]|["'`]$/, 'a quote at its start or end'],
+  [/\*/, '*, which is no wildcard'],
+  [/,/, 'a comma, which does not separate names'],
+];
+
+/** Any text can be a name, so one that no client is likely to have gets a warning and is not refused. */
+export function nameWarning(name: string): string | undefined {
+  const isSubject = /^[A-Z]+=/.test(name); // of a certificate: CN=pump,O=plant
+  const what = oddCharacterIn(name) ?? (isSubject ? undefined : MISTAKES.find(([pattern]) => pattern.test(name))?.[1]);
+  return what && `the name ${JSON.stringify(name)} contains ${what}; only a client with exactly this name matches it`;
+}
+
+/** Warns of a user that the configuration or the password file defines: these take precedence over the metadata. */
+export async function configuredUserWarning(
+  { users, password_file: file }: Pick<Config['mqtt']['auth'], 'users' | 'password_file'>,
+  name: string,
+): Promise<string | undefined> {
+  const inFile = file === undefined ? undefined : await readPasswordFile(file).catch(() => undefined);
+  const source = Object.hasOwn(users, name) ? 'mqtt.auth.users' : inFile?.has(name) ? file : undefined;
+  return source && `${name} is defined in ${source}, so this change does not affect its MQTT clients: edit it there`;
+}
