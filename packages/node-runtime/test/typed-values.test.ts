@@ -39,7 +39,7 @@ describe('The line end of a variable', () => {
     });
     expect(config).toMatchObject({ data_path: `${directory}/new`, node_id: 7 });
     expect(config.bridges['a']).toMatchObject({ ca: '/ca.pem', username: 'ann\n', password: 'pw ' });
-    expect(warnings).toEqual([]);
+    expect(warnings).toEqual([expect.stringMatching(/password begins or ends with a quote, a space/)]);
   });
 
   it('stays, with a warning, where data is stored under it', () => {
@@ -55,6 +55,25 @@ it('~ is the home directory in paths, and only there', () => {
   const { config } = load('data_path = "~/data"\n[journal]\ndata_dirs = ["~/a", "~b"]\n[mqtt.auth.jwt]\nissuer = "~"');
   expect([config.data_path, ...config.journal.data_dirs]).toEqual([`${homedir()}/data`, `${homedir()}/a`, '~b']);
   expect(config.mqtt.auth.jwt.issuer).toBe('~');
+});
+
+it.each([
+  ['bridges.a.password', `\${HUNTER2}`, /variables are not expanded/],
+  ['data_path', '$HOME/hunter2', /variables are not expanded/],
+  ['data_path', 'hunter2 ', /a space/],
+  ['bridges.a.password', "'hunter2'", /a quote/],
+  ['bridges.a.username', '\u201chunter2\u201d', /a quote/],
+  ['grpc.secret', `hunter2\u2013${'x'.repeat(32)}`, /gRPC cannot send/],
+])('%s = %s is taken literally, with a warning that does not quote it', (setting, value, why) => {
+  const variable = `ROBUSTMQ_${setting.replaceAll('.', '__').toUpperCase()}`;
+  const { warnings } = load('[bridges.a]\nurl = "mqtt://a"\nout = ["a"]', { [variable]: value });
+  expect(warnings).toEqual([expect.stringMatching(why)]);
+  expect(String(warnings)).not.toMatch(/hunter2/i);
+});
+
+it('A password with spaces, quotes or a dollar sign inside gets no warning', () => {
+  const toml = `[bridges.a]\nurl = "mqtt://a"\nout = ["a"]\nusername = "ann"\npassword = "$2 it's a $ECRET"`;
+  expect(load(toml).warnings).toEqual([]);
 });
 
 it('A point between thousands gets a warning', () => {

@@ -20,6 +20,12 @@ it.each([
   expect(maskUrlsIn(`cannot reach ${url}: ask ann@example.com`)).toBe(`cannot reach ${masked}: ask ann@example.com`);
 });
 
+it('masks a bearer token that gRPC quotes', () => {
+  expect(maskUrlsIn('Metadata string value "Bearer se"cr\u00e9t" contains illegal characters')).toBe(
+    'Metadata string value "Bearer ********" contains illegal characters',
+  );
+});
+
 it('masks a malformed URL', () => {
   expect(['ann:secret@db', 'http:/ann:two words@db'].map(maskUrl)).toEqual([
     'ann:********@db',

@@ -18,9 +18,13 @@ export function maskUrl(given: string): string {
   return maskParameters(colon >= 0 && colon < at ? `${url.slice(0, colon)}:${MASK}${url.slice(at)}` : url);
 }
 
-/** Masks the URLs within any text, such as the message of a library. */
+/** grpc-js quotes a header that it cannot send. */
+const QUOTED_BEARER = /"Bearer .*"(?= contains illegal characters)/s;
+
+/** Masks the URLs and bearer tokens within any text, such as the message of a library. */
 export function maskUrlsIn(text: string): string {
-  return maskParameters(maskToken(text).replace(/(:\/\/[^\s:/"']{0,256}:)[^\s"]{0,512}@/g, `$1${MASK}@`));
+  const masked = maskToken(text.replace(QUOTED_BEARER, `"Bearer ${MASK}"`));
+  return maskParameters(masked.replace(/(:\/\/[^\s:/"']{0,256}:)[^\s"]{0,512}@/g, `$1${MASK}@`));
 }
 
 /** Moves the user and password of a URL into a header: fetch() refuses such a URL, and quotes it in its error. */

@@ -411,9 +411,10 @@ export const SESSION_OPTIONS = {
    */
   retainedMessagesMax: { setting: 'mqtt.limits.max_retained_messages', standard: 1_000_000, low: 0, high: ANY },
   /**
-   * Topics and payloads of all retained messages, in bytes.
+   * Bytes of all retained messages as they are stored, with their topics and properties, plus 64 for each slash in a
+   * topic.
    *
-   * Default 1 GiB, because they are in memory as well. Each further level of a topic counts as 64 bytes.
+   * Default 1 GiB, because they are in memory as well.
    */
   retainedBytesMax: { setting: 'mqtt.limits.max_retained_bytes', standard: GiB, low: 0, high: ANY },
   /**

@@ -198,7 +198,8 @@ export const BROKER_OPTIONS = {
       standard: 1073741824,
       low: 0,
       high: 9007199254740991,
-      sentence: 'Topics and payloads of all retained messages, in bytes.',
+      sentence:
+        'Bytes of all retained messages as they are stored, with their topics and properties, plus 64 for each slash in a topic.',
     },
     retained_max_age_seconds: {
       standard: 0,

@@ -12,6 +12,7 @@ import { isLoopback, isWildcard } from './address.js';
 import type { Assignment } from './assignment.js';
 import { type Environment, readEnvironment, settingOfVariable } from './environment.js';
 import { explainIssue } from './explain-issue.js';
+import { literalValueWarning } from './literal-values.js';
 import { withIntendedPaths } from './paths.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
 import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './setting-tree.js';
@@ -73,6 +74,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     ...programAssignments(sources.program ?? {}),
   ].map((assignment) => withIntendedPaths(assignment, warn));
   refuse(unknownKeys(assignments));
+  warnings.push(...assignments.flatMap((assignment) => literalValueWarning(assignment) ?? []));
 
   const { tree, given, origins } = merge(assignments);
   const checked = configSchema.safeParse(withDefaultRoles(tree), { reportInput: true, jitless: true }); // it checks once
