@@ -5,7 +5,7 @@ import { type LoadedConfig, limitedSignal, RuntimeError } from '@robustmq/node-r
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { asRunning } from '../node/control.js';
-import { type CountedCopies, countCopies } from '../node/message-copies.js';
+import { type CountedCopies, countCopies, mostMissingFirst } from '../node/message-copies.js';
 import { askMetadata } from './ask-metadata.js';
 
 const WAIT_MS_MAX = 600_000;
@@ -21,7 +21,7 @@ export async function untilSafe(loaded: LoadedConfig, print: (line: string) => u
     let said = '';
     for (;;) {
       const limit = limitedSignal({ afterMs: ANSWER_MS_MAX, clock: systemClock });
-      const copies = await countCopies(meta, limit.signal).finally(() => limit.end());
+      const copies = await countCopies(meta, limit.signal, mostMissingFirst).finally(() => limit.end());
       if (copies === undefined || isSafe(copies)) return;
       const found = `messages have ${copies.least} of ${copies.planned} copies, on the nodes ${copies.nodes.join(', ')}`;
       if (systemClock.now() >= deadlineMs)

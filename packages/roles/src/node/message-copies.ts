@@ -75,8 +75,22 @@ export function copiesNow(meta: MetaClient, clock: Clock): () => Promise<Message
   };
 }
 
-/** Counts the copies. Undefined when the journal has one node, which does not report that it lives. */
-export async function countCopies(meta: MetaClient, signal: AbortSignal): Promise<CountedCopies | undefined> {
+type ShardOrder = (a: ShardCopies, b: ShardCopies) => number;
+type ShardCopies = Pick<CountedCopies, 'least' | 'planned'>;
+
+const fewestFirst: ShardOrder = (a, b) => a.least - b.least || a.planned - b.planned;
+/** Replication factors may differ: the shard with the fewest copies may be complete while another is not. */
+export const mostMissingFirst: ShardOrder = (a, b) => a.least - a.planned - (b.least - b.planned);
+
+/**
+ * Counts the copies of the shard that comes first in `order`. Undefined when the journal has one node, which does not
+ * report that it lives.
+ */
+export async function countCopies(
+  meta: MetaClient,
+  signal: AbortSignal,
+  order: ShardOrder = fewestFirst,
+): Promise<CountedCopies | undefined> {
   const { kvs: live } = await meta.range({ prefix: JOURNAL_KEYS.live }, { signal });
   if (live.length === 0) return undefined;
   const { kvs: known } = await meta.range({ prefix: JOURNAL_KEYS.nodes }, { signal });
@@ -94,8 +108,8 @@ export async function countCopies(meta: MetaClient, signal: AbortSignal): Promis
       return { least: copies ?? nodes.length, planned: plannedCopies(replication, brokers) };
     }),
   );
-  const [fewest] = counts.sort((a, b) => a.least - b.least || a.planned - b.planned);
-  const found = fewest ?? { least: nodes.length, planned: nodes.length };
+  const [first] = counts.sort(order);
+  const found = first ?? { least: nodes.length, planned: nodes.length };
   return { ...found, nodes, ...(brokers === undefined ? {} : { brokers }) };
 }
 
