@@ -1,13 +1,15 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import type { Sink, SinkMessage, SinkWork } from '../src/index.js';
 import { BridgeError } from '../src/index.js';
-import { TwoBrokers } from './two-brokers.js';
+import { TwoBrokers, texts } from './two-brokers.js';
 
 const text = ({ payload }: { payload: Buffer }) => String(payload);
 
 /** Keeps what it is sent, in memory. */
 class MemorySink implements Sink {
-  readonly batchMax = 3;
+  batchMax = 3;
   readonly batches: string[][] = [];
   readonly ids: string[] = [];
   closed = 0;
@@ -104,6 +106,39 @@ describe('messages for a target that is no broker', () => {
     ]);
     expect(two.bridge.numbers).toMatchObject({ sent: 2, refused: 1 });
     expect(two.logged.at(-1)).toBe('a message is refused: too hot');
+  });
+
+  it('are redelivered when this broker cannot store their dead letter at first', async () => {
+    const sink = new MemorySink();
+    const { two, publish } = await start(sink);
+    await using _ = two;
+    const persistent = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 600 } };
+    const reader = await two.edge.connect(persistent);
+    await reader.subscribe('$refused/#', { qos: 1 });
+    reader.link.cut();
+    await two.idle();
+    sink.answer = (batch, work) => {
+      two.edge.failAppends('DISK_FULL');
+      return refuse(['hot'])(batch, work);
+    };
+    await publish('hot');
+    sink.answer = refuse(['hot']);
+    two.edge.failAppends(undefined);
+    await two.advance(60_000);
+    const reconnected = await two.edge.connect(persistent);
+    await two.idle();
+    expect(texts(reconnected)).toContain('hot');
+  });
+
+  it('keep flowing when the target refuses a part of each large batch', async () => {
+    const sink = Object.assign(new MemorySink(), { batchMax: 60 });
+    const all = Array.from({ length: 120 }, (_, number) => String(number));
+    sink.answer = refuse(all.filter((_, number) => number % 2 === 0));
+    const { two, publish } = await start(sink);
+    await using _ = two;
+    await publish(...all);
+    expect(two.bridge.state).toMatchObject({ kind: 'connected' });
+    expect(two.bridge.numbers).toMatchObject({ sent: 60, refused: 60 });
   });
 
   it('wait when the target refuses all of them', async () => {
@@ -263,4 +298,19 @@ describe('messages for a target that is no broker', () => {
     ]);
     expect(await oldest()).toBeUndefined();
   });
+});
+
+it.each(['http', 'kafka'])('a bridge closes while it connects to a silent %s target', async (scheme) => {
+  await using two = await TwoBrokers.start();
+  const target = createServer().listen(0, '127.0.0.1');
+  await once(target, 'listening');
+  const connected = once(target, 'connection');
+  const url = `${scheme}://127.0.0.1:${(target.address() as AddressInfo).port}`;
+  const bridge = await two.startBridge({ url: [url], out: ['alarms'] });
+  const [socket] = await connected;
+  await once(socket, 'data');
+  await bridge.close(); // the clock does not advance, so no timeout ends the request
+  await once(socket, 'close');
+  target.close();
+  expect(two.logged).toEqual([]);
 });

@@ -93,11 +93,17 @@ export class SinkSession {
   /** Messages pass when it resolves. Errors: UNREACHED, REFUSED. */
   static async open(options: SinkSessionOptions, deps: SinkSessionDeps, signal: AbortSignal): Promise<SinkSession> {
     const session = new SinkSession(options, deps);
+    // A shutdown must not wait for a target that does not respond: closing the sink fails its requests.
+    const interrupt = () => void deps.sink.close().catch(() => {});
+    signal.addEventListener('abort', interrupt, { once: true });
     try {
+      if (signal.aborted) throw new BridgeError('UNREACHED', 'the bridge ends');
       await session.#open();
     } catch (error) {
       await deps.sink.close();
       throw error;
+    } finally {
+      signal.removeEventListener('abort', interrupt);
     }
     if (signal.aborted) session.close('the bridge ends');
     void session.#run();

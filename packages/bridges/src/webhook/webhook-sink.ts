@@ -48,6 +48,7 @@ export class WebhookSink implements Sink {
   readonly #options: WebhookOptions;
   readonly #clock: Clock;
   readonly #post: HttpPost;
+  readonly #closed = new AbortController();
   readonly #startedAtMs: number;
   /** When a request that the server may have received last went without a final response. */
   readonly #inDoubtSinceMs = new WeakMap<SinkMessage, number>();
@@ -72,8 +73,7 @@ export class WebhookSink implements Sink {
    * says of the login counts, and the rest says no more than that it is there. Errors: UNREACHED.
    */
   async check(): Promise<string[]> {
-    const never = new AbortController().signal;
-    const answer = await this.#inTime(never, (signal) => this.#post.head(this.#options.headers, signal));
+    const answer = await this.#inTime(this.#closed.signal, (signal) => this.#post.head(this.#options.headers, signal));
     if (answer instanceof NoResponse) throw new BridgeError('UNREACHED', answer.message);
     const { status } = answer;
     if (status >= 200 && status < 300) return ['the service answers'];
@@ -90,6 +90,7 @@ export class WebhookSink implements Sink {
   }
 
   async close(): Promise<void> {
+    this.#closed.abort();
     this.#post.close();
   }
 
