@@ -29,6 +29,24 @@ describe('what comes in', () => {
     expect(texts(again)).toEqual(['1']);
   });
 
+  it('is redelivered when this broker cannot store it at first', async () => {
+    await using two = await TwoBrokers.start();
+    await two.startBridge({ in: ['orders/#'] });
+    const persistent = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 600 } };
+    const reader = await two.edge.connect(persistent);
+    await reader.subscribe('orders/#', { qos: 1 });
+    reader.link.cut();
+    await two.idle();
+    two.edge.failAppends('DISK_FULL');
+    await two.cloud.broker.publish({ topicName: 'orders/1', payload: 'one', qos: 1 });
+    await two.idle();
+    two.edge.failAppends(undefined);
+    await two.advance(60_000);
+    const reconnected = await two.edge.connect(persistent);
+    await two.idle();
+    expect(texts(reconnected)).toEqual(['one']);
+  });
+
   it('waits at the other side while the line is down', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: COMMANDS });

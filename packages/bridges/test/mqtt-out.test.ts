@@ -1,4 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
+import { ReasonCode } from '@robustmq/mqtt-broker/client';
+import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
 describe('what goes out', () => {
@@ -113,6 +115,21 @@ describe('what goes out', () => {
       ['$refused/cloud/x/secret', ['reason', 'the other side does not allow it']],
     ]);
     expect(two.bridge.numbers).toMatchObject({ sent: 1, refused: 2 });
+  });
+
+  it('is not refused because of the errors of an earlier message with the same packet id', async () => {
+    await using two = await TwoBrokers.start();
+    const other = new ScriptedBroker();
+    let errorsLeft = 0;
+    other.puback = () => (errorsLeft-- > 0 ? ReasonCode.unspecifiedError : ReasonCode.success);
+    const { numbers } = await two.startBridge({ out: ['x'] }, { dial: other.dial });
+    // Packet ids repeat after 16 messages, and the fifth error refuses a message.
+    for (let count = 1; count <= 20; count++) {
+      errorsLeft = count === 1 ? 4 : 1;
+      await two.edge.broker.publish({ topicName: 'x', payload: '', qos: 1 });
+      while (numbers.sent + numbers.refused < count) await two.advance(10_000);
+    }
+    expect(numbers).toMatchObject({ sent: 20, refused: 0 });
   });
 
   it('keeps to the limits of a cloud service', async () => {

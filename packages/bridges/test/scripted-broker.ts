@@ -9,6 +9,8 @@ export class ScriptedBroker {
   readonly acknowledged: number[] = [];
   /** The code of CONNACK, by the number of the connection from 1 on and its protocol level; undefined closes it. */
   answer: (connection: number, level: number) => number | undefined = () => 0;
+  /** The reason code of the PUBACK for each PUBLISH; undefined sends none. */
+  puback: () => number | undefined = () => undefined;
   #stream: Duplex | undefined;
 
   readonly dial = async (): Promise<Duplex> => {
@@ -31,10 +33,17 @@ export class ScriptedBroker {
     this.#stream?.write(encodePublish({ ...usual, ...fields }, 5));
   }
 
+  #acknowledge(stream: Duplex, publish: Buffer): void {
+    const code = this.puback();
+    const idAt = 4 + publish.readUInt16BE(2);
+    if (code !== undefined) stream.write(Buffer.from([0x40, 3, ...publish.subarray(idAt, idAt + 2), code]));
+  }
+
   #read(stream: Duplex, packet: Buffer): void {
     const type = packet.readUInt8(0) >> 4;
     if (type === PacketType.puback) this.acknowledged.push(packet.readUInt16BE(2));
     if (type === PacketType.subscribe) stream.write(Buffer.from([0x90, 4, ...packet.subarray(2, 4), 0, 1]));
+    if (type === PacketType.publish) this.#acknowledge(stream, packet);
     if (type !== PacketType.connect) return;
     const code = this.answer(this.connects.push(packet), packet.readUInt8(8) & 0x7f);
     if (code === undefined) stream.end();

@@ -3,19 +3,24 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { startJournal } from '@robustmq/journal-engine';
-import { FencedMetaClient } from '@robustmq/meta-raft/client';
+import { FencedMetaClient, raiseFence } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { startBroker } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
-import { type NodeRegistration, type PeerState, registerNode } from '@robustmq/node-runtime';
+import { type NodeRegistration, type PeerState, registerNode, StartSteps } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
+import { createPrng } from '@robustmq/stdx/prng';
+import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
 import { BrokerClaim, type BrokerClaimOptions } from '../src/claim/broker-claim.js';
-import { closeWhenLost } from '../src/start/claimed-broker.js';
+import { CLAIM_TTL_MS, ClaimLease } from '../src/claim/claim-lease.js';
+import { SharedClaim } from '../src/claim/shared-claim.js';
+import { closeWhenLost, startClaimedBroker } from '../src/start/claimed-broker.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {
@@ -290,4 +295,101 @@ describe('a takeover', () => {
     const second = await (await cluster.node(2)).claiming;
     expect(second.epoch).toBeGreaterThan(first.epoch);
   });
+
+  it('has one winner when two nodes find the claim free at the same time', async () => {
+    const cluster = new Cluster();
+    const winners: number[] = [];
+    const nodes = await Promise.all([cluster.node(1), cluster.node(2)]);
+    for (const [index, { claiming }] of nodes.entries()) claiming.then(() => winners.push(index)).catch(() => {});
+    await cluster.clock.advanceAndSettle(1_000);
+    expect(winners).toHaveLength(1);
+  });
+
+  it('is not undone when the stalled broker resumes and gets a new lease', async () => {
+    const cluster = new Cluster();
+    const stalled = new ManualClock({ wallTimeMs: WALL_TIME_MS });
+    const first = await (await cluster.node(1, { clock: stalled })).claiming;
+    await cluster.clock.advanceAndSettle(LONG_MS);
+    await (await cluster.node(2)).claiming;
+    await stalled.advanceAndSettle(1_000);
+    expect(first.lost.aborted).toBe(true);
+    expect(first.soleUntilMs).toBeLessThan(stalled.now());
+    expect((await cluster.meta.get('mqtt/broker'))?.value.toString()).toContain('"node":2');
+  });
+
+  /** Node 2 has just taken over from node 1, which refuses connections but still runs and has its lease. */
+  async function takeOverFromLiving(cluster: Cluster) {
+    const first = await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) });
+    const replaced = await first.claiming;
+    first.state = 'gone';
+    const { claiming } = await cluster.node(2);
+    await cluster.clock.advanceAndSettle(500);
+    return { replaced, claim: await claiming };
+  }
+
+  it('is not undone when the replaced broker shuts down', async () => {
+    const cluster = new Cluster();
+    const { replaced } = await takeOverFromLiving(cluster);
+    await replaced[Symbol.asyncDispose]();
+    expect((await cluster.meta.get('mqtt/broker'))?.value.toString()).toContain('"node":2');
+  });
+
+  it('is required before brokers serve together, although the lease of a single broker has expired', async () => {
+    const cluster = new Cluster();
+    await (await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) })).claiming;
+    await cluster.clock.advanceAndSettle(LONG_MS);
+    expect(await new SharedClaim(cluster.meta).isShared(new AbortController().signal)).toBe(false);
+  });
+
+  it('fences all storages and outwaits the old lease before the broker starts, which is then fenced itself', async () => {
+    const cluster = new Cluster();
+    const { clock, meta } = cluster;
+    const sessions = createMemoryMeta({ clock });
+    cluster.sessions = sessions;
+    const { claim } = await takeOverFromLiving(cluster);
+    const [storage, archive] = [new MemoryShardStorage({ clock }), new MemoryShardStorage({ clock })];
+    const claims = [jest.spyOn(storage, 'claim'), jest.spyOn(archive, 'claim')];
+    const { signal } = new AbortController();
+    const starting = startClaimedBroker(
+      { listeners: [], sysIntervalMs: 0 },
+      {
+        ...{ claim, clock, meta, sessions, storage, storages: { archive }, prng: createPrng('claim') },
+        ...{ steps: new StartSteps({ deadlineMs: 10_000, signal }), logger: { ...nullLogger, level: 'info' } },
+      },
+      signal,
+    );
+    await clock.advanceAndSettle(CLAIM_TTL_MS / 2);
+    expect(claims.map(({ mock }) => mock.calls[0]?.[0])).toEqual([claim.epoch, claim.epoch]);
+    expect(await storage.listShards()).toEqual([]);
+    await clock.advanceAndSettle(CLAIM_TTL_MS);
+    const broker = await starting;
+    opened.push(() => broker.close());
+
+    await raiseFence(sessions, { key: BROKER_KEYS.newest, epoch: claim.epoch + 1 });
+    const { revision } = sessions;
+    const link = memoryLink({ later: setImmediate });
+    broker.accept(link.transport);
+    const properties = { sessionExpiryInterval: 3600 };
+    const connecting = new TestClient(link, 5).connect({ clientId: 'late', cleanStart: false, properties });
+    void connecting.catch(() => {});
+    await clock.advanceAndSettle(LONG_MS);
+    link.cut();
+    expect(sessions.revision).toBe(revision);
+  });
+});
+
+it('counts a renewed lease from the request, because the response may be late', async () => {
+  const { clock, meta } = new Cluster();
+  const lease = await ClaimLease.grant({ meta, clock, log: nullLogger }, new AbortController().signal);
+  const keepLeaseAlive = meta.keepLeaseAlive.bind(meta);
+  let expiresMs = 0;
+  meta.keepLeaseAlive = async (id) => {
+    const response = await keepLeaseAlive(id);
+    expiresMs = clock.now() + response.ttlMs;
+    await pause(clock, 1_000);
+    return response;
+  };
+  await clock.advanceAndSettle(1_600);
+  await lease.close();
+  expect(lease.heldUntil.nowMs).toBe(expiresMs);
 });

@@ -32,6 +32,16 @@ it('is refused while a node that it gives up answers, and carried out when none 
   expect(await readOrder(disk, path)).toBeUndefined();
 }, 60_000);
 
+it('releases the claims of the lost node, so that the survivor does not wait for its disk', async () => {
+  await using cluster = await StoppedCluster.of(1);
+  const { config } = cluster.loaded(1);
+  const holder = Buffer.from(JSON.stringify({ node: 2, dataDirectoryId: 'disk-2' }));
+  await cluster.whileRunning(1, ({ client }) => client.put('mqtt/broker-disk', holder));
+  await writeOrder(disk, config.data_path, { lost: [2], addresses: new Map() });
+  await carryOutRecovery(config, { disk });
+  expect(await cluster.whileRunning(1, ({ client }) => client.get('mqtt/broker-disk'))).toBeUndefined();
+}, 60_000);
+
 it('of an earlier version has no addresses, and is valid', async () => {
   await using cluster = await StoppedCluster.of(1);
   const { data_path: path } = cluster.loaded(1).config;

@@ -1,5 +1,11 @@
-import { get, request } from 'node:http';
+import { get, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { loadConfig } from '@robustmq/node-runtime';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { closedRoutes } from '../src/dashboard/closed-routes.js';
+import { openLogins } from '../src/dashboard/login-routes.js';
+import { Logins, newCode } from '../src/dashboard/logins.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 it('a link logs in once, at any node, and a logout ends it', async () => {
@@ -29,6 +35,52 @@ it('a login ends after twelve hours', async () => {
   expect((await api.ask('/login')).status).toBe(200);
   api.broker.clock.advance('12h');
   expect((await api.ask('/login')).status).toBe(401);
+});
+
+it('a link that was not used expires after an hour', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const logins = new Logins(meta, clock);
+  const [early, late] = [await newCode(meta), await newCode(meta)];
+  await clock.advanceAndSettle(59 * 60_000);
+  expect(await logins.takeCode(early)).toMatchObject({ role: 'admin' });
+  await clock.advanceAndSettle(2 * 60_000);
+  expect(await logins.takeCode(late)).toBeUndefined();
+});
+
+it('a signature is valid only for its own cookie, and only in its own cluster', async () => {
+  const clock = new ManualClock();
+  const [ours, theirs] = [
+    new Logins(createMemoryMeta({ clock }), clock),
+    new Logins(createMemoryMeta({ clock }), clock),
+  ];
+  const viewer = (await ours.sign({ name: 'ann', role: 'view' })).value;
+  const admin = (await theirs.sign({ name: 'ann', role: 'admin' })).value;
+  expect(await ours.identityIn(viewer)).toEqual({ name: 'ann', role: 'view' });
+  expect(await ours.identityIn(admin)).toBeUndefined();
+  expect(await ours.identityIn(`${admin.split('.')[0]}.${viewer.split('.')[1]}`)).toBeUndefined();
+});
+
+it.each([
+  ['safe', '192.0.2.1', 'UNSAFE_LOGIN'],
+  ['safe', '::ffff:127.0.0.1', 'WRONG_LOGIN'],
+  ['everywhere', '192.0.2.1', 'WRONG_LOGIN'],
+])('with http.login=%s, an unencrypted wrong password from %s gets %s', async (login, remoteAddress, code) => {
+  const clock = new ManualClock();
+  const { config } = loadConfig({ set: [`http.login=${login}`] });
+  const logins = () => new Logins(createMemoryMeta({ clock }), clock);
+  const { identify } = openLogins({ config, version: '1', clock, logins });
+  const headers = { authorization: `Basic ${btoa('ann:x')}`, 'x-forwarded-proto': 'https' };
+  await expect(identify({ headers, socket: { remoteAddress } } as unknown as IncomingMessage)).rejects.toMatchObject({
+    code,
+  });
+});
+
+it('a node without a token accepts no bearer token', async () => {
+  const { config } = loadConfig({ set: ['http.open=["health"]'] });
+  const refuses = closedRoutes({ config, token: undefined, identify: async () => undefined });
+  const asked = { url: '/status', headers: { authorization: 'Bearer undefined' }, resume: () => {} };
+  expect(await refuses(asked as unknown as IncomingMessage, { socket: null } as ServerResponse)).toBe(true);
 });
 
 // [attack 45]

@@ -3,7 +3,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { connect, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, jest } from '@jest/globals';
@@ -296,6 +296,24 @@ it('has the cluster know its addresses, also when the metadata does not answer a
   expect(serving.node.addresses.has('mqtt')).toBe(true);
   expect(update).toHaveBeenLastCalledWith({ addresses: Object.fromEntries(serving.node.addresses) });
   expect(serving.failures).toEqual([]);
+});
+
+it('closes its bridges before its broker, which has to take their last acknowledgements', async () => {
+  const target = createServer().listen(0, '127.0.0.1');
+  opened.push(() => target.close());
+  await once(target, 'listening');
+  const url = `http://127.0.0.1:${(target.address() as AddressInfo).port}`;
+  const { node } = await nodeThatServes([...SETTINGS, `bridges.erp.url=${url}`, 'bridges.erp.out=["a"]']);
+  const { broker, startedBridges: [bridge] = [] } = node.facts;
+  if (broker === undefined || bridge === undefined) throw new Error('the node has not started both');
+  const close = bridge.close.bind(bridge);
+  let wasBrokerOpen = false;
+  bridge.close = async () => {
+    await close();
+    wasBrokerOpen = broker.openLink()?.destroy() !== undefined;
+  };
+  await node.steps[Symbol.asyncDispose]();
+  expect(wasBrokerOpen).toBe(true);
 });
 
 it('restarts when the storage has lost records', async () => {

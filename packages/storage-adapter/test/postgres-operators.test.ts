@@ -149,6 +149,18 @@ withPostgres('postgres as operators run it', () => {
     expect(texts((await storage.read(shard, all)).records)).toEqual(['before', 'after']);
   });
 
+  it('does not lower the end of a shard that another process has resumed meanwhile', async () => {
+    const options = { url: server.url, schema: 'resumed_twice' };
+    await using faster = await openPostgresStorage(options, { clock: systemClock, resumeAt: async () => 500 });
+    const resumeAt = async () => {
+      await faster.append(await faster.createShard('shard', { cleanup: 'keep' }), [record('first')]);
+      return 500;
+    };
+    await using slower = await openPostgresStorage(options, { clock: systemClock, resumeAt });
+    const shard = await slower.createShard('shard', { cleanup: 'keep' });
+    expect((await slower.describeShard(shard)).end).toBe(501);
+  });
+
   it('is followed to another server when the name leads there', async () => {
     await using old = await PostgresServer.start();
     using way = await SilentWay.to(old.port);

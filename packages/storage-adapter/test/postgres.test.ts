@@ -111,6 +111,23 @@ withPostgres('postgres', () => {
       way.close();
     });
 
+    it('stores an append once when the response to its commit is lost', async () => {
+      using way = await SilentWay.to(server.port);
+      const url = server.url.replace(`${server.port}`, `${way.port}`);
+      await using storage = await openPostgresStorage({ url, schema: 'repeated' }, { clock: systemClock });
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+
+      way.lastWord = 'COMMIT\0';
+      const appending = storage.append(shard, [record('once')]);
+      await until(async () => (await server.ask('SELECT FROM repeated.record')).length > 0);
+      way.lastWord = undefined;
+      way.state = 'open';
+      way.breakOff();
+
+      expect(await appending).toMatchObject({ firstOffset: 0 });
+      expect(texts((await storage.read(shard, all)).records)).toEqual(['once']);
+    });
+
     it('does not deny an append it had done, when another one has claimed it meanwhile', async () => {
       const way = await SilentWay.to(server.port);
       const url = server.url.replace(`${server.port}`, `${way.port}`);

@@ -158,6 +158,18 @@ withRedis('redis', () => {
       expect(texts(records)).toEqual(['kept', 'after']);
     });
 
+    it('does not lower the end of a shard that another process has resumed meanwhile', async () => {
+      const options = { url: server.url, prefix: 'resumed:' };
+      await using faster = await openRedisStorage(options, { clock: systemClock, resumeAt: async () => 500 });
+      const resumeAt = async () => {
+        await faster.append(await faster.createShard('shard', { cleanup: 'keep' }), [record('first')]);
+        return 500;
+      };
+      await using slower = await openRedisStorage(options, { clock: systemClock, resumeAt });
+      const shard = await slower.createShard('shard', { cleanup: 'keep' });
+      expect((await slower.describeShard(shard)).end).toBe(501);
+    });
+
     it('continues a shard where resumeAt says', async () => {
       const resumeAt = async () => 500;
       await using storage = await openRedisStorage(
@@ -230,6 +242,22 @@ withRedis('redis', () => {
     await storage.append(shard, [record('after')]);
     const { records } = await storage.read(shard, { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 });
     expect(['before,after', 'before,meanwhile,after']).toContain(texts(records).join());
+  });
+
+  it('stores an append once when its response is lost', async () => {
+    using way = await SilentWay.to(server.port);
+    const url = `redis://127.0.0.1:${way.port}`;
+    await using storage = await openRedisStorage({ url, prefix: 'repeated:' }, { clock: systemClock });
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    await storage.append(shard, [record('before')]); // loads the script
+    way.lastWord = 'unanswered';
+    const appending = storage.append(shard, [record('unanswered')]);
+    await until(async () => server.cli('HGET', 'repeated:{shard}:h', 'end') === '2');
+    way.lastWord = undefined;
+    way.state = 'open';
+    way.breakOff();
+    expect(await appending).toMatchObject({ firstOffset: 1 });
+    expect((await storage.describeShard(shard)).end).toBe(2);
   });
 
   it('refuses an append that comes later than its successor', async () => {

@@ -83,6 +83,15 @@ describe('an answer that is lost', () => {
     ]);
   });
 
+  it('of an append does not store the records twice', async () => {
+    await using store = await SmallS3.start();
+    await using storage = await openS3Storage(store.options, { clock: systemClock });
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    store.fault = once(({ method, key }) => method === 'PUT' && key.startsWith('p/log/'), 'lost');
+    expect(await storage.append(shard, [record('a')])).toMatchObject({ firstOffset: 0 });
+    expect(texts((await storage.read(shard, all)).records)).toEqual(['a']);
+  });
+
   it('of a deletion leaves nothing behind', async () => {
     await using store = await SmallS3.start();
     await using storage = await openS3Storage(store.options, { clock: systemClock });
@@ -176,6 +185,34 @@ it('a machine that was suspended appends behind what others wrote, though they h
   sleeper.suspend('2h');
   await suspended.append(shard, [record('e')]);
   expect(texts((await other.read(shard, { ...all, from: parseOffset(3) })).records)).toEqual(['d', 'e']);
+});
+
+it('does not confirm an append during which the machine was suspended: its key may have been merged away', async () => {
+  await using store = await SmallS3.start();
+  const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
+  await using storage = await openS3Storage({ ...store.options, giveUpMs: 1 }, { clock });
+  const shard = await storage.createShard('shard', { cleanup: 'keep' });
+  store.fault = ({ method, key }) => void (method === 'PUT' && key.startsWith('p/log/') && clock.advance('2h'));
+  expect(await codeOf(storage.append(shard, [record('a')]))).toBe('UNKNOWN_OUTCOME');
+});
+
+it('keeps an old object of which a trim has passed only a part', async () => {
+  await using store = await SmallS3.start();
+  const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
+  await using storage = await openS3Storage({ ...store.options, retentionEveryMs: 1_000 }, { clock });
+  const shard = await storage.createShard('shard', { cleanup: 'keep' });
+  for (const batch of [['a'], ['b', 'c'], ['d']])
+    await storage.append(
+      shard,
+      batch.map((text) => record(text)),
+    );
+  await storage.trim(shard, parseOffset(2));
+  clock.advance('2h');
+  const stored = () => [...store.objects.keys()].filter((key) => key.startsWith('p/log/')).length;
+  while (stored() === 3) await clock.advanceAndSettle(1_000);
+  await storage.close();
+  await using again = await openS3Storage(store.options, { clock });
+  expect(texts((await again.read(shard, { ...all, from: parseOffset(2) })).records)).toEqual(['c', 'd']);
 });
 
 describe('a bucket of Amazon S3', () => {

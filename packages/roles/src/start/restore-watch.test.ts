@@ -41,3 +41,26 @@ it.each([
   expect(await losses.list()).toEqual([]);
   await watch.close();
 });
+
+it('notices a restore right after its own marker, and records the loss although the first attempt fails', async () => {
+  const clock = new ManualClock();
+  let etcd = createMemoryMeta({ clock });
+  const restored = createMemoryMeta({ clock });
+  await write(etcd, 1);
+  await write(restored, 100);
+  let failures = 1;
+  const meta = {
+    range: (...given) => etcd.range(...given),
+    put: (...given) =>
+      etcd.put(...given).finally(() => {
+        etcd = restored;
+      }),
+    transact: (...given) => (failures-- > 0 ? Promise.reject(new Error('no leader')) : etcd.transact(...given)),
+  } as MetaClient; // all that it calls
+  const watch = new RestoreWatch({ meta, clock, logger: nullLogger });
+  const { next } = watch;
+  for (let second = 0; second < 5; second++) await clock.advanceAndSettle(1_000);
+  await watch.close();
+  expect(next.aborted).toBe(true);
+  expect(await new LossStore(restored, clock).list()).toMatchObject([{ kind: 'metadata' }]);
+});

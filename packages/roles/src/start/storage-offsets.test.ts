@@ -3,6 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { LossStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { ROLLBACK_MARGIN, type Rollback } from '@robustmq/storage-adapter/external';
 import { StorageOffsets } from './storage-offsets.js';
@@ -21,7 +22,7 @@ function cluster() {
     await offsets.close();
   };
   const resumeAt = async (end: number, of = shard) => await (await start()).resumeAt(of, end);
-  return { clock, store, start, run, resumeAt };
+  return { clock, meta, store, start, run, resumeAt };
 }
 
 it('leaves a storage alone that has everything', async () => {
@@ -66,4 +67,32 @@ it('continues the offsets of a stream that gets another slot in an empty storage
   const { run, resumeAt } = cluster();
   await run(7, [], parseShardId('mqtt/default/streams/3-sensors'));
   expect(await resumeAt(0, parseShardId('mqtt/default/streams/0-sensors'))).toBe(7 + ROLLBACK_MARGIN);
+});
+
+it('does not lower a checkpoint for a broker that has seen less', async () => {
+  const { run, resumeAt } = cluster();
+  await run(110);
+  await run(50);
+  expect(await resumeAt(60)).toBe(110 + ROLLBACK_MARGIN);
+});
+
+it('keeps the checkpoints of brokers that write at the same time', async () => {
+  const { run, resumeAt } = cluster();
+  const other = parseShardId('mqtt/default/messages/1');
+  await Promise.all([run(110), run(70, [], other)]);
+  expect([await resumeAt(0), await resumeAt(0, other)]).toEqual([110 + ROLLBACK_MARGIN, 70 + ROLLBACK_MARGIN]);
+});
+
+it('waits for slow metadata at shutdown when it has a rollback to record', async () => {
+  const { clock, meta, store, run } = cluster();
+  const transact = meta.transact.bind(meta);
+  meta.transact = async (transaction, options) => {
+    await pause(clock, 2_000);
+    options?.signal?.throwIfAborted();
+    return await transact(transaction, options);
+  };
+  const stopping = run(110, [{ shard, from: 10, to: 110 }]);
+  await clock.advanceAndSettle(3_000);
+  await stopping;
+  expect(await store.list()).toMatchObject([{ from: 10, to: 110 }]);
 });

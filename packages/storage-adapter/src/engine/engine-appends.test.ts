@@ -3,10 +3,22 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { appendResult } from '../contract/append-result.js';
-import { StorageError } from '../contract/errors.js';
+import { StorageError, type StorageErrorCode } from '../contract/errors.js';
 import { parseShardId } from '../contract/legal-arguments.js';
 import { EngineAppends } from './engine-appends.js';
 import type { AppendOutcome, ExternalEngine, GroupedAppend } from './external-engine.js';
+
+const queueOf = (appendGroup: ExternalEngine['appendGroup'], clock: ManualClock) =>
+  new EngineAppends(parseShardId('shard'), {
+    engine: { name: 'engine', appendGroup } as unknown as ExternalEngine, // all that a queue asks of it
+    clock,
+    writer: 'writer',
+    giveUpMs: 1_000,
+    newBackoff: () => new Backoff({ firstMs: 20, longestMs: 250 }, createPrng('queue')),
+    expected: () => ({ end: 0, sequence: 0 }),
+    onAppended: () => {},
+    onSettled: () => {},
+  });
 
 it('refuses with a group what was appended behind it until its callers heard, but for what counts once', async () => {
   const clock = new ManualClock();
@@ -17,16 +29,7 @@ it('refuses with a group what was appended behind it until its callers heard, bu
       groups.push({ texts, fail: reject });
       if (texts[0] !== 'first') resolve(group.map(() => ({ kind: 'appended', result: appendResult(0, 1) })));
     });
-  const queue = new EngineAppends(parseShardId('shard'), {
-    engine: { name: 'engine', appendGroup } as unknown as ExternalEngine, // all that a queue asks of it
-    clock,
-    writer: 'writer',
-    giveUpMs: 1_000,
-    newBackoff: () => new Backoff({ firstMs: 20, longestMs: 250 }, createPrng('queue')),
-    expected: () => ({ end: 0, sequence: 0 }),
-    onAppended: () => {},
-    onSettled: () => {},
-  });
+  const queue = queueOf(appendGroup, clock);
   const append = (text: string, producerId?: string) =>
     queue
       .append(
@@ -50,3 +53,19 @@ it('refuses with a group what was appended behind it until its callers heard, bu
   expect(await append('again')).toBe('kept');
   expect(groups.map(({ texts }) => texts)).toEqual([['first'], ['once'], ['again']]);
 });
+
+it.each<StorageErrorCode>(['UNAVAILABLE', 'CLAIM_FENCED'])(
+  'retries a lost response as the same attempt, whose outcome stays unknown after %s',
+  async (later) => {
+    const clock = new ManualClock();
+    const sequences: number[] = [];
+    const queue = queueOf(async (_shard, _group, { sequence }) => {
+      throw new StorageError(sequences.push(sequence) === 1 ? 'UNKNOWN_OUTCOME' : later, 'a test said so');
+    }, clock);
+    const outcome = queue
+      .append({ records: [{ payload: Buffer.from('a') }], producer: undefined, ifEnd: undefined }, 1)
+      .catch(({ code }: StorageError) => code);
+    await clock.advanceAndSettle(2_000);
+    expect([await outcome, sequences.slice(0, 2)]).toEqual(['UNKNOWN_OUTCOME', [1, 1]]);
+  },
+);
