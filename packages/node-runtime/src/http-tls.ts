@@ -4,7 +4,7 @@
 import { createServer as createPlainServer, type RequestListener, type Server } from 'node:http';
 import { createServer, type ServerOptions } from 'node:https';
 import type { Socket } from 'node:net';
-import { loadTlsFiles } from './tls-files.js';
+import { loadTlsFiles } from './tls/tls-files.js';
 
 export interface HttpTlsFiles {
   readonly cert?: string | undefined;

@@ -5,11 +5,11 @@
 // name. A line is bounded, too: of a long text, such as a client id of 60,000 bytes, the beginning and the length are
 // written. Passwords in URLs are masked.
 
+import type { AddedMember } from '@robustmq/stdx/added-member';
 import type { Logger } from '@robustmq/stdx/logger';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import pino, { type DestinationStream } from 'pino';
 import pretty from 'pino-pretty';
-import type { AddedMember } from './added-member.js';
 import type { Config } from './config/load-config.js';
 import { flattenError } from './error-report.js';
 import { type LogDestination, StandardOutput } from './standard-output.js';

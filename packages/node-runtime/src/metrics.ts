@@ -1,4 +1,5 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import type { AddedMember } from '@robustmq/stdx/added-member';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import type {
@@ -9,7 +10,6 @@ import type {
   MetricsRegistry,
 } from '@robustmq/stdx/metrics';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
-import type { AddedMember } from './added-member.js';
 import { openHandles } from './open-handles.js';
 
 export interface PrometheusMetrics extends MetricsRegistry {

@@ -2,9 +2,9 @@
 //
 // Whatever main throws is printed once, as one line with its causes, and decides the exit code.
 
+import type { AddedMember } from '@robustmq/stdx/added-member';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { AddedMember } from './added-member.js';
 import { type Environment, readEnvironment } from './config/environment.js';
 import { type ErrorReport, reportError } from './error-report.js';
 import { RuntimeError } from './errors.js';

@@ -8,7 +8,7 @@ import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../insight/event-log.js';
 import type { MqttError } from '../protocol/errors.js';
 import { addressOf } from '../transport/transport.js';
-import type { End } from './connection-state.js';
+import type { End } from './connection-end.js';
 
 /** Lines of each kind in ten seconds: all of a building that comes back together, and little of a storm. */
 const LINES_MAX = 100;

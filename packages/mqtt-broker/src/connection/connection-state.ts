@@ -1,9 +1,6 @@
-// The life of a connection as values: what each phase knows, and how it ends.
+// The phases of a connection, and what each knows.
 
-import type { DetachReason, LinkToSession } from '../engine/engine-contract.js';
-import { MqttError } from '../protocol/errors.js';
-import type { DisconnectPacket } from '../protocol/packets.js';
-import { ReasonCode } from '../protocol/reason-codes.js';
+import type { LinkToSession } from '../engine/engine-contract.js';
 import type { ConnectSteps } from './connect-steps.js';
 import type { KnownClient } from './connection-deps.js';
 
@@ -13,28 +10,6 @@ export type ConnectionState =
   | { readonly phase: 'attached'; readonly known: KnownClient; readonly link: LinkToSession }
   | { readonly phase: 'closing' }
   | { readonly phase: 'closed' };
-
-/** How a connection ends: what the metrics count, what the log says, and whose fault it is. */
-export interface End {
-  readonly kind: 'disconnect' | 'client-lost' | 'client-fault' | 'refused' | 'server';
-  readonly detach: DetachReason;
-  readonly error?: Error;
-  /** Whether a line of its own has said it already. */
-  readonly log?: 'said';
-}
-
-/** The end that a client asks for. `expiryInConnect` is its session expiry interval so far. Errors: PROTOCOL_ERROR. */
-export function endByDisconnect(packet: DisconnectPacket, expiryInConnect: number, expiryMax: number): End {
-  const asked = packet.properties?.sessionExpiryInterval;
-  if (asked !== undefined && asked > 0 && expiryInConnect === 0) {
-    throw new MqttError('PROTOCOL_ERROR', 'DISCONNECT prolongs a session that was to end with the connection', {
-      clause: 'MQTT-3.14.2-2',
-    });
-  }
-  const sessionExpirySeconds = asked === undefined ? undefined : Math.min(asked, expiryMax);
-  const keepsWill = packet.reasonCode === ReasonCode.normalDisconnection ? 'no' : 'yes'; // [MQTT-3.14.4-3]
-  return { kind: 'disconnect', detach: { kind: 'disconnect', keepsWill, sessionExpirySeconds } };
-}
 
 export const AWAITING: ConnectionState = { phase: 'awaiting-connect' };
 export const CLOSING: ConnectionState = { phase: 'closing' };

@@ -31,7 +31,8 @@ import { ClientProof, noMethod, offered, type ProofOwner } from './client-proof.
 import { askedExpiry, type ConnackTerms } from './connack-terms.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
 import { type ConnectionDeps, countUp, type ProvedIdentity } from './connection-deps.js';
-import { AWAITING, CLOSED, CLOSING, type ConnectionState, type End, endByDisconnect } from './connection-state.js';
+import { type End, endByDisconnect } from './connection-end.js';
+import { AWAITING, CLOSED, CLOSING, type ConnectionState } from './connection-state.js';
 import { lastPacket } from './last-packet.js';
 import { type LoginPhase, reportLoginTimeout } from './login-timeout.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';

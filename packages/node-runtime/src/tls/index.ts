@@ -1,2 +1,2 @@
-export { loadTlsFiles } from '../tls-files.js';
 export { loadRpcTls, type RpcTls } from './rpc-tls.js';
+export { loadTlsFiles } from './tls-files.js';

@@ -3,9 +3,9 @@
 
 import { type ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { tlsCredentials } from '@robustmq/meta-raft/client';
+import type { AddedMember } from '@robustmq/stdx/added-member';
 import type { FileInForce } from '@robustmq/stdx/expiry-report';
-import type { AddedMember } from '../added-member.js';
-import { loadTlsFiles } from '../tls-files.js';
+import { loadTlsFiles } from './tls-files.js';
 
 /** Paths of PEM files: all three, or none. */
 export interface RpcTlsFiles {

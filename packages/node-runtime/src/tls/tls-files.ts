@@ -1,5 +1,5 @@
 import { readTlsFiles, TlsFileError, type TlsFiles, type TlsPem } from '@robustmq/stdx/tls-files';
-import { RuntimeError } from './errors.js';
+import { RuntimeError } from '../errors.js';
 
 /** Reads the TLS files of a table of the configuration. Rejects with CONFIG_UNREADABLE or CONFIG_INVALID. */
 export async function loadTlsFiles(files: TlsFiles, table: string): Promise<TlsPem> {
