@@ -92,8 +92,8 @@ export class AckQueue implements AnswerOrder {
   }
 
   /** A packet that waits is not answered: its client sends it again. */
-  disconnect(reason: ReasonCode): void {
-    this.#link.port.disconnect(reason);
+  disconnect(reason: ReasonCode, text?: string): void {
+    this.#link.port.disconnect(reason, text);
   }
 
   /** Takes over what the queue of an earlier connection would have answered. */

@@ -21,6 +21,10 @@ export interface Batch<P> {
   /** Set for a batch of one record that must count once however often it is tried (enqueueOnce). */
   readonly producer: Producer | undefined;
   outcome: BatchOutcome;
+  /** When it was passed to storage. */
+  sentMs?: number;
+  /** Runs while its outcome is `lost`. */
+  overdue?: Timer;
   /** Settled when the batch is stored, or is not kept: one for all callers that wait. */
   ended?: BatchEnd;
 }

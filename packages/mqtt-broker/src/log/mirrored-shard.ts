@@ -35,6 +35,8 @@ export interface ShardMirror<C> {
   /** Called when an append of this broker is kept. The mirror may get its record later. */
   onKept(change: C, offset: Offset): void;
   onFailed(change: C, error: unknown): void;
+  /** See ShardAppenderHandler. */
+  onOverdue?(change: C): void;
 }
 
 export interface MirroredShardDeps extends FollowedShardDeps {
@@ -92,6 +94,7 @@ export class MirroredShard<C> {
       onRepeated: () => {}, // no append here has a producer
       onReleased: () => {}, // and nothing is enqueued behind one
       onFailed: ({ change }: Own<C>, error: unknown) => mirror.onFailed(change, error),
+      onOverdue: ({ change }: Own<C>) => mirror.onOverdue?.(change),
     };
     const fence = { key: options.unusedKey, payload: Buffer.alloc(0) };
     this.#log = new ShardAppender({ ...deps, handler, fence, successorOf: options.successorOf }, [

@@ -61,7 +61,10 @@ assert(2 * BATCH_BYTES_MAX <= appendingBytesMax.standard, 'a batch is gathered w
 assert(2 * BATCH_RECORDS_MAX <= appendingMessagesMax.standard, 'the same holds for small messages');
 /** Delay between attempts to read a shard whose storage is away. */
 const SEARCH_RETRY_MS = 1000;
-/** An append can be in doubt for as long as an outage lasts. Records behind it are refused after this time. */
+/**
+ * An append can be in doubt for as long as an outage lasts. After this time it is reported as overdue, and records
+ * that were enqueued after it are refused.
+ */
 const WAITING_MS_MAX = 30_000;
 
 export interface ShardAppenderHandler<P> {
@@ -79,6 +82,8 @@ export interface ShardAppenderHandler<P> {
    * (`next` is unknown).
    */
   onFailed(publication: P, error: unknown, shard: number): void;
+  /** Called every 30 seconds while the publication depends on an append whose outcome is unknown. It stays pending. */
+  onOverdue?(publication: P): void;
 }
 
 export interface ShardAppenderDeps<P> {
@@ -296,6 +301,7 @@ export class ShardAppender<P> {
 
   #send(target: LogShard<P>, batch: Batch<P>): void {
     const { producer } = batch;
+    batch.sentMs = this.#clock.now();
     this.#storage.append(target.id, batch.records, producer === undefined ? this.#options : { producer }).then(
       (result) => {
         // Storage may answer a repeated append, which it had done before, while earlier appends are under way.
@@ -312,7 +318,18 @@ export class ShardAppender<P> {
   #settleLater(target: LogShard<P>, batch: Batch<P>, outcome: BatchOutcome): void {
     assert(batch.outcome.kind === 'under-way', 'storage answers for a batch once');
     batch.outcome = outcome;
+    if (outcome.kind === 'lost') this.#reportOverdue(batch, (batch.sentMs ?? 0) + WAITING_MS_MAX - this.#clock.now());
     this.#searchNow(target);
+  }
+
+  #reportOverdue(batch: Batch<P>, afterMs: number): void {
+    if (this.#handler.onOverdue === undefined) return;
+    // The search gets a moment even after a long append: storage may just have recovered.
+    batch.overdue = this.#clock.setTimer(Math.max(afterMs, SEARCH_RETRY_MS), () => {
+      this.#reportOverdue(batch, WAITING_MS_MAX);
+      const followers = [...batch.waitingBehind.values()].flat().map(({ publication }) => publication);
+      for (const publication of [...batch.publications, ...followers]) this.#handler.onOverdue?.(publication);
+    });
   }
 
   /** Called whenever something has changed that a search may have waited for. */
@@ -427,6 +444,7 @@ export class ShardAppender<P> {
     const place = target.underWay.indexOf(batch);
     assert(place >= 0, 'a batch ends once');
     target.underWay.splice(place, 1);
+    batch.overdue?.cancel();
     target.backlog.remove(batch.bytes, batch.records.length);
     const before = target.underWay[place - 1];
     if (batch.ended !== undefined) {
@@ -460,6 +478,7 @@ export class ShardAppender<P> {
 
   #leave(target: LogShard<P>, batch: Batch<P>): void {
     assert(target.underWay.shift() === batch, 'appends to a shard resolve in the order of their calls');
+    batch.overdue?.cancel();
     target.backlog.remove(batch.bytes, batch.records.length);
     batch.ended?.resolve();
   }

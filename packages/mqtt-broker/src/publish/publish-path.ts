@@ -344,7 +344,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       publication.answer = ReasonCode.quotaExceeded;
       return false;
     }
-    this.settlement.waitFor(publication, isFull ? retained.removeOlder(message) : retained.keep(message));
+    const isKept = isFull ? retained.removeOlder(message) : retained.keep(message, () => this.onOverdue(publication));
+    this.settlement.waitFor(publication, isKept);
     return true;
   }
 
@@ -413,6 +414,17 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const code = error instanceof StorageError ? error.code : 'UNKNOWN';
     this.#failures.count(code, { topic: publication.message.topicName, error: errorMessage(error) });
     this.settlement.end(publication);
+  }
+
+  /**
+   * The message can be neither acknowledged nor refused, and it blocks all later responses to its publisher. A
+   * disconnect tells the client, which sends it again. Only a durable session recognizes a repeated QoS 2 packet, so
+   * any other client with one in flight stays connected.
+   */
+  onOverdue({ acks, packetId, session }: PendingPublish): void {
+    if (acks === undefined || packetId === 0) return;
+    if (session?.lifetime !== 'durable' && acks.length > acks.waitingQoS1) return;
+    acks.disconnect(ReasonCode.implementationSpecificError, 'the storage has not confirmed a message for 30 seconds');
   }
 
   /**

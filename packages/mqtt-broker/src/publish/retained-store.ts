@@ -51,6 +51,7 @@ interface Keep extends Change {
   readonly reject: (error: unknown) => void;
   /** Settles with the two above. */
   readonly done: Promise<void>;
+  readonly onOverdue: (() => void) | undefined;
 }
 
 /** Changes of one topic that are under way. */
@@ -116,6 +117,7 @@ export class RetainedStore {
           resolve();
         },
         onFailed: (keep, error) => this.#onFailed(keep, error),
+        onOverdue: ({ onOverdue }) => onOverdue?.(),
       },
     });
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
@@ -207,9 +209,12 @@ export class RetainedStore {
     return 'full';
   }
 
-  /** Resolves when the topic's retained message is kept, or gone for an empty payload. [MQTT-3.3.1-6] */
-  keep(message: Message): Promise<void> {
-    return this.#change(changeOf(message));
+  /**
+   * Resolves when the topic's retained message is kept, or gone for an empty payload. [MQTT-3.3.1-6] For `onOverdue`
+   * see ShardAppenderHandler.
+   */
+  keep(message: Message, onOverdue?: () => void): Promise<void> {
+    return this.#change(changeOf(message), onOverdue);
   }
 
   /**
@@ -446,9 +451,9 @@ export class RetainedStore {
   }
 
   /** Resolves when the topic is as asked, or as a later change wanted it. */
-  #change(change: Change): Promise<void> {
+  #change(change: Change, onOverdue?: () => void): Promise<void> {
     const { topicName } = change;
-    const keep = keepOf(change);
+    const keep = keepOf(change, onOverdue);
     this.#repeats.delete(topicName);
     this.#expired.forget(topicName); // its removal would remove this as well
     const changes = this.#changes.get(topicName);
@@ -528,10 +533,10 @@ function recordOf({ topicName, publishedAtMs, retained }: Change): KeyedAppend {
   return retained === undefined ? removalRecord(topicName, publishedAtMs) : { key: topicName, payload: retained };
 }
 
-function keepOf(change: Change): Keep {
+function keepOf(change: Change, onOverdue: Keep['onOverdue']): Keep {
   let settle!: Pick<Keep, 'resolve' | 'reject'>; // set before the next line
   const done = new Promise<void>((resolve, reject) => {
     settle = { resolve, reject };
   });
-  return { ...change, ...settle, done };
+  return { ...change, ...settle, done, onOverdue };
 }
