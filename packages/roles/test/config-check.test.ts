@@ -56,6 +56,12 @@ it.each([
   expect(await check(setting)).toMatch(message);
 });
 
+it('refuses the address of a Redis master together with Sentinels', async () => {
+  const sentinels = 'storage.redis.sentinels=["s:26379"]';
+  expect(await check(sentinels, 'storage.redis.url=redis://host:6379')).toMatch(/redis.url: .* name of the master/);
+  expect(await check(sentinels, 'storage.redis.url=redis://:secret@mymaster/0')).toBe('valid');
+});
+
 it('reads the TLS files of HTTP, of PostgreSQL and of bridges', async () => {
   const empty = join(directory, 'empty.pem');
   await writeFile(empty, '');

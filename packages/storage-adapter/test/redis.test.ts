@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { openRedisStorage, ROLLBACK_MARGIN, RollbackError } from '../src/external/index.js';
 import { parseOffset, type ShardStorage } from '../src/index.js';
 import { describeShardStorage } from '../src/suite/index.js';
@@ -396,9 +397,10 @@ withRedis('redis', () => {
     const addresses = [{ host: '127.0.0.1', port: sentinel.port }];
     const openAt = (url: string) => openRedisStorage({ url, sentinel: { addresses } }, { clock: systemClock });
     await expect(openAt('redis://other')).rejects.toThrow('No such master with that name');
-    await expect(openRedisStorage({ url: sentinel.url })).rejects.toThrow(
-      'list the Sentinels in storage.redis.sentinels',
-    );
+    for (const database of [0, 1])
+      await expect(openRedisStorage({ url: `redis://127.0.0.1:${sentinel.port}/${database}` })).rejects.toThrow(
+        'list the Sentinels in storage.redis.sentinels',
+      );
 
     await using storage = await openAt('redis://Main/0');
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
@@ -417,7 +419,11 @@ withRedis('redis', () => {
     await storage.append(shard, [record('after')]);
     expect(next.cli('xlen', 'robustmq:{shard}:r')).toBe('2');
 
+    await until(async () => sentinel.cli('client', 'list').includes(' sub=1'));
+    const debug = jest.spyOn(nullLogger, 'debug');
     await sentinel.kill();
+    await until(async () => debug.mock.calls.join().includes('Sentinel: connect ECONNREFUSED')); // not on stderr
+    debug.mockRestore();
     next.cli('client', 'kill', 'type', 'normal');
     await until(async () => /sentinels are unreachable/.test(await storage.probe(1_000).then(String, String)));
     const appended = storage.append(shard, [record('when a Sentinel is back')]);

@@ -63,7 +63,7 @@ export async function checkConfig(
     await check(async () => {
       if (url === undefined) return;
       try {
-        checkServerUrl(url);
+        checkServerUrl(url, { hasSentinels: name === 'redis' && config.storage.redis.sentinels.length > 0 });
       } catch (error) {
         throw withSetting(error, `storage.${name}.url`);
       }

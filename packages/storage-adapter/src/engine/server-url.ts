@@ -4,7 +4,7 @@ import { invalidArgument } from '../contract/errors.js';
  * Refuses what clients of PostgreSQL and Redis call an invalid URL, without a word of what is wrong, or take for a host
  * that does not exist. StorageError INVALID_ARGUMENT.
  */
-export function checkServerUrl(url: string): void {
+export function checkServerUrl(url: string, { hasSentinels = false }: { readonly hasSentinels?: boolean } = {}): void {
   const full = url.replace('@/', '@localhost/'); // pg takes an empty host
   const parts = URL.canParse(full) ? new URL(full) : undefined;
   if (parts?.hostname.includes(',') || /@[^/?]*,/.test(url))
@@ -16,5 +16,9 @@ export function checkServerUrl(url: string): void {
   if (/^redis/.test(url) && !/^\/?\d*$/.test(parts.pathname))
     throw invalidArgument(
       `the url names the database "${parts.pathname.slice(1)}": those of Redis are numbers from 0 on`,
+    );
+  if (hasSentinels && (parts.port !== '' || full !== url))
+    throw invalidArgument(
+      'with Sentinels the url has the name of the master in place of host and port: redis://mymaster/0',
     );
 }

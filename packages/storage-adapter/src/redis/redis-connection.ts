@@ -82,6 +82,7 @@ export class RedisConnection {
       trouble.last = error;
       logger.debug({ engine: 'redis' }, errorMessage(error));
     });
+    onSentinelConnectionError(redis, (error) => logger.debug({ engine: 'redis' }, `Sentinel: ${errorMessage(error)}`));
     let sentinelRefusal: unknown;
     redis.on('sentinelError', (error: unknown) => {
       sentinelRefusal = error;
@@ -96,6 +97,9 @@ export class RedisConnection {
       const cause = trouble.last ?? thrown;
       if (sentinelRefusal !== undefined && /sentinels are unreachable/.test(errorMessage(cause)))
         throw sentinelFailure(options, sentinelRefusal);
+      // A Sentinel has no databases.
+      if (/^ERR unknown command .select/i.test(errorMessage(cause)))
+        throw new StorageError('ENGINE_UNFIT', NAMES_SENTINEL, { cause });
       const error = meaningOf(cause);
       if (error.code === 'ENGINE_UNFIT') throw error;
       const text = `redis at ${withoutPassword(options.url)} does not answer: ${errorMessage(cause)}. Is it running, is storage.redis.url right?`;
@@ -180,6 +184,16 @@ function sentinelOptions({ url, sentinel, connectTimeoutMs }: ResolvedRedisStora
   };
 }
 
+/**
+ * ioredis has no option or event for errors of the connections on which it listens for failovers. Without a listener
+ * it prints a stack trace to stderr for each attempt to reach an offline Sentinel.
+ */
+function onSentinelConnectionError(redis: Redis, listener: (error: unknown) => void): void {
+  const connector: { connectToSentinel?: (...args: unknown[]) => Redis } | undefined = Reflect.get(redis, 'connector');
+  const connect = connector?.connectToSentinel?.bind(connector);
+  if (connector && connect) connector.connectToSentinel = (...args) => connect(...args).on('error', listener);
+}
+
 type SentinelOptions = Pick<
   RedisOptions,
   Extract<keyof RedisOptions, `sentinel${string}`> | 'name' | 'enableTLSForSentinelMode' | 'failoverDetector'
@@ -199,7 +213,11 @@ function sentinelFailure({ url }: ResolvedRedisStorageOptions, cause: unknown): 
 export const takesWrites = (info: string): boolean => /^role:master\r?$/m.test(info);
 
 export const REPLICA_TEXT =
-  'redis is a replica, which takes no writes. Name the master; during a failover it is waited for';
+  'redis is a replica, which takes no writes. Put the master in the url, or set storage.redis.sentinels to follow failovers';
+
+export const SENTINEL_ADVICE =
+  'list the Sentinels in storage.redis.sentinels, and write the name of the master as the host of the url';
+export const NAMES_SENTINEL = `the url names a Sentinel; ${SENTINEL_ADVICE}`;
 
 /**
  * Returns the error reply itself. Before version 7 that of a command in a script is wrapped: `ERR Error running script

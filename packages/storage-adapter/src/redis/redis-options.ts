@@ -39,11 +39,7 @@ export interface ResolvedRedisStorageOptions extends ResolvedExternalStorageOpti
 export function resolveRedisStorageOptions(given: RedisStorageOptions): ResolvedRedisStorageOptions {
   const { url, sentinel, prefix = 'robustmq:', settingsCheck = 'required' } = given;
   if (!/^rediss?:\/\/.+/.test(url)) throw invalidArgument('the url of a redis begins with redis:// or rediss://');
-  checkServerUrl(url);
+  checkServerUrl(url, { hasSentinels: sentinel !== undefined });
   if (sentinel?.addresses.length === 0) throw invalidArgument('the list of Sentinels is empty');
-  if (sentinel !== undefined && new URL(url.replace('@/', '@localhost:1/')).port !== '')
-    throw invalidArgument(
-      'with Sentinels the url has the name of the master in place of host and port: redis://mymaster/0',
-    );
   return { ...resolveExternalStorageOptions(given), sentinel, url, prefix, settingsCheck };
 }

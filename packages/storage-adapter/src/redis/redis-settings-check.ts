@@ -2,12 +2,17 @@
 
 import type { Logger } from '@robustmq/stdx/logger';
 import { StorageError } from '../contract/errors.js';
-import { REPLICA_TEXT, type RedisConnection, type RedisReply, takesWrites } from './redis-connection.js';
+import {
+  NAMES_SENTINEL,
+  REPLICA_TEXT,
+  type RedisConnection,
+  type RedisReply,
+  SENTINEL_ADVICE,
+  takesWrites,
+} from './redis-connection.js';
 
 /** The first version with XTRIM by id and ranges that exclude their ends. */
 const VERSION_MIN = [6, 2] as const;
-const SENTINEL_ADVICE =
-  'list the Sentinels in storage.redis.sentinels, and write the name of the master as the host of the url';
 
 /**
  * Judges the server. StorageError ENGINE_UNFIT names the setting and the value it must have; UNAVAILABLE for a replica,
@@ -20,8 +25,7 @@ export async function checkServer(connection: RedisConnection): Promise<void> {
     throw unfit(`it is version ${major}.${minor}; ${VERSION_MIN.join('.')} or later is needed`);
   if (infoValue(info, 'cluster_enabled') === '1')
     throw unfit('it is a node of a Redis Cluster; a single server, or one behind Sentinel, is needed');
-  if ((infoValue(info, 'redis_mode') ?? infoValue(info, 'server_mode')) === 'sentinel')
-    throw unfit(`the url names a Sentinel; ${SENTINEL_ADVICE}`);
+  if ((infoValue(info, 'redis_mode') ?? infoValue(info, 'server_mode')) === 'sentinel') throw unfit(NAMES_SENTINEL);
   if (!takesWrites(info)) throw new StorageError('UNAVAILABLE', REPLICA_TEXT);
 }
 
