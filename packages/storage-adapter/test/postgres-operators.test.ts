@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
 import { Client } from 'pg';
 import { openPostgresStorage, RollbackError } from '../src/external/index.js';
 import { parseOffset } from '../src/index.js';
@@ -132,6 +133,20 @@ withPostgres('postgres as operators run it', () => {
     expect(await codeOf(storage.append(shard, [record('in its place')]))).not.toBe('resolved');
     await until(async () => refusal instanceof RollbackError);
     expect(storage.rollbacks).toEqual([{ shard, from, to: 2 }]);
+  });
+
+  it('does not take a lagging standby for a rollback when only the probe reaches the primary', async () => {
+    const logged: unknown[] = [];
+    const logger = { ...nullLogger, debug: (...given: unknown[]) => void logged.push(...given) };
+    const url = `${server.url}?options=${encodeURIComponent('-c search_path=lagging,pg_catalog')}`;
+    await using storage = await openPostgresStorage({ url, schema: 'lagging' }, { clock: systemClock, logger });
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    await storage.claim(1);
+    await storage.append(shard, [record('not replayed yet')]);
+    await server.ask(`CREATE FUNCTION lagging.pg_is_in_recovery() RETURNS boolean LANGUAGE sql AS 'SELECT true';
+      UPDATE lagging.shard SET next = 0`);
+    await until(async () => logged.join().includes('postgres is a standby') || storage.rollbacks.length > 0);
+    expect(storage.rollbacks).toEqual([]);
   });
 
   it('continues a shard where resumeAt says, and reads across the gap', async () => {

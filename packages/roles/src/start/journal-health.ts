@@ -32,7 +32,7 @@ export function checkJournal({
   if (waitingShards > 0)
     return {
       ok: true,
-      detail: `${waitingShards} shards wait until this node can write them: too few others answer. This ends when they respond: if it lasts, start the journal nodes that are offline`,
+      detail: `${waitingShards} shards wait for this node to take them over, which needs responses from their replicas. If this lasts, run \`journal nodes\` and start the nodes that are offline`,
     };
   return { ok: true };
 }

@@ -16,7 +16,7 @@ const PROBE_KEY = 'health/probe';
  * The condition never holds, so this changes nothing and creates no revision. It still goes through Raft, and etcd
  * refuses it during an alarm, because it contains a put.
  */
-const PROBE: Transaction = {
+export const WRITE_PROBE: Transaction = {
   when: [{ key: PROBE_KEY, target: 'version', is: 'less', than: 0 }],
   then: [{ put: { key: PROBE_KEY, value: Buffer.alloc(0) } }],
 };
@@ -82,7 +82,7 @@ export class MetadataWrites {
       const end = () => {
         this.#probe = undefined;
       };
-      this.#probe = this.client.transact(PROBE).then(end, end); // the monitor has the outcome
+      this.#probe = this.client.transact(WRITE_PROBE).then(end, end); // the monitor has the outcome
     }
     if (this.#probe !== undefined) await waitAtMost(this.#clock, PROBE_WAIT_MS, this.#probe);
   }

@@ -1,9 +1,10 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { LossStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { WRITE_PROBE } from './metadata-writes.js';
 import { RestoreWatch } from './restore-watch.js';
 
 async function write(meta: MetaClient, times: number): Promise<void> {
@@ -55,7 +56,8 @@ it('notices a restore right after its own marker, and records the loss although 
       etcd.put(...given).finally(() => {
         etcd = restored;
       }),
-    transact: (...given) => (failures-- > 0 ? Promise.reject(new Error('no leader')) : etcd.transact(...given)),
+    transact: (...given) =>
+      given[0] !== WRITE_PROBE && failures-- > 0 ? Promise.reject(new Error('no leader')) : etcd.transact(...given),
   } as MetaClient; // all that it calls
   const watch = new RestoreWatch({ meta, clock, logger: nullLogger });
   const { next } = watch;
@@ -63,4 +65,19 @@ it('notices a restore right after its own marker, and records the loss although 
   await watch.close();
   expect(next.aborted).toBe(true);
   expect(await new LossStore(restored, clock).list()).toMatchObject([{ kind: 'metadata' }]);
+});
+
+it('does not take a stale read for a restore', async () => {
+  const clock = new ManualClock();
+  const etcd = createMemoryMeta({ clock });
+  const stale = await etcd.range({ key: 'key' });
+  const watch = new RestoreWatch({ meta: etcd, clock, logger: nullLogger });
+  const { next } = watch;
+  await write(etcd, 10);
+  await clock.advanceAndSettle(1_000);
+  const range = jest.spyOn(etcd, 'range').mockResolvedValueOnce(stale);
+  await clock.advanceAndSettle(1_000);
+  expect(range).toHaveBeenCalled();
+  expect([next.aborted, await new LossStore(etcd, clock).list()]).toEqual([false, []]);
+  await watch.close();
 });

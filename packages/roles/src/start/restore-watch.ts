@@ -9,11 +9,19 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/rounds';
+import { WRITE_PROBE } from './metadata-writes.js';
 
 const MARKER_KEY = 'restore-marker';
 const CHECK_EVERY_MS = 1_000;
 const MARK_EVERY_MS = 5_000;
 const WHAT_IS_LOST = 'changes of users, access rules, bans, sessions and subscriptions since its snapshot are lost';
+
+interface MarkerState {
+  /** Of the whole store. */
+  readonly revision: number;
+  readonly version: number;
+  readonly modRevision: number;
+}
 
 export interface RestoreWatchDeps {
   readonly meta: MetaClient;
@@ -52,14 +60,26 @@ export class RestoreWatch {
     });
   }
 
+  async #read(): Promise<MarkerState> {
+    const { kvs, revision } = await this.#deps.meta.range({ key: MARKER_KEY }, { signal: this.#closing.signal });
+    const { version = 0, modRevision = 0 } = kvs[0] ?? {};
+    return { revision, version, modRevision };
+  }
+
   async #check(): Promise<void> {
     const { meta, clock, logger } = this.#deps;
     const { signal } = this.#closing;
-    const { kvs, revision } = await meta.range({ key: MARKER_KEY }, { signal });
-    const { version = 0, modRevision = 0 } = kvs[0] ?? {};
     const before = this.#seen;
+    const isEarlier = (state: MarkerState) => state.revision < before.revision || state.version < before.version;
+    let state = await this.#read();
+    if (isEarlier(state)) {
+      // A member that was paused can serve a stale read. It has applied all earlier writes when it confirms a new one.
+      await meta.transact(WRITE_PROBE, { signal });
+      state = await this.#read();
+    }
+    const { revision, version, modRevision } = state;
     this.#seen = { revision, version };
-    if (revision < before.revision || version < before.version) {
+    if (isEarlier(state)) {
       const text = `etcd was restored to an earlier state: ${WHAT_IS_LOST}`;
       logger.error({ revision, revisionBefore: before.revision }, text);
       this.#isLossUnrecorded = true;

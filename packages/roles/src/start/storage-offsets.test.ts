@@ -96,3 +96,20 @@ it('waits for slow metadata at shutdown when it has a rollback to record', async
   await stopping;
   expect(await store.list()).toMatchObject([{ from: 10, to: 110 }]);
 });
+
+it('records what an older backup lacks in addition, when it is restored right after a rollback', async () => {
+  const { store, run, resumeAt } = cluster();
+  await run(110);
+  const resumed = await resumeAt(50);
+  await store.confirm();
+  await run(resumed);
+  expect(await resumeAt(20)).toBe(resumed);
+  expect(await store.list()).toMatchObject([{ from: 20, to: 50 }]);
+});
+
+it('says that deleted retained messages are back', async () => {
+  const { store, run } = cluster();
+  const retained = parseShardId('mqtt/default/retained');
+  await run(5, [{ shard: retained, from: 2, to: 5 }], retained);
+  expect(await store.list()).toMatchObject([{ why: expect.stringContaining('earlier retained messages again') }]);
+});

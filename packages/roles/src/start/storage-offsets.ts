@@ -94,18 +94,24 @@ export class StorageOffsets {
     for (let isWritten = false; !isWritten; ) {
       const found = await meta.get(key, options);
       const { checkpoints, losses, isChanged } = merge(decode(found?.value), observed);
-      const why = `${this.#type} lost them in a failover, a restore or a restart. Subscribers that had not received them never will`;
+      const why = (shard: ShardId) =>
+        `${this.#type} lost them in a failover, a restore or a restart. ${effectOn(shard)}`;
       const then = [
         { put: { key, value: Buffer.from(JSON.stringify(Object.fromEntries(checkpoints))) } },
         ...losses.map((range) =>
-          new LossStore(meta, clock).recording({ kind: 'messages', ...range, why, atMs: clock.wallTime() }),
+          new LossStore(meta, clock).recording({
+            kind: 'messages',
+            ...range,
+            why: why(range.shard),
+            atMs: clock.wallTime(),
+          }),
         ),
       ];
       isWritten = !isChanged || (await meta.transact({ when: [unchanged(key, found)], then }, options)).succeeded;
       if (!isWritten) continue;
       this.#latest = checkpoints;
       for (const { shard, from, to } of losses)
-        logger.error({ shard, from, to: to - 1 }, `messages are lost: ${why}. See \`losses list\``);
+        logger.error({ shard, from, to: to - 1 }, `messages are lost: ${why(shard)}. See \`losses list\``);
     }
   }
 }
@@ -121,18 +127,29 @@ function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
     if (isCheckpointed(shard) && end > (known?.end ?? 0)) checkpoints.set(nameOf(shard), { ...known, end });
   }
   for (const { shard, from, to } of rollbacks) {
-    if (!isCheckpointed(shard) || from >= to || losses.length === LOSSES_AT_ONCE_MAX) continue;
+    if (!isCheckpointed(shard) || from >= to || losses.length >= LOSSES_AT_ONCE_MAX) continue;
     const { end = 0, loss: last } = checkpoints.get(nameOf(shard)) ?? {};
     // Every broker reports the same rollback, each with the end that it had seen.
     const isSame = last !== undefined && to <= last.resumeAt;
-    if (isSame && (to <= last.to || to === last.resumeAt)) continue;
-    const loss = isSame ? { ...last, to } : { from, to, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
-    checkpoints.set(nameOf(shard), { end: Math.max(end, to), loss });
-    losses.push({ shard, from: loss.from, to });
+    const known = isSame ? last : { from, to: from, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
+    // A shard that ended at resumeAt has lost the gap, which holds nothing. An older backup may lack more than before.
+    const loss = {
+      ...known,
+      from: Math.min(from, known.from),
+      to: to === known.resumeAt ? known.to : Math.max(to, known.to),
+    };
+    if (loss.from < known.from) losses.push({ shard, from: loss.from, to: known.from });
+    if (loss.to > known.to) losses.push({ shard, from: known.from, to: loss.to });
+    if (loss.from < known.from || loss.to > known.to) checkpoints.set(nameOf(shard), { end: Math.max(end, to), loss });
   }
   const isChanged = [...checkpoints].some(([name, checkpoint]) => checkpoint !== before.get(name));
   return { checkpoints, losses, isChanged };
 }
+
+const effectOn = (shard: ShardId): string =>
+  /^mqtt\/[^/]+\/retained$/.test(shard)
+    ? 'Their topics have their earlier retained messages again, including deleted ones'
+    : 'Subscribers that had not received them never will';
 
 const keyOf = (type: string): string => `mqtt/storage-ends/${type}`;
 

@@ -70,15 +70,19 @@ class PostgresEngine implements ExternalEngine {
     progressOf: async (shards, writer) => {
       const rows = await this.#connections
         .ask(
-          `SELECT name, next, sequence FROM ${this.#schema}.shard s
-         LEFT JOIN ${this.#schema}.attempt a ON a.shard = s.id AND a.writer = $2 WHERE name = ANY($1::text[])`,
+          `SELECT standby::text, name, next, sequence FROM pg_is_in_recovery() AS standby
+         LEFT JOIN ${this.#schema}.shard s ON name = ANY($1::text[])
+         LEFT JOIN ${this.#schema}.attempt a ON a.shard = s.id AND a.writer = $2`,
           [shards, writer],
         )
         .catch((error: unknown) => {
           if (isMissingTable(error)) return []; // the server came back empty
           throw error;
         });
-      const byName = new Map(rows.map((row) => [String(row['name']), row]));
+      // Checked in the same statement: behind a pooler or proxy, a probe may reach another server.
+      if (rows[0]?.['standby'] === 'true')
+        throw new StorageError('UNAVAILABLE', 'postgres is a standby, which may lag');
+      const byName = new Map(rows.map((row) => [row['name'], row]));
       return shards.map((shard) => {
         const row = byName.get(shard);
         return row && { end: Number(row['next']), sequence: Number(row['sequence'] ?? 0) };
