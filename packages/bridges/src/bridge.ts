@@ -39,8 +39,8 @@ export type BridgeState =
   | { readonly kind: 'waiting' | 'held'; readonly untilMs: number; readonly why: string };
 
 const LOOK_MS = 1000;
-/** An outdated session ends when nothing is in flight, which would be sent again, or after so many looks. */
-const BUSY_LOOKS_MAX = 10;
+/** An outdated session ends when nothing is in flight, which would be sent again, or after this many polls. */
+const BUSY_POLLS_MAX = 10;
 const WAIT_MS = { first: 1000, longest: 60_000 } as const;
 /** A connection that has lasted so long was a good one: the next wait is short. */
 const GOOD_MS = 30_000;
@@ -84,7 +84,7 @@ export class Bridge {
     this.#retried.abort();
   }
 
-  /** Has the next session send the dead letters that were not resent before. Errors: MetaError, StorageError. */
+  /** Requests that the next session sends the dead letters not yet resent. Errors: MetaError, StorageError. */
   resendDeadLetters(): Promise<ResendCount> {
     return this.#deps.resend.request();
   }
@@ -147,14 +147,14 @@ export class Bridge {
     return isOutdated ? 'outdated' : why;
   }
 
-  /** Beside #untilEnd(), which must not wait for the metadata. */
+  /** Runs concurrently with #untilEnd(), which must not block on the metadata. */
   async #untilOutdated(session: OpenSession, outdated: AbortController, signal: AbortSignal): Promise<void> {
     const { clock, isOutdated } = this.#deps;
-    for (let looks = 0; ; ) {
+    for (let polls = 0; ; ) {
       await pause(clock, LOOK_MS, signal);
       if (signal.aborted) return;
       if (!(await isOutdated().catch(() => false))) continue;
-      if (!session.isWaiting || ++looks === BUSY_LOOKS_MAX) outdated.abort();
+      if (!session.isWaiting || ++polls === BUSY_POLLS_MAX) outdated.abort();
     }
   }
 

@@ -14,6 +14,7 @@ import type { Sink } from './contract/sink.js';
 import { BridgeError } from './errors.js';
 import {
   closeQueue,
+  filtersWithoutRoute,
   isOutdated,
   isPrepared,
   nextQueue,
@@ -65,7 +66,7 @@ export function checkBridge(settings: BridgeSettings): void {
   if (shared !== undefined)
     throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is for in; write out without it`);
   const all = Routes.of(settings.in).filters;
-  // a server with filters beyond the limits of Event Grid has always started: its bridge says so when it connects
+  // Filters beyond the limits of Event Grid must not prevent a start. The bridge reports them when it connects.
   const filters = settings.preset === 'azure-event-grid' ? [] : all;
   const never = whyNever(PRESETS[settings.preset], { username: settings.username, filters });
   if (never !== undefined) throw new BridgeError('REFUSED', `preset ${settings.preset}: ${never}`);
@@ -76,12 +77,12 @@ export function checkBridge(settings: BridgeSettings): void {
 
 type QueueSettings = Pick<BridgeSettings, 'url' | 'out' | 'table' | 'columns'>;
 
-/** Nodes that start together take the session from each other. */
+/** Nodes that start together compete for the session: the loser is disconnected or refused. The pause doubles. */
 const PREPARE = { attempts: 5, pauseMs: 200 } as const;
 
 /**
- * Has this cluster queue messages from now on for all configured bridges, whichever node runs them, and for none of
- * those that are `removed`. What fails is logged; a bridge tries again when it connects.
+ * Starts queuing for all configured bridges, whichever node runs them, and stops it for those that are `removed`.
+ * Failures are logged; a bridge retries when it connects.
  */
 export async function prepareQueues(
   {
@@ -95,30 +96,42 @@ export async function prepareQueues(
 ): Promise<void> {
   const { clock, logger, prng } = deps;
   const attempt = async (bridge: string, work: () => Promise<unknown>) => {
-    for (let left = PREPARE.attempts; ; left--) {
+    for (let failures = 0; ; failures++) {
       try {
         return void (await work());
       } catch (error) {
-        const isContested = error instanceof BridgeError && error.code === 'TAKEN_OVER';
-        if (isContested && left > 1) await pause(clock, PREPARE.pauseMs * (1 + prng.next()));
+        if (error instanceof BridgeError && failures + 1 < PREPARE.attempts)
+          await pause(clock, PREPARE.pauseMs * 2 ** failures * (1 + prng.next()));
         else
           return logger.warn(
             { bridge },
-            `a bridge does not queue what its configuration says yet: ${errorMessage(error)}`,
+            `the queue of a bridge could not be updated, and may miss messages until the bridge connects: ${errorMessage(error)}`,
           );
       }
     }
   };
+  const all = Object.entries(configured).map(([name, settings]) => queueOptionsOf(name, settings));
   const prepare = async (options: QueueOptions) => {
     if (await isPrepared(options, deps)) return; // its owner is left alone
-    const { retired } = await prepareQueue(options, deps);
-    const filters = retired.map(({ filter }) => filter).join(', ');
+    const { target } = (await deps.records.get(options.name)) ?? {};
+    const heir = target === options.target ? undefined : all.find((other) => other.target === target);
+    if (heir !== undefined)
+      logger.warn(
+        { bridge: options.name },
+        `the former target of this bridge is now that of ${heir.name}: a queue belongs to its name, so what is queued goes to the new target of ${options.name}`,
+      );
+    const queue = await prepareQueue(options, deps);
+    const unknown = filtersWithoutRoute(options.out, queue).join(', ');
+    if (unknown !== '')
+      logger.warn(
+        { bridge: options.name },
+        `an earlier version queued messages for ${unknown} without recording their routes: those that out does not match are sent under their local topic names. To map or exclude them, add a route to out`,
+      );
+    const filters = queue.retired.map(({ filter }) => filter).join(', ');
     if (filters !== '') logger.info({ bridge: options.name }, `a bridge first sends what was queued for ${filters}`);
   };
   await Promise.all([
-    ...Object.entries(configured).map(([name, settings]) =>
-      attempt(name, () => prepare(queueOptionsOf(name, settings))),
-    ),
+    ...all.map((options) => attempt(options.name, () => prepare(options))),
     ...removed.map((name) => attempt(name, () => closeQueue(name, deps))),
   ]);
 }
@@ -198,7 +211,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     open: async ({ numbers }, signal) => {
       if (resend.isRequested) await resend.begin();
       const queue = await nextQueue(queueOptionsOf(name, settings), deps);
-      // it is kept by packet id, and those of another session are others
+      // The history is indexed by packet id, which is valid only within one session.
       if (queue.name !== current?.name) history = { ...newHistory(), retained };
       current = queue;
       const reading = { ...options, queue, out: routesOf(options.out, queue) };

@@ -42,6 +42,23 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     },
   );
 
+  it('of an earlier version arrives after an overlapping filter is added with the upgrade', async () => {
+    await using edge = await ChangingEdge.start(target, { out: ['s/+/1'], streams: STREAM });
+    await edge.publish('s/a/1', 'queued');
+    await edge.two.records.delete('cloud');
+    await edge.restartWith({ out: ['s/a/#', 's/+/1'], streams: STREAM });
+    expect(await edge.drain()).toEqual(['s/a/1 queued']);
+  });
+
+  it('of an earlier version leaves under its local names, with a warning, if the upgrade removes its route', async () => {
+    await using edge = await ChangingEdge.start(target, { out: [`s/# -> old/\${1}`] });
+    await edge.publish('s/a', 'queued');
+    await edge.two.records.delete('cloud');
+    await edge.restartWith({ out: ['t/#'] });
+    expect(edge.two.logged).toContainEqual(expect.stringMatching(/for s\/# .* local topic names/));
+    expect(await edge.drain()).toEqual(['s/a queued']);
+  });
+
   it.each([[[]], [STREAM]])('of a renamed bridge stays until it is assigned (streams: %j)', async (streams) => {
     await using edge = await ChangingEdge.start(target, { out: ['s/#'], streams });
     await edge.publish('s/a', 'queued');
@@ -72,6 +89,35 @@ it('an owner with the old routes follows a node that has started with a wider fi
   for (const topicName of ['s/a/1', 's/b/1']) await two.edge.broker.publish({ topicName, payload: 'x', qos: 1 });
   await two.advance(10_000);
   expect(taken(reader).map(({ topicName }) => topicName)).toEqual(['s/a/1', 'new/b/1']);
+});
+
+it('warns of bridges that swap their names', async () => {
+  await using two = await TwoBrokers.start();
+  const warnings: unknown[] = [];
+  const logger = { ...nullLogger, warn: (fields: unknown) => void warnings.push(fields) };
+  const [one, other] = [
+    { url: ['mqtt://one'], out: ['s/#'] },
+    { url: ['mqtt://other'], out: ['t/#'] },
+  ];
+  for (const configured of [
+    { a: one, b: other },
+    { a: other, b: one },
+  ])
+    await prepareQueues({ configured, removed: [] }, { ...two.queueDeps, logger, prng: createPrng(1) });
+  expect(warnings).toEqual([{ bridge: 'a' }, { bridge: 'b' }]);
+});
+
+it('a new queue is prepared although this broker refuses the first connection', async () => {
+  await using two = await TwoBrokers.start();
+  let attempts = 0;
+  const { broker } = two.queueDeps;
+  const openLink: typeof broker.openLink = (options) => (attempts++ === 0 ? undefined : broker.openLink(options));
+  const deps = { ...two.queueDeps, broker: { ...broker, openLink }, logger: nullLogger, prng: createPrng(1) };
+  const prepared = prepareQueues({ configured: { cloud: { url: ['mqtt://cloud'], out: ['s/#'] } }, removed: [] }, deps);
+  await two.idle();
+  await two.advance(1000);
+  await prepared;
+  expect(await broker.insight.bridges.subscriptionsOf('$bridge/cloud')).toMatchObject([{ filter: 's/#' }]);
 });
 
 it('no client reads a range of the log', async () => {

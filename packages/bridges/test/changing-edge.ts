@@ -76,7 +76,8 @@ export class ChangingEdge implements AsyncDisposable {
     const removed = this.#name === undefined || this.#name === name ? [] : [this.#name];
     this.#name = name;
     two.records.assigned.delete(name);
-    const deps = { ...two.queueDeps, logger: nullLogger, prng: createPrng(name) };
+    const logger = { ...nullLogger, warn: (_: unknown, message?: string) => void two.logged.push(String(message)) };
+    const deps = { ...two.queueDeps, logger, prng: createPrng(name) };
     await prepareQueues({ configured: { [name]: settings }, removed }, deps);
     await two.startBridge({ name, ...settings }, { sinkOf: () => this.#sink() });
   }

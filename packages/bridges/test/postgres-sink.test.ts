@@ -4,9 +4,11 @@ import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
 import { hasPostgres, PostgresServer } from '../../storage-adapter/test/postgres-server.js';
 import { SilentWay, skipAloud, until } from '../../storage-adapter/test/servers.js';
-import { BridgeError } from '../src/index.js';
+import { BridgeError, prepareQueues } from '../src/index.js';
 import { connectionOptions } from '../src/postgres/connection-options.js';
 import { PostgresSink } from '../src/postgres/postgres-sink.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
@@ -147,6 +149,43 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await ofEmptyStream.place('sensors/#', async function* () {})).toBeUndefined();
     await write(ofEmptyStream, numbered(0, 3));
     expect(await rows()).toEqual([{ rows: 18 }]);
+  });
+
+  it.each([
+    ['of an earlier version for a former stream', `DELETE FROM robustmq_places WHERE reader LIKE '%:%'`, 0],
+    ['of a former bridge with its name', 'SELECT 1', 4],
+  ])('ignores a checkpoint %s', async (_, statement, unbridged) => {
+    const engine = { streams: ['one sensors/#'] };
+    await using two = await TwoBrokers.start({ edge: { engine } });
+    const settings = { url: [server.url], out: ['sensors/#'], table: 'readings', columns };
+    const publish = async (count: number, celsius: number) => {
+      const payload = JSON.stringify({ room: { celsius } });
+      for (let n = 0; n < count; n++) await two.edge.broker.publish({ topicName: 'sensors/a', payload, qos: 1 });
+    };
+    const untilRow = (celsius: number) =>
+      until(async () => {
+        await two.advance(1000);
+        return isDeepStrictEqual(await rows('max(celsius)::int'), [{ max: celsius }]);
+      });
+    const prepare = (queues: Parameters<typeof prepareQueues>[0]) =>
+      prepareQueues(queues, { ...two.queueDeps, logger: nullLogger, prng: createPrng(1) });
+    await prepare({ configured: { cloud: settings }, removed: [] });
+    await two.startBridge(settings);
+    await publish(1, 1);
+    await untilRow(1);
+    await two.bridge.close();
+    await server.ask(statement);
+    await two.records.delete('cloud');
+    if (unbridged > 0) await two.edge.broker.insight.endClient('$bridge/cloud', 'session');
+    else engine.streams = ['two sensors/#'];
+    await two.edge.restart();
+    await publish(unbridged, 2);
+    await prepare({ configured: { cloud: settings }, removed: [] });
+    await publish(3, 3);
+    await publish(1, 4);
+    await two.startBridge(settings);
+    await untilRow(4);
+    expect(await rows()).toEqual([{ rows: 5 }]);
   });
 
   it('takes no batch after its checkpoint has disappeared, and resumes at its first row', async () => {

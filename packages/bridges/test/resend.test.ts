@@ -1,6 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
 import { REFUSED_HERE } from '../src/contract/dead-letter.js';
-import type { Sink, SinkMessage } from '../src/index.js';
+import { prepareQueues, type Sink, type SinkMessage } from '../src/index.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
 const edge = { engine: { streams: ['refused $refused/#'] } };
@@ -31,7 +33,14 @@ describe('dead letters of a sink', () => {
       await two.edge.broker.publish({ topicName: 'a/1', payload, qos: 1, properties });
       await two.idle();
     };
-    return { two, target, publish };
+    const change = async (name: string, out: readonly string[]) => {
+      await two.bridge.close();
+      const settings = { url: ['http://erp'], out };
+      const queues = { configured: { [name]: settings }, removed: name === 'cloud' ? [] : ['cloud'] };
+      await prepareQueues(queues, { ...two.queueDeps, logger: nullLogger, prng: createPrng(1) });
+      await two.startBridge({ name, ...settings }, { sinkOf: () => sink });
+    };
+    return { two, target, publish, change };
   };
 
   it('are resent once, as they were published, and to no local subscriber', async () => {
@@ -60,6 +69,33 @@ describe('dead letters of a sink', () => {
     target.refuses = () => false;
     expect(await resend(two)).toMatchObject({ letters: 30 });
     expect(target.accepted).toHaveLength(60);
+  });
+
+  it('remain dead letters while out has no route for them', async () => {
+    const { two, target, publish, change } = await start();
+    await using _ = two;
+    for (const payload of ['bad', 'good']) await publish(payload);
+    await change('cloud', ['c/#']);
+    await two.edge.broker.publish({ topicName: 'c/1', payload: 'routed', qos: 1 });
+    await two.idle();
+    target.refuses = () => false;
+    expect(await resend(two)).toEqual({ ...NONE, letters: 1, unrouted: 1 });
+    await change('cloud', ['a/#']);
+    expect(await resend(two)).toEqual({ ...NONE, letters: 1 });
+    expect(target.accepted.map(({ payload }) => String(payload))).toEqual(['good', 'routed', 'bad']);
+  });
+
+  it('of a renamed bridge are counted, and delivered with its queue', async () => {
+    const { two, target, publish, change } = await start();
+    await using _ = two;
+    await publish('bad');
+    await change('office', [`a/+ -> c/\${1}`]);
+    expect(await two.records.get('cloud')).toMatchObject({ deadLetters: 1 });
+    target.refuses = () => false;
+    two.records.assigned.set('cloud', 'office');
+    for (let second = 0; second < 6; second++) await two.advance(1000);
+    expect(target.accepted).toMatchObject([{ topic: 'c/1', payload: Buffer.from('bad') }]);
+    expect(await two.records.get('cloud')).toBeUndefined();
   });
 
   it('arrive with what is queued when a held bridge is retried', async () => {
@@ -98,4 +134,5 @@ it('dead letters are resent to a broker after a restart, except those that came 
   two.isLineUp = true;
   await two.advance(60_000);
   expect(taken(there).map(({ topicName, payload }) => [topicName, String(payload)])).toEqual([['y/1', 'out']]);
+  expect(await two.bridge.resendDeadLetters()).toEqual({ ...NONE, unrouted: 1 });
 });

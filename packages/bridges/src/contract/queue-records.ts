@@ -13,13 +13,15 @@ export interface QueueRecord {
   readonly filters: readonly QueuedFilter[];
   /** The last dead letter that was resent. */
   readonly resent?: Checkpoint | undefined;
+  /** How many dead letters were not resent when the queue of a removed bridge was closed. */
+  readonly deadLetters?: number | undefined;
 }
 
 export interface QueuedFilter {
   readonly filter: string;
   /** The message shard of its stream; undefined where no stream has all of its topics. */
   readonly shard?: number | undefined;
-  /** The offset at which it was added to an existing bridge: earlier messages belong to earlier filters. */
+  /** The offset at which it was added: earlier messages are not its own. Undefined if an earlier version added it. */
   readonly since?: number | undefined;
 }
 

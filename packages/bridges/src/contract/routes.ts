@@ -50,6 +50,7 @@ export interface Routed {
 
 /** Why a message is refused for which isNameless() holds. */
 export const NAMELESS = 'its route makes no valid topic name of it';
+const NO_ROUTE = 'out has no route for its topic';
 
 export class Routes {
   readonly #routes: readonly Route[];
@@ -105,6 +106,15 @@ export class Routes {
   /** Whether the route of the topic makes no name of it, as `bar/# -> ${1}` of `bar`. */
   isNameless(topic: string): boolean {
     return this.#routeOf(topic)?.template !== undefined && this.find(topic) === undefined;
+  }
+
+  /**
+   * Why an outgoing message for which find() has no result becomes a dead letter. Undefined for one that is discarded:
+   * it is excluded, or has QoS 0 and no route.
+   */
+  whyRefused({ topicName, qos }: { readonly topicName: string; readonly qos: number }): string | undefined {
+    if (this.isNameless(topicName)) return NAMELESS;
+    return qos > 0 && this.#routeOf(topicName) === undefined ? NO_ROUTE : undefined;
   }
 
   #routeOf(topic: string): Route | undefined {

@@ -75,9 +75,10 @@ export interface Sink {
   write(batch: readonly SinkMessage[], work: SinkWork): Promise<Deferrals | void>;
   /**
    * Of a target that keeps its place in streams together with what it writes: the number of the first message that it
-   * does not have yet. The bridge reads the stream of `filter` from there, and each message counts once.
+   * does not have yet. The bridge reads the stream of `filter` from there, and each message counts once. `since`
+   * is that of QueuedFilter.
    */
-  place?(filter: string, read?: ReadStream): Promise<number | undefined>;
+  place?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
   /** Called now and then while there is nothing to write. An exception ends the session. */
   probe?(signal: AbortSignal): Promise<void>;
   close(): Promise<void>;

@@ -2,16 +2,13 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
-import type { Clock } from '@robustmq/stdx/clock';
-import type { QueuedFilter, QueueRecord, QueueRecords } from '../contract/queue-records.js';
+import type { QueuedFilter, QueueRecord } from '../contract/queue-records.js';
 import { ROUTES_MAX, Routes } from '../contract/routes.js';
-import { clientIdOf, connectToOwnSession, IGNORED, type OwnBroker } from './own-session.js';
+import { clientIdOf, connectToOwnSession, IGNORED } from './own-session.js';
 import { activeFor, applyChanges, changesOf } from './queue-changes.js';
+import { countDeadLetters, queueDeadLetters, type ResendDeps } from './resend.js';
 
-export interface QueueDeps {
-  readonly broker: OwnBroker;
-  readonly clock: Clock;
-  readonly records: QueueRecords;
+export interface QueueDeps extends ResendDeps {
   /** Whether other nodes serve too, whose configuration may be newer. */
   readonly isShared?: boolean;
 }
@@ -22,7 +19,7 @@ export interface QueueOptions {
   readonly out: readonly string[];
   /** A hash of the settings that say where messages go. */
   readonly target?: number;
-  /** Whether messages are to say which subscription has brought them. */
+  /** Whether messages carry subscription identifiers. */
   readonly isIdentified: boolean;
 }
 
@@ -38,7 +35,7 @@ export interface Queue {
   readonly previous: readonly string[];
 }
 
-/** Retiring, and ending what is drained, take a round each; more are for what drains meanwhile. */
+/** One round retires subscriptions, one removes those that are drained, and one those that drain meanwhile. */
 const ROUNDS_MAX = 3;
 
 /** Whether a node has prepared the queue for these routes and the present streams. Errors: MetaError. */
@@ -56,13 +53,21 @@ export async function isPrepared(
   );
 }
 
-/** Takes the session to this broker, and has it queue what `out` names. Errors: UNREACHED, MetaError, StorageError. */
+/** Moves the session to this broker, and subscribes it to `out`. Errors: UNREACHED, MetaError, StorageError. */
 export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
   const { name, out, target } = options;
   const { broker, records } = deps;
-  const before = await records.get(name);
+  let before = await records.get(name);
   const wanted = Routes.of(out).filters.map((filter) => ({ filter, shard: broker.insight.bridges.shardOf(filter) }));
-  const all = await subscribeTo(wanted, options, deps);
+  // The session of an earlier version has no record. Its filters must rank before those that are added now.
+  const beforeChanges = async (found: readonly BridgeSubscription[]) => {
+    if (before !== undefined || found.length === 0) return;
+    before = await records.get(name); // another node may have created both meanwhile
+    if (before !== undefined) return;
+    before = { out: [], previous: [], filters: wanted.filter((one) => activeFor(found, one) !== undefined) };
+    await records.put(name, before);
+  };
+  const all = await subscribeTo(wanted, options, { ...deps, beforeChanges });
   const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>
     one.filter === other.filter && one.shard === other.shard;
   // The cursor is below `since` only if the stream has gone back, as when storage has lost its tail.
@@ -74,7 +79,7 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
     }));
   const newer = wanted
     .filter((one) => !older.some(isAlike(one)))
-    .map((one) => ({ ...one, since: before && activeFor(all, one)?.replay?.cursor }));
+    .map((one) => ({ ...one, since: activeFor(all, one)?.replay?.cursor }));
   const retired = all.filter(({ state }) => state !== 'active');
   const earlier = isDeepStrictEqual(before?.out, out) ? [] : (before?.out ?? []);
   const previous = retired.length === 0 ? [] : [...new Set([...earlier, ...(before?.previous ?? [])])];
@@ -93,17 +98,21 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
 async function subscribeTo(
   wanted: readonly QueuedFilter[],
   { name, isIdentified }: QueueOptions,
-  deps: QueueDeps,
+  { beforeChanges, ...deps }: QueueDeps & { beforeChanges(found: readonly BridgeSubscription[]): Promise<void> },
 ): Promise<readonly BridgeSubscription[]> {
   const find = () => deps.broker.insight.bridges.subscriptionsOf(clientIdOf(name));
   const known = await find();
-  if (known !== undefined && changesOf(known, wanted) === undefined) return known;
+  if (known !== undefined && changesOf(known, wanted) === undefined) {
+    await beforeChanges(known);
+    return known;
+  }
   const link = await connectToOwnSession({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
   const look = async () => (await find()) ?? [];
   try {
     for (let round = 0; ; round++) {
       const all = await look();
       link.assertOpen(); // or another node has the session, and nothing was found
+      if (round === 0) await beforeChanges(all);
       const changes = round < ROUNDS_MAX ? changesOf(all, wanted) : undefined;
       if (changes === undefined) return all;
       await applyChanges(changes, { link, look, isIdentified });
@@ -114,12 +123,16 @@ async function subscribeTo(
 }
 
 /**
- * Has the queue of a removed bridge take no more messages. Ends it where it is empty, and returns it otherwise. Errors:
- * those of prepareQueue().
+ * Stops the queue of a removed bridge from growing, and returns it if it has a backlog. Deletes it if there are no dead
+ * letters either. Errors: those of prepareQueue().
  */
 export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue | undefined> {
   const queue = await prepareQueue({ name, out: [], isIdentified: true }, deps);
+  const { letters: deadLetters } = await countDeadLetters(name, deps);
+  const record = deadLetters > 0 && (await deps.records.get(name));
+  if (record) await deps.records.put(name, { ...record, deadLetters });
   if (queue.retired.length > 0) return queue;
+  if (deadLetters > 0) return undefined;
   await deps.broker.insight.endClient(clientIdOf(name), 'session');
   await deps.records.delete(name);
   return undefined;
@@ -141,13 +154,14 @@ async function prepareOwn(options: QueueOptions, deps: QueueDeps): Promise<Queue
 export async function nextQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
   const own = await prepareOwn(options, deps);
   for (const name of await deps.records.assignedTo(options.name)) {
+    await queueDeadLetters(name, deps);
     const assigned = await closeQueue(name, deps);
     if (assigned !== undefined) return assigned;
   }
   return own;
 }
 
-/** Whether nextQueue() has something to do. Errors: MetaError, StorageError. */
+/** Whether the queue has drained its backlog, or its assignment has changed. Errors: MetaError, StorageError. */
 export async function isOutdated(bridge: string, queue: Queue, { broker, records }: QueueDeps): Promise<boolean> {
   const assigned = await records.assignedTo(bridge);
   if (queue.name === bridge ? assigned.length > 0 : !assigned.includes(queue.name)) return true;
@@ -163,6 +177,12 @@ export function routesOf(out: Routes, { retired, previous }: Queue): Routes {
     Routes.of(previous),
     retired.map(({ filter }) => filter),
   );
+}
+
+/** The retired filters whose routes are unknown, because an earlier version did not record them. */
+export function filtersWithoutRoute(out: readonly string[], { retired, previous }: Queue): string[] {
+  const known = [...Routes.of(out).filters, ...Routes.of(previous).filters, '$refused/#'];
+  return retired.map(({ filter }) => filter).filter((filter) => !known.some((one) => covers(one, filter)));
 }
 
 /** Whether the message has come only because a retired subscription still matches new messages, at QoS 0. */

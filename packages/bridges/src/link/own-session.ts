@@ -51,6 +51,7 @@ export interface OwnSubscription {
   readonly qos?: 0 | 1;
   /** Whether its messages carry identifierOf() the topic filter. */
   readonly isIdentified?: boolean;
+  readonly noLocal?: boolean;
 }
 
 export const ASKED_FOR = '$bridge/in/';
@@ -101,13 +102,13 @@ export async function connectToOwnSession(
   return connection;
 }
 
-/** A subscription that exists goes on where it is. Errors: UNREACHED. */
+/** An existing subscription resumes at its cursor. Errors: UNREACHED. */
 export async function subscribeHere(
   link: ClientConnection,
-  { topicFilter, qos = 1, isIdentified = false }: OwnSubscription,
+  { topicFilter, qos = 1, isIdentified = false, noLocal = true }: OwnSubscription,
 ): Promise<void> {
   const [code = ReasonCode.unspecifiedError] = await link.subscribe(
-    [{ topicFilter, qos, noLocal: true, retainAsPublished: true, retainHandling: 1 }],
+    [{ topicFilter, qos, noLocal, retainAsPublished: true, retainHandling: 1 }],
     isIdentified ? { subscriptionIdentifiers: [identifierOf(topicFilter)] } : undefined,
   );
   if (code >= ReasonCode.unspecifiedError)

@@ -13,7 +13,7 @@ const LEFT_OUT_MAX = 20;
 
 interface LeftOut {
   readonly topicName: string;
-  /** Connections that it has ended since a later message was answered; undefined before. */
+  /** Connections that it has ended since a later message was acknowledged; undefined before. */
   endings: number | undefined;
   /** Whether a later retained message of its topic has arrived. */
   isSuperseded: boolean;
@@ -68,7 +68,7 @@ export class ClosingMessages {
     this.#endings = 0;
   }
 
-  /** The other side has answered the message. */
+  /** The other side has acknowledged the message. */
   answered({ packetId, topicName, retain }: Message): void {
     for (const [id, earlier] of this.#leftOut) {
       if (id === packetId) break;

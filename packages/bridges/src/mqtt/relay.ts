@@ -173,10 +173,11 @@ export class Relay {
   }
 
   #leaveOut(packet: PublishPacket): void {
-    if (!this.#options.out.isNameless(packet.topicName)) this.#done(packet);
+    const why = this.#options.out.whyRefused(packet);
+    if (why === undefined) this.#done(packet);
     else {
       const { message, publishedAtMs } = this.#withoutTime(packet);
-      this.#keepRefused({ packet: message, why: NAMELESS, publishedAtMs }, () => this.#done(packet));
+      this.#keepRefused({ packet: message, why, publishedAtMs }, () => this.#done(packet));
     }
   }
 

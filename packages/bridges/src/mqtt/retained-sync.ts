@@ -13,7 +13,7 @@ import type { QueueRecords, RetainedRecord } from '../contract/queue-records.js'
 import type { ClientConnection } from '../link/client-connection.js';
 import { clientIdOf } from '../link/own-session.js';
 
-/** Kept over all connections of a bridge. */
+/** Outlasts the connections of a bridge. */
 export interface RetainedHistory {
   /** Newer than the stored one. */
   record: RetainedRecord | undefined;

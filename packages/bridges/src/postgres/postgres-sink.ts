@@ -50,7 +50,7 @@ interface Progress {
   readonly checkpoint: Checkpoint | undefined;
   /** The offset to resume from if the checkpoint disappears. */
   readonly origin: number;
-  /** The checkpoint is an offset beyond the end of the stream, and nothing says which stream it belongs to. */
+  /** The checkpoint is a bare offset that belongs to another stream. */
   readonly isObsolete?: boolean;
 }
 
@@ -123,10 +123,12 @@ export class PostgresSink implements Sink {
   }
 
   /** Errors: UNREACHED. */
-  async place(filter: string, read?: ReadStream): Promise<number | undefined> {
+  async place(filter: string, read?: ReadStream, since?: number): Promise<number | undefined> {
     const checkpoints = await this.#ask(new AbortController().signal, (client) => this.#checkpoints.read(client));
     const checkpoint = checkpoints.get(filter);
-    const offset = checkpoint && read ? await resumeOffset(checkpoint, { filter, read }) : checkpoint?.next;
+    // A bare offset was written by an earlier version, and so not for a stream that the filter has got since then.
+    const usable = since === undefined || checkpoint?.last ? checkpoint : undefined;
+    const offset = usable && read ? await resumeOffset(usable, { filter, read }) : usable?.next;
     this.#progress.set(filter, { checkpoint, origin: 0, isObsolete: offset === undefined && !checkpoint?.last });
     return offset;
   }

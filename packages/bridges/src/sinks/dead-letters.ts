@@ -32,7 +32,7 @@ export class DeadLetters {
   }
 
   /**
-   * Resolves when this broker has answered for all of them, with those that it does not take.
+   * Resolves when this broker has acknowledged all of them, with those that it rejected.
    * Errors: UNREACHED.
    */
   async keep(letters: readonly DeadLetter[]): Promise<ReadonlySet<DeadLetter>> {

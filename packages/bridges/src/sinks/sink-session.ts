@@ -12,7 +12,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeNumbers } from '../contract/bridge-numbers.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter.js';
-import { NAMELESS, type Routed, type Routes } from '../contract/routes.js';
+import type { Routed, Routes } from '../contract/routes.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
 import type { Queue } from '../link/bridge-queue.js';
@@ -174,8 +174,9 @@ export class SinkSession {
     const routed = out.find(packet.topicName);
     const isTooOld = source && this.#isTooOld(source);
     if (isTooOld) numbers.tooOld++;
-    if (source !== undefined && routed === undefined && !isTooOld && out.isNameless(packet.topicName)) {
-      this.#refuseNameless(packet, source).catch((error: unknown) => this.close(errorMessage(error)));
+    const why = routed === undefined && !isTooOld ? out.whyRefused(packet) : undefined;
+    if (source !== undefined && why !== undefined) {
+      this.#refuseUnrouted(packet, source, why).catch((error: unknown) => this.close(errorMessage(error)));
       return;
     }
     if (source === undefined || routed === undefined || isTooOld) {
@@ -190,10 +191,10 @@ export class SinkSession {
     this.#wake();
   }
 
-  async #refuseNameless(packet: PublishPacket, { message, publishedAtMs }: SourceMessage): Promise<void> {
-    await this.#letters?.keep([{ packet: message, why: NAMELESS, publishedAtMs }]);
+  async #refuseUnrouted(packet: PublishPacket, { message, publishedAtMs }: SourceMessage, why: string): Promise<void> {
+    await this.#letters?.keep([{ packet: message, why, publishedAtMs }]);
     this.#deps.numbers.refused++;
-    this.#deps.onRefused(message.topicName, NAMELESS);
+    this.#deps.onRefused(message.topicName, why);
     this.#acknowledge(packet);
   }
 

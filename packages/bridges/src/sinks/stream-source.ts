@@ -65,10 +65,10 @@ export class StreamSource {
   ): Promise<StreamSource> {
     await (sink.connect?.() ?? sink.check?.());
     const active: Subscription[] = [];
-    for (const { filter, shard, since = 0, topicFilter: asBefore } of queue.active) {
-      const place = shard === undefined ? undefined : await sink.place?.(filter, streamsOf(deps.broker));
+    for (const { filter, shard, since, topicFilter: asBefore } of queue.active) {
+      const place = shard === undefined ? undefined : await sink.place?.(filter, streamsOf(deps.broker), since);
       const topicFilter =
-        place === undefined ? asBefore : replayFrom(startAfter(asBefore, Math.max(place, since)), filter);
+        place === undefined ? asBefore : replayFrom(startAfter(asBefore, Math.max(place, since ?? 0)), filter);
       active.push({ topicFilter, filter, shard, isRetired: false });
     }
     const connection = await connectToOwnSession({ name: queue.name, window, publishedAt: true }, deps);
@@ -88,7 +88,7 @@ export class StreamSource {
   read(packet: PublishPacket): SourceMessage | undefined {
     const { message, publishedAtMs, place } = takePublishedAt(packet);
     const { subscriptionIdentifiers, ...properties } = message.properties ?? {};
-    // the oldest filter has all that a newer one has
+    // Of overlapping filters the oldest counts, because only it has the whole backlog.
     const oldest = this.#active.find(({ filter }) => covers(filter, packet.topicName));
     const filter = oldest?.filter ?? packet.topicName;
     const plain = { message: { ...message, properties }, publishedAtMs, place, filter, offset: undefined };
@@ -110,8 +110,8 @@ export class StreamSource {
 }
 
 /**
- * An unchanged subscription would go on where the session is, which is past the offset after a restore. Leading zeros
- * make it another one, with another identifier, so that messages of the one before are recognized.
+ * An unchanged subscription would resume at its cursor, which is past the offset after a restore. Leading zeros
+ * make it another one, with another identifier, so that its predecessor's messages are recognized.
  */
 function startAfter(before: string, offset: number): string {
   const [, digits = ''] = /^\$replay\/offset-(\d+)/.exec(before) ?? [];

@@ -26,6 +26,7 @@ export const OrphanedQueue = z.object({
   filters: z.array(z.string()).describe('The topic filters that its messages were queued for.'),
   queued: z.number().describe('An upper bound of the number of its messages.'),
   behindMs: z.number().describe('The age of the oldest one, in milliseconds.'),
+  deadLetters: z.number().optional().describe('Dead letters that were not resent, if any; counted up to 10,000.'),
   isGrowing: z.boolean().describe('Whether new messages are still added.'),
   deliveredBy: z.string().optional().describe('The bridge that `bridges deliver` has assigned it to.'),
   say: z.string().describe('All of that in words, with the commands that deliver or discard it.'),

@@ -38,7 +38,7 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
     }),
     command({
       typed: 'bridges deliver <name>',
-      about: 'have a bridge send the queue of one that was renamed or removed',
+      about: 'have a bridge send the queue and dead letters of one that was renamed or removed',
       args: { name: FORMER_NAME },
       flags: { ...CONFIG_FLAGS, to: { type: 'string', demandOption: true, describe: 'the bridge that sends it' } },
       examples: [{ typed: 'bridges deliver cloud --to head_office', does: 'after cloud was renamed to head_office' }],

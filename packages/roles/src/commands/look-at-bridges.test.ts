@@ -11,6 +11,12 @@ it('names a queue without a bridge and its commands, unless a node of an earlier
   expect(allBridges({ answers: [], bridges: [holder, earlier] }, [])).toMatchObject([{ state: 'connected' }]);
 });
 
+it('names the dead letters of a removed bridge whose queue is empty', () => {
+  const cloud = { name: 'cloud', filters: [], queued: 0, behindMs: 0, isGrowing: false, deadLetters: 3 };
+  const [row] = allBridges({ answers: [], bridges: [{ node: 1, bridges: [], orphaned: [cloud] }] }, []);
+  expect(row?.say).toMatch(/^cloud {2}not configured {2}it has 3 dead letters: `bridges deliver cloud/);
+});
+
 it('names bridges that no node has, as on a node that is cut off', () => {
   const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
   expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toEqual([

@@ -28,7 +28,9 @@ export async function deliverQueue(
     () => `assigned the queue of the bridge ${name} to ${to}`,
     (meta) => new BridgeRecords(meta).assign(name, to),
   );
-  print(`${to} delivers the queue of ${name} before its own; \`bridges list\` shows the progress`);
+  print(
+    `${to} delivers the queue and dead letters of ${name} before its own queue; \`bridges list\` shows the progress`,
+  );
   return EXIT_CODES.ok;
 }
 

@@ -29,7 +29,9 @@ export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
           letters === 0 && !hasMore
             ? `${name} has no dead letters to resend.`
             : `${name} resends ${count}; \`bridges list\` shows the progress.`;
-        return { say: unrouted === 0 ? done : `${done} Skipped, because out does not name their topics: ${unrouted}.` };
+        return {
+          say: unrouted === 0 ? done : `${done} Not sent, because out has no route for their topics: ${unrouted}.`,
+        };
       },
     }),
   ];
@@ -47,5 +49,7 @@ async function askOwner(cluster: Cluster, asked: Input<'retry bridge'>): Promise
     });
   }
   const running = answers.flatMap((one) => one.running).sort();
-  throw new ApiFailure('WRONG_INPUT', `No bridge called ${name} runs; running: ${running.join(', ') || 'none'}.`);
+  throw new ApiFailure('WRONG_INPUT', `No bridge called ${name} runs; running: ${running.join(', ') || 'none'}.`, {
+    todo: 'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
+  });
 }

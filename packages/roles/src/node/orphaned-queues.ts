@@ -38,11 +38,13 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
     const all = await broker.insight.bridges.subscriptionsOf(`${PREFIX}${name}`);
     if (all === undefined) continue;
     const out = all.filter(({ filter }) => !filter.startsWith(PREFIX));
+    const { deadLetters } = (await records.get(name)) ?? {};
     reports.push({
       name,
       filters: [...new Set(out.map(({ filter }) => filter))],
       queued: await broker.insight.bridges.queuedFor(`${PREFIX}${name}`),
       behindMs: await behindMsOf(name, deps),
+      ...(deadLetters !== undefined && { deadLetters }),
       isGrowing: out.some(({ state }) => state === 'active'),
       deliveredBy: assignments.get(name),
     });
@@ -60,9 +62,12 @@ export function orphansOfAll(answers: readonly BridgesOfNode[]): OrphanedQueue[]
 }
 
 /** The state of the queue, and what can be done with it. */
-export function orphanInWords({ name, filters, queued, behindMs, isGrowing, deliveredBy }: OrphanReport): string {
+export function orphanInWords(report: OrphanReport): string {
+  const { name, filters, queued, behindMs, isGrowing, deadLetters, deliveredBy } = report;
   const what = `up to ${queued} ${queued === 1 ? 'message is' : 'messages are'} queued for ${filters.join(', ') || 'it'}`;
-  const state = `${what}, ${durationInWords(behindMs)} behind${isGrowing ? ', and new ones are added' : ''}`;
+  const queue = `${what}, ${durationInWords(behindMs)} behind${isGrowing ? ', and new ones are added' : ''}`;
+  const letters = `it has ${deadLetters} dead ${deadLetters === 1 ? 'letter' : 'letters'}`;
+  const state = deadLetters === undefined ? queue : filters.length === 0 ? letters : `${queue}; ${letters}`;
   if (deliveredBy !== undefined) return `${state}: ${deliveredBy} delivers them`;
   return `${state}: \`bridges deliver ${name} --to BRIDGE\` sends them, \`bridges discard ${name}\` deletes them`;
 }

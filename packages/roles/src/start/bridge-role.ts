@@ -13,9 +13,13 @@ import { orphanInWords, orphansAmong, sessionNamesAt } from '../node/orphaned-qu
 
 const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
-/** Where messages are kept that the other side of a bridge has refused. */
-export const streamsOfBridges = (config: Config): readonly string[] =>
-  hasBridges(config) ? ['refused keep=30d bytes=64MiB $refused/#'] : [];
+/** The stream of dead letters, which outlasts the last bridge until its queue is deleted. */
+export const streamsOfBridges = (config: Config, hasQueues = false): readonly string[] =>
+  hasQueues || hasBridges(config) ? ['refused keep=30d bytes=64MiB $refused/#'] : [];
+
+/** Whether the metadata has the queue of a bridge, configured or not. */
+export const hasBridgeQueues = async (meta: MetaClient): Promise<boolean> =>
+  (await new BridgeRecords(meta).names().catch(() => [])).length > 0;
 
 /** Finds what is wrong with bridges, without connecting. Errors: CONFIG_INVALID. */
 export async function checkBridges(config: Config): Promise<void> {

@@ -33,7 +33,7 @@ import { copiesNow } from '../node/message-copies.js';
 import type { Node } from '../node/node.js';
 import { typedCommand } from '../node/typed-command.js';
 import { whenThere } from '../node/when-there.js';
-import { prepareBridges, startBridgeRole, streamsOfBridges } from './bridge-role.js';
+import { hasBridgeQueues, prepareBridges, startBridgeRole, streamsOfBridges } from './bridge-role.js';
 import { type ClaimedBrokerDeps, claimMessages, startBesideOthers, startClaimedBroker } from './claimed-broker.js';
 import { checkClocks } from './clock-health.js';
 import { reportWarnings } from './configuration-warnings.js';
@@ -134,7 +134,7 @@ export async function startBrokerRole(
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const begunWith = node.reread.config ?? config;
-  const options = brokerOptions({ ...node, config: asReread(config, begunWith) });
+  const options = brokerOptions({ ...node, config: asReread(config, begunWith) }, await hasBridgeQueues(meta.client));
   const starting =
     claim.serves === 'beside others'
       ? startInTurn(options, { ...deps, shared: claim, isImpaired: impairmentOf(node) }, signal)
@@ -261,7 +261,7 @@ export interface OfConfig extends Pick<Node, 'app' | 'config' | 'loaded'> {
   readonly log: Logger;
 }
 
-export function brokerOptions(node: OfConfig): BrokerOptions {
+export function brokerOptions(node: OfConfig, hasQueues = false): BrokerOptions {
   const { mqtt } = node.config;
   const { auth, topics } = mqtt;
   const { limits, engine, ...others } = optionsFromSettings(node.config);
@@ -274,7 +274,7 @@ export function brokerOptions(node: OfConfig): BrokerOptions {
     limits: { ...limits, connectionsMax: possibleConnections(node) },
     engine: {
       ...engine,
-      streams: [...topics.streams, ...streamsOfBridges(node.config)],
+      streams: [...topics.streams, ...streamsOfBridges(node.config, hasQueues)],
       storageRules: rulesOf(node.config),
     },
   };
