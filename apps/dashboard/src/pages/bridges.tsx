@@ -68,7 +68,7 @@ function OrphanLine({ queue: { name, node, say, behindMs } }: { queue: OrphanedQ
       <td data-t="State">
         <span class="st lost lost-t">not configured</span>
         <div class="dim">
-          <bdi>{say}</bdi>
+          <bdi>{say.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}</bdi>
         </div>
       </td>
       <td data-t="Behind">{behindMs < 1000 ? 'no' : duration(behindMs)}</td>

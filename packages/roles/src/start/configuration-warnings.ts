@@ -6,6 +6,9 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTlsFiles, type TlsFiles } from '@robustmq/stdx/tls-files';
 import type { Node } from '../node/node.js';
 
+/** What a field value cannot contain (RFC 9110, section 5.5). */
+const NOT_IN_HEADER = /[^\t -~\x80-\xff]/;
+
 /**
  * Returns a sentence for each route that is ambiguous or never applies, and for TLS files that cannot be used: those
  * are read at each connection, so they do not stop a start. Invalid routes are left to checkBridges().
@@ -15,6 +18,11 @@ export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Prom
   for (const [name, settings] of Object.entries(bridges)) {
     const { columnWarnings, Routes } = await import('@robustmq/bridges');
     warnings.push(...columnWarnings(settings.columns).map((warning) => `bridges.${name}.columns.${warning}`));
+    for (const [header, value] of Object.entries(settings.headers))
+      if (NOT_IN_HEADER.test(value))
+        warnings.push(
+          `bridges.${name}.headers.${header} has a line break, a control character or a character outside Latin-1, so no request can be sent: remove or encode it`,
+        );
     for (const direction of ['out', 'in'] as const) {
       try {
         Routes.of(settings[direction], (warning) => warnings.push(`bridges.${name}.${direction}: ${warning}`));
