@@ -6,7 +6,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
-import type { PublishFrame } from '../protocol/publish-frame.js';
+import { DUP, type PublishFrame } from '../protocol/publish-frame.js';
 import { BLOCK_BYTES, type Block, type Holder, type WaitingMemory } from './waiting-memory.js';
 import { SHARED_FRAME_BYTES, type WriteTurn } from './write-turn.js';
 
@@ -37,6 +37,9 @@ export class DeferredPublishes implements Holder {
   /** The newest block, and the position in its slab up to which it is used. */
   #tail: Block | undefined;
   #tailEnd = 0;
+  /** By packet id, the retransmissions that are still to be sent. */
+  #resends: Map<number, DeferredPublish> | undefined;
+  #cancelled: Set<DeferredPublish> | undefined;
   heldBytes = 0;
   /** The part of `heldBytes` at QoS 0. */
   qos0Bytes = 0;
@@ -71,12 +74,34 @@ export class DeferredPublishes implements Holder {
     const entry = { packetId, bytes: frame.bytes, block, start, end: this.#tailEnd, parts };
     this.#entries.push(entry);
     this.#count(entry, 1);
+    if (((frame.source[frame.start] ?? 0) & DUP) === 0) return;
+    this.#resends ??= new Map();
+    this.#resends.set(packetId, entry);
+  }
+
+  /**
+   * Cancels the retransmission with this packet id, if there is one: the client has the message from an earlier
+   * connection. After PUBREL it would take the packet for a new message. [MQTT-4.3.3-6]
+   */
+  cancelResend(packetId: number): void {
+    const entry = this.#resends?.get(packetId);
+    if (entry === undefined) return;
+    this.#cancelled ??= new Set();
+    this.#cancelled.add(entry);
+    if (entry === this.first) this.shift();
   }
 
   /** Removes the first packet. Its own part must have been copied: the block may be reused at once. */
   shift(): void {
+    do this.#removeFirst();
+    while (this.first !== undefined && this.#cancelled?.has(this.first) === true);
+  }
+
+  #removeFirst(): void {
     const entry = this.#entries.shift();
     assert(entry !== undefined, 'only a deferred packet is removed');
+    this.#cancelled?.delete(entry);
+    if (this.#resends?.get(entry.packetId) === entry) this.#resends.delete(entry.packetId);
     for (const part of entry.parts) this.#memory.release(part);
     this.#count(entry, -1);
     if (this.first?.block === entry.block) return;

@@ -11,13 +11,13 @@ import type { QueueBudget } from './queue-budget.js';
 
 /** Smaller messages are read in the turn in which they come. */
 const LARGE_BYTES = 64 * 1024;
-/** From this many bytes on publishers are held back: half of the default burst allowance. */
+/** Backpressure starts at this many bytes: half of the default burst allowance. */
 const HOLDING_BYTES = 8 * MiB;
 /** A receiver that reads this fast is not slow: waiting for it takes nothing of what a publisher is allowed. */
 const READ_BYTES_PER_MS = 10_000;
 const NO_ROOM = { bytesMax: 0, messagesMax: 0 } as const;
 
-/** Holds back publishers of large messages on one broker. */
+/** One instance serves all clients of a broker. */
 export class LargeMessages {
   readonly #queueBudget: QueueBudget;
   /** Sockets that hold a large message, until it is read. */
@@ -27,7 +27,7 @@ export class LargeMessages {
     this.#queueBudget = queueBudget;
   }
 
-  /** Counts a message that made the port congested, or that waits behind such a message. */
+  /** Counts a message that made the port congested, or that is queued after such a message. */
   fill(port: SessionPort, message: OutgoingMessage): void {
     const { length } = message.payload;
     if (length < LARGE_BYTES || port.isLeaving) return;

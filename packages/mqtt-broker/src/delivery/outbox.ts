@@ -83,7 +83,7 @@ export class Outbox implements Flushable, BatchMember {
   isKnownSlow = false;
   /** Created with the first message that is acknowledged. */
   #pace: SendPace | undefined;
-  /** Bytes of packets other than PUBLISH that were written since the transport is behind. */
+  /** Bytes of packets other than PUBLISH that were written since the socket became full. */
   #responseBytes = 0;
   #flushedBytes = 0;
   #giveUp: ((bytes: number) => void) | undefined;
@@ -156,7 +156,10 @@ export class Outbox implements Flushable, BatchMember {
   /** To be called for PUBACK and PUBREC. */
   acknowledged(packetId: number): void {
     this.#pace?.acknowledged(packetId);
-    if (this.#deferred !== undefined) this.#resume();
+    if (this.#deferred === undefined) return;
+    this.#deferred.cancelResend(packetId);
+    if (this.#deferred.first === undefined) this.#discardDeferred();
+    this.#resume();
   }
 
   /** To be called when the queue in front of this outbox is nearly full. */
@@ -440,7 +443,7 @@ export class Outbox implements Flushable, BatchMember {
     return true;
   }
 
-  /** What the node calls when it has no memory left for this client, perhaps for unsent and for deferred bytes. */
+  /** The callback for when the node has no memory left. Unsent and deferred bytes share it, and it acts once. */
   #giveUpOnce(): (bytes: number) => void {
     if (this.#giveUp !== undefined) return this.#giveUp;
     let isGivenUp = false;
