@@ -3,6 +3,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';
 import fc from 'fast-check';
+import { PacketType } from '../src/protocol/packets.js';
 import { TestBroker } from '../src/testing/index.js';
 import { Device, type DeviceOptions, type LinkShape, runUntil } from './simulated-link.js';
 
@@ -86,6 +87,27 @@ it('A device whose round trip is mistaken for a batch is paced from its second c
   expect([numbersOf(second).at(-1), second.hasGivenUp]).toEqual([499, false]);
 });
 
+it.each([[[17]], [[19, 18]], [upTo(20).slice(5)]])('No retransmission follows its PUBREL: %j', async (indexes) => {
+  await using broker = await TestBroker.start();
+  const before = await broker.connect({ ...PERSISTENT, keepAlive: 0 });
+  await before.subscribe('t', { qos: 2 });
+  await publish(broker, { kind: 'redelivery', sizes: repeat(20, 500), qos: 2 });
+  await broker.idle();
+  const packetIds = before.take().flatMap((packet) => (packet.type === 'publish' ? [packet.packetId] : []));
+  before.link.cut();
+  const after = await broker.connect({ ...PERSISTENT, keepAlive: 15 });
+  await broker.idle();
+  expect(after.pending.length).toBeLessThan(15);
+  const released = indexes.map((index) => packetIds[index] ?? 0);
+  for (const packetId of released) after.ack(PacketType.pubrec, packetId); // queued during the earlier connection
+  await runUntil(broker, () => false, 20_000);
+  const packets = after.take();
+  const typesOf = (id: number) => packets.filter((p) => 'packetId' in p && p.packetId === id).map(({ type }) => type);
+  expect(packetIds.map((id) => typesOf(id).at(-1))).toEqual(
+    packetIds.map((id) => (released.includes(id) ? 'pubrel' : 'publish')),
+  );
+});
+
 it('An outage between large messages does not lift the limit', async () => {
   await using broker = await TestBroker.start();
   const backlog = { kind: 'clean', sizes: repeat(13, 23_000) } as const;
@@ -96,6 +118,16 @@ it('An outage between large messages does not lift the limit', async () => {
   await received(broker, device, 13);
   expect(device.messages).toHaveLength(13);
   expect(device.longestPingMs).toBeLessThan(35_000);
+});
+
+it('A device that is sent more large messages than its queue holds stays connected', async () => {
+  await using broker = await TestBroker.start();
+  const shape = { bitsPerSecond: 64_000, bufferBytes: 16 * MiB };
+  const device = await start(broker, shape, { kind: 'clean', sizes: repeat(3, 100_000) }, { keepAlive: 60 });
+  await received(broker, device, 2);
+  await publish(broker, { kind: 'clean', sizes: repeat(60, 100_000) });
+  await received(broker, device, 15);
+  expect([device.messages.length, device.hasGivenUp]).toEqual([15, false]);
 });
 
 it('A client that reads and pings is disconnected only by a packet that takes longer than its keep alive', async () => {
@@ -158,6 +190,28 @@ describe('A fast client', () => {
     const device = await start(broker, FAST, { kind: 'offline', sizes: repeat(5000, 500) }, options);
     expect(await received(broker, device, 1000)).toBeLessThan(startMs + 100);
     expect(await received(broker, device, 5000)).toBeLessThan(400); // 164 ms on the wire, and one flush at most
+  });
+
+  it.each([
+    [10_000, 4000],
+    [10_000, 5000],
+    [100_000, 10_000],
+  ])('that acknowledges messages of %d bytes every %d ms is not paced for long', async (bytes, flushMs) => {
+    await using broker = await TestBroker.start();
+    const options = { keepAlive: 60, batch: { messages: 1000, flushMs } };
+    const device = await start(broker, FAST, { kind: 'offline', sizes: repeat(100, bytes) }, options);
+    expect(await received(broker, device, 100)).toBeLessThan(2 * flushMs + 1000);
+  });
+
+  it.each([1000, 5000])('that acknowledges a trickle every %d ms loses nothing of a later flood', async (flushMs) => {
+    await using broker = await TestBroker.start();
+    const options = { keepAlive: 60, batch: { messages: 1000, flushMs } };
+    const device = await start(broker, FAST, { kind: 'clean', sizes: [100] }, options);
+    await runUntil(broker, () => false, flushMs + 100);
+    const publisher = await broker.connect({ version: 4 });
+    for (let i = 0; i < 4000; i++) publisher.publish({ topicName: 't', qos: 1, payload: Buffer.alloc(1000) });
+    await runUntil(broker, () => device.messages.length === 4001, 10_000);
+    expect(device.messages.length).toBe(4001);
   });
 
   it('that begins to batch after prompt acknowledgements is not starved', async () => {

@@ -8,9 +8,11 @@
 //   - The limit at most doubles in a round trip: a shaped link passes a first burst faster than it can sustain.
 //   - A client that acknowledges in batches looks like a slow link, until it has been silent for longer than the
 //     slowest link needs. Then the limit is lifted for this connection, and only the count in send-window.ts applies.
-//   - A very long round trip or an early outage looks the same. If the connection then ends far behind, the next one
-//     of its session waits a whole keep alive before it lifts the limit.
-//   - The clock is read twice in a round trip at most, and not at all while little is in flight.
+//   - A very long round trip or an early outage looks the same. If the connection then ends with most of its messages
+//     unacknowledged, the next one of its session waits a whole keep alive before it lifts the limit.
+//   - A client that acknowledges on a timer is never silent for that long. Its acknowledgements arrive together, while
+//     a slow link spreads them out. So it is probed with a larger limit, which is lifted if they arrive together again.
+//   - The clock is read three times in a round trip at most, and after the first few not while little is in flight.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -27,6 +29,15 @@ const TARGET_MS_MIN = 1000;
 /** The limit oscillates between these multiples of what the link carries in the target time. */
 const SHRINK_TO = 0.75;
 const GROW_TO = 1.25;
+/** Samples that are taken however little is in flight, to recognize a batching client before its first backlog. */
+const EARLY_SAMPLES = 8;
+/** Acknowledgements are batched if the second half of a sample takes less than this part of its time. */
+const BATCHED_SHARE = 0.1;
+const PROBE_FACTOR_MAX = 4;
+/** The part of the keep alive that a probe takes if the link is slow after all. */
+const PROBE_SHARE = 0.4;
+/** The messages of one TLS record are acknowledged together on any link. */
+const RECORD_BYTES = 16 * KiB;
 
 export interface SendPaceOptions {
   readonly clock: Clock;
@@ -45,8 +56,10 @@ interface Sample {
   readonly startMs: number;
   readonly bytes: number;
   readonly end: number;
-  /** Whether the limit kept a message back: only then is there a reason to raise it. */
+  /** Whether the limit deferred a message: only then is there a reason to raise it. */
   readonly isLimited: boolean;
+  /** The first acknowledgement that covered half of `bytes`: when it arrived, and how much it left. */
+  half?: { readonly atMs: number; readonly restBytes: number };
 }
 
 const NO_POSITIONS = new Float64Array(0);
@@ -68,6 +81,12 @@ export class SendPace {
   #lateSamples = 0;
   /** Consecutive late samples that not even the slowest link explains. */
   #unexplainedSamples = 0;
+  #earlySamples = EARLY_SAMPLES;
+  /**
+   * How the last delayed acknowledgements arrived. `withheld`: batched, and later than the slowest link explains.
+   * `spread` is final, because a retransmission on a slow link looks like a batch.
+   */
+  #pattern: 'unknown' | 'batched' | 'withheld' | 'spread' = 'unknown';
   #isMeasured: boolean;
   #isBlocked = false;
   #isHurried = false;
@@ -108,7 +127,8 @@ export class SendPace {
     this.#sent += bytes;
     if (packetId >= this.#ends.length) this.#growEnds(packetId);
     this.#ends[packetId] = this.#sent;
-    if (this.#sample === undefined && this.#sent - this.#acknowledged > this.#initialBytes) this.#startSample();
+    if (this.#sample !== undefined) return;
+    if (this.#earlySamples > 0 || this.#sent - this.#acknowledged > this.#initialBytes) this.#startSample();
   }
 
   /** PUBACK or PUBREC has arrived. */
@@ -117,14 +137,21 @@ export class SendPace {
     if (end <= this.#acknowledged) return;
     this.#acknowledged = end;
     const sample = this.#sample;
-    if (sample === undefined || end < sample.end) return;
+    if (sample === undefined) return;
+    const restBytes = sample.end - end;
+    if (2 * restBytes <= sample.bytes) sample.half ??= { atMs: this.#options.clock.now(), restBytes };
+    if (restBytes > 0) return;
     this.#sample = undefined;
-    if (this.#limit !== Number.POSITIVE_INFINITY) this.#adapt(sample, this.#options.clock.now() - sample.startMs);
+    if (this.#earlySamples > 0) this.#earlySamples--;
+    if (this.#limit === Number.POSITIVE_INFINITY) return;
+    const tookMs = this.#options.clock.now() - sample.startMs;
+    if (this.#probe(sample, tookMs)) return;
+    if (sample.isLimited || sample.bytes > this.#initialBytes) this.#adapt(sample, tookMs);
   }
 
-  /** Messages for this client are about to be dropped: one that has acknowledged nothing is not waited for as long. */
+  /** Messages for this client are about to be dropped: shortens the wait for one that may acknowledge in batches. */
   hurry(): void {
-    if (this.#isHurried || this.#acknowledged > 0 || !this.#isBlocked) return;
+    if (this.#isHurried || !this.#isBlocked || !this.#mayBatch) return;
     this.#isHurried = true;
     this.#silence?.cancel();
     this.#watchSilence();
@@ -133,6 +160,10 @@ export class SendPace {
   close(): void {
     this.#isBlocked = false;
     this.#silence?.cancel();
+  }
+
+  get #mayBatch(): boolean {
+    return !this.#options.isKnownSlow && (this.#acknowledged === 0 || this.#pattern === 'withheld');
   }
 
   #growEnds(packetId: number): void {
@@ -145,6 +176,25 @@ export class SendPace {
     const end = this.#sent;
     const startMs = this.#options.clock.now();
     this.#sample = { startMs, end, bytes: end - this.#acknowledged, isLimited: this.#isBlocked };
+  }
+
+  /** Looks for a client that acknowledges on a timer. Returns whether it has set the limit. */
+  #probe({ startMs, bytes, isLimited, half }: Sample, tookMs: number): boolean {
+    if (this.#pattern === 'spread' || tookMs <= HURRIED_MS || half === undefined) return false;
+    if (half.atMs - startMs < (1 - BATCHED_SHARE) * tookMs) {
+      if (isLimited) this.#pattern = 'spread';
+      return false;
+    }
+    const wasBatched = this.#pattern !== 'unknown';
+    this.#pattern = tookMs > bytes / SLOWEST_BYTES_PER_MS + HURRIED_MS ? 'withheld' : 'batched';
+    if (!isLimited || tookMs <= SLOWEST_ROUND_TRIP_MS) return false;
+    const factor = Math.min(PROBE_FACTOR_MAX, (PROBE_SHARE * this.#options.keepAliveMs) / tookMs);
+    if (wasBatched && half.restBytes > RECORD_BYTES) this.#limit = Number.POSITIVE_INFINITY;
+    else if (factor >= 2) this.#limit = Math.max(this.#limit, factor * bytes);
+    else return false;
+    this.#isMeasured = true;
+    this.#lateSamples = -1; // a failed probe makes two samples late, which must not raise the target
+    return true;
   }
 
   #adapt({ bytes, isLimited }: Sample, tookMs: number): void {
@@ -167,11 +217,11 @@ export class SendPace {
     const { keepAliveMs, earlier } = this.#options;
     // Clients wait one keep alive before they ping, and one for the response.
     const transferMs = (bytes: number) => Math.min(2 * keepAliveMs, bytes / SLOWEST_BYTES_PER_MS);
+    if (this.#isHurried) return HURRIED_MS;
     if (this.#acknowledged > 0 || this.#isMeasured) {
       const outageMs = this.#isMeasured ? keepAliveMs : this.#targetMsMax;
       return transferMs(this.#sent - this.#acknowledged) + SLOWEST_ROUND_TRIP_MS + outageMs;
     }
-    if (this.#isHurried) return HURRIED_MS;
     const earlierMs = Math.min(this.#targetMsMax, Math.max(0, earlier.bytes / SLOWEST_BYTES_PER_MS - earlier.ms));
     return earlierMs + transferMs(this.#firstBytes) + SLOWEST_ROUND_TRIP_MS;
   }
@@ -184,6 +234,7 @@ export class SendPace {
       clock.setImmediate(() => {
         if (this.#silence !== timer) return;
         this.#silence = undefined;
+        this.#isHurried &&= this.#isBlocked && this.#mayBatch;
         if (!this.#isBlocked) return;
         if (this.#acknowledged > acknowledged) this.#watchSilence();
         else this.#lift();
