@@ -134,6 +134,18 @@ describe('what comes in', () => {
     expect([two.bridge.numbers.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(why)]);
   });
 
+  it('for a removed filter is a dead letter, also if it arrives after a reconnect', async () => {
+    await using two = await TwoBrokers.start();
+    const other = new ScriptedBroker();
+    const local = await two.edge.connect();
+    await local.subscribe('$refused/#', { qos: 1 });
+    for (const filter of ['a/#', 'b/#']) await (await two.startBridge({ in: [filter] }, { dial: other.dial })).close();
+    await two.startBridge({ in: ['b/#'] }, { dial: other.dial });
+    other.publish({ topicName: 'a/1', packetId: 1 });
+    await two.idle();
+    expect(taken(local).map(({ topicName }) => topicName)).toEqual(['$refused/cloud/a/1']);
+  });
+
   it('ends for a filter that left the configuration', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: ['a/#', 'b/#'] });

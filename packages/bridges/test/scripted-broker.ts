@@ -43,6 +43,7 @@ export class ScriptedBroker {
     const type = packet.readUInt8(0) >> 4;
     if (type === PacketType.puback) this.acknowledged.push(packet.readUInt16BE(2));
     if (type === PacketType.subscribe) stream.write(Buffer.from([0x90, 4, ...packet.subarray(2, 4), 0, 1]));
+    if (type === PacketType.unsubscribe) stream.write(Buffer.from([0xb0, 4, ...packet.subarray(2, 4), 0, 0]));
     if (type === PacketType.publish) this.#acknowledge(stream, packet);
     if (type !== PacketType.connect) return;
     const code = this.answer(this.connects.push(packet), packet.readUInt8(8) & 0x7f);

@@ -106,7 +106,7 @@ export class MqttSession {
     const remote = new RemoteSubscriptions({ link, line: line.connection }, wanted.filters, filters);
     this.#remote = remote;
     await remote.open(line.connack);
-    await (clusterNamedIn(line.connack.properties) === undefined ? remote.end() : remote.retire());
+    await (clusterNamedIn(line.connack.properties) === undefined ? remote.unsubscribe() : remote.retire());
     const relay = this.#newRelay(link, line);
     this.#followUp(relay, remote, line).catch((error: unknown) =>
       this.#end(error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error))),
@@ -132,7 +132,6 @@ export class MqttSession {
       void this.#sync.follow();
     }
     await remote.refresh();
-    if (clusterNamedIn(connack.properties) === undefined) return;
     await remote.untilDrained(clock, signal);
     await remote.end();
   }

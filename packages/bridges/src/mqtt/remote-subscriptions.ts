@@ -83,9 +83,14 @@ export class RemoteSubscriptions {
     }
   }
 
+  /** Ends removed filters at the other side. Markers stay until end(), to recognize a backlog after a reconnect. */
+  async unsubscribe(): Promise<void> {
+    if (this.#removed.length > 0) await this.#sides.line.unsubscribe(this.#removed);
+  }
+
   async end(): Promise<void> {
     if (this.#removed.length === 0) return;
-    await this.#sides.line.unsubscribe(this.#removed);
+    await this.unsubscribe();
     await this.#sides.link.unsubscribe(this.#removed.map((filter) => `${ASKED_FOR}${filter}`));
   }
 
