@@ -373,7 +373,7 @@ describe('The authorizer', () => {
     expect(topics).toEqual(['yes/1', 'yes/2', 'yes/3']);
   });
 
-  it('denies when it throws, and leaves the message with the client when it rejects or is late', async () => {
+  it('leaves the message with the client when it throws, rejects or is late', async () => {
     const answers: Record<string, () => 'allow' | Promise<'allow'>> = {
       throws: () => {
         throw new TypeError('bug');
@@ -386,13 +386,12 @@ describe('The authorizer', () => {
       maySubscribe: () => 'allow',
     };
     await using broker = await start({ hooks: { authorizer }, limits: { permissionTimeoutMs: 1000 } });
-    for (const topicName of ['rejects', 'late']) {
+    for (const topicName of ['throws', 'rejects', 'late']) {
       const client = await broker.connect();
-      for (const each of ['throws', 'fine', topicName, 'fine']) client.publish({ topicName: each, qos: 1 });
+      for (const each of ['fine', topicName, 'fine']) client.publish({ topicName: each, qos: 1 });
       await broker.advance('1s');
       await client.closed;
       expect(client.pending).toMatchObject([
-        { type: 'puback', reasonCode: ReasonCode.notAuthorized },
         { type: 'puback', reasonCode: ReasonCode.noMatchingSubscribers },
         { type: 'disconnect', reasonCode: ReasonCode.serverBusy },
       ]);
