@@ -252,6 +252,24 @@ describe('a disk that refuses', () => {
     expect(frames.map(({ payload }) => payload.toString('latin1', 0, 5))).toEqual(['0 0 0', '1 1 1', 'after']);
   });
 
+  it('does not replay a frame that was refused on a full disk after a power loss', async () => {
+    for (let seed = 0; seed < 20; seed++) {
+      disk = new SimDisk(createPrng(seed));
+      const { wal } = await open();
+      await appendGroups(wal, 2);
+      disk.capacityBytes = disk.usedBytes + 700; // the frame fits, the zeros after it do not
+      disk.before = async ({ kind, path }) => {
+        if (kind !== 'truncate') return;
+        disk.before = undefined;
+        await (await disk.open(path, 'read-write')).datasync(); // the kernel writes the frame back before it is cut off
+      };
+      expect(await codeOf(wal.appendDurably(1, [Buffer.alloc(488, 'x')]))).toBe('DISK_FULL');
+      disk.crash();
+      disk.capacityBytes = 1_000_000;
+      expect((await open()).frames.map(({ sequence }) => sequence)).toEqual([0, 1]);
+    }
+  });
+
   it('keeps its promises while the disk fills at random places', async () => {
     for (let seed = 0; seed < 300; seed++) {
       disk = new SimDisk(createPrng(seed));
