@@ -59,6 +59,14 @@ describe('a fence', () => {
     await expect(raiseFence(meta, { key: KEY, epoch: 9 })).rejects.toMatchObject({ code: 'FENCED' });
   });
 
+  it('is not lowered by a concurrent raise to a lower epoch', async () => {
+    await using meta = closing(createMemoryMeta());
+    const [newer, older] = await Promise.allSettled([behindFence(meta, 8), behindFence(meta, 7)]);
+    expect(newer.status).toBe('fulfilled');
+    expect(older).toMatchObject({ status: 'rejected', reason: { code: 'FENCED' } });
+    expect((await meta.get(KEY))?.value.toString()).toBe('8');
+  });
+
   it('refuses whoever has never raised it', async () => {
     await using meta = closing(createMemoryMeta());
     const client = new FencedMetaClient(meta, { key: KEY, epoch: 1 });
