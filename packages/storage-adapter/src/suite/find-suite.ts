@@ -148,6 +148,9 @@ export function findSuite(context: SuiteContext): void {
         const query = { tag: 't', from: offset(0), maxRecords: 9, maxBytes: 99 };
         expect((await context.storage.readByTag(shard, query)).records).toEqual([]);
       }
+      // The expired tombstone of b must not affect the record that replaced it.
+      if (storage.capabilities.readByKey)
+        expect(await context.storage.readByKey(shard, { key: 'b' })).toMatchObject({ offset: 6 });
       await context.storage.append(shard, [record('a3', { key: 'a' })]);
       expect(await keys()).toEqual(['c=c1', 'undefined=', 'b=b2', 'a=a3']);
     });
