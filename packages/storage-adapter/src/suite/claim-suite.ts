@@ -13,12 +13,10 @@ export function claimSuite(context: SuiteContext): void {
     it('refuse every kind of write of one that claimed less, and tell it once', async () => {
       if (isPrivate()) return;
       const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage]; // as many as asked for
-      const told: string[] = [];
-      await first.claim(1, ({ code }) => told.push(code));
+      await first.claim(1);
       const shard = await first.createShard('shard', keep);
       await first.append(shard, [record('first')]);
       await first.commitOffsets('group', [{ shard, offset: offset(1) }]);
-      await second.claim(2);
 
       const late = [
         () => first.append(shard, [record('late')]),
@@ -29,10 +27,21 @@ export function claimSuite(context: SuiteContext): void {
         () => first.commitOffsets('group', [{ shard, offset: offset(0) }]),
         () => first.deleteGroup('group'),
         () => first.deleteShard(shard),
-        () => first.claim(1),
       ];
-      for (const write of late) expect([String(write), await codeOf(write())]).toEqual([String(write), 'CLAIM_FENCED']);
-      expect(told).toEqual(['CLAIM_FENCED']);
+      // A writer that knows it is fenced does not reach the driver, so each write follows a new pair of claims.
+      let epoch = 1;
+      for (const write of late) {
+        const told: string[] = [];
+        await first.claim(++epoch, ({ code }) => told.push(code));
+        await second.claim(++epoch);
+        const codes = [await codeOf(write()), await codeOf(write())];
+        expect([String(write), codes, told]).toEqual([
+          String(write),
+          ['CLAIM_FENCED', 'CLAIM_FENCED'],
+          ['CLAIM_FENCED'],
+        ]);
+      }
+      expect(await codeOf(first.claim(epoch - 1))).toBe('CLAIM_FENCED');
 
       expect(await second.listShards()).toEqual([shard]);
       expect(await second.committedOffsets('group')).toEqual([{ shard, offset: 1 }]);

@@ -48,7 +48,6 @@ export function manyWritersSuite(context: SuiteContext): void {
       await first.append(shard, [record('first')]);
       await beside.append(shard, [record('beside')]);
       await first.commitOffsets('group', [{ shard, offset: offset(1) }]);
-      await again.claim({ writer: 'broker/1', epoch: 3 }, tell('again'));
 
       const late = [
         () => first.append(shard, [record('late')]),
@@ -59,10 +58,16 @@ export function manyWritersSuite(context: SuiteContext): void {
         () => first.deleteGroup('group'),
         () => first.deleteShard(shard),
         () => first.fence({ writer: 'constructor', epoch: 9 }),
-        () => first.claim({ writer: 'broker/1', epoch: 2 }),
       ];
-      for (const write of late) expect([String(write), await codeOf(write())]).toEqual([String(write), 'CLAIM_FENCED']);
-      expect(told).toEqual(['first CLAIM_FENCED']);
+      // A writer that knows it is fenced does not reach the driver, so each write follows a new pair of claims.
+      let epoch = 2;
+      for (const write of late) {
+        await first.claim({ writer: 'broker/1', epoch: ++epoch }, tell('first'));
+        await again.claim({ writer: 'broker/1', epoch: ++epoch }, tell('again'));
+        expect([String(write), await codeOf(write())]).toEqual([String(write), 'CLAIM_FENCED']);
+      }
+      expect(await codeOf(first.claim({ writer: 'broker/1', epoch: epoch - 1 }))).toBe('CLAIM_FENCED');
+      expect(told).toEqual(late.map(() => 'first CLAIM_FENCED'));
 
       await beside.append(shard, [record('beside')]);
       await again.append(shard, [record('again')]);
