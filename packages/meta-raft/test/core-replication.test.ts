@@ -440,6 +440,21 @@ describe('a linearizable read', () => {
     expect(leader.reads.map((read) => read.requestId)).toEqual([1]);
   });
 
+  it('is not confirmed together with an earlier one that is still pending', () => {
+    const network = elected();
+    const leader = network.peer(1);
+    network.isolate(1);
+    leader.raft.readIndex(1);
+    network.settle();
+    leader.raft.readIndex(2); // by now the others may have elected a leader and committed writes
+    leader.receive({
+      message: { type: 'heartbeat-response', from: 2, to: 1, term: 2, readToken: 1 },
+      state: undefined,
+    });
+    network.settle();
+    expect(leader.reads.map((read) => read.requestId)).toEqual([1]);
+  });
+
   it('waits until the leader has committed in its own term', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network
