@@ -68,6 +68,17 @@ describe('A ban', () => {
     expect((await connect('bad')).reasonCode).toBe(0);
   });
 
+  it.each(['192.0.2.7', '192.0.2.0/24'])('of %s admits its clients again once it is removed', async (value) => {
+    await using started = await start();
+    const { store, broker, connect } = started;
+    await store.add(ban('address', value));
+    await broker.idle();
+    expect((await connect('c', { address: '192.0.2.7' })).reasonCode).toBe(ReasonCode.banned);
+    await store.remove(ban('address', value));
+    await broker.idle();
+    expect((await connect('c', { address: '192.0.2.7' })).reasonCode).toBe(0);
+  });
+
   it('counts the name that was proved, not only the one in CONNECT', async () => {
     const authenticate = () => ({ kind: 'accepted', username: 'eve' }) as const;
     await using started = await start({ hooks: { authenticators: [{ authenticate }] } });

@@ -151,6 +151,17 @@ it('a session whose client was connected for longer than it may be away does not
   expect((await run.connect(options)).sessionPresent).toBe(true);
 });
 
+it('a session with an expiry interval of several hours is removed when the interval has passed', async () => {
+  await (await run.connect(durable('dev', { expirySeconds: 3.5 * 3600 }))).drop();
+  const sessions: number[] = [];
+  for (let hour = 1; hour <= 4; hour++) {
+    await run.clock.advanceAndSettle(3_600_000);
+    await settle();
+    sessions.push(run.engine.stats.sessions);
+  }
+  expect(sessions).toEqual([1, 1, 1, 0]);
+});
+
 describe('a durable session that has had its messages of QoS 2', () => {
   /** How long the session log is after its next snapshot. */
   async function entriesOfSnapshot(): Promise<number> {
