@@ -133,6 +133,12 @@ describe('No password is printed', () => {
     expect(printConfig(loaded) + JSON.stringify(givenSettings(loaded))).not.toContain('hunter2');
   });
 
+  it('with a list of URLs', () => {
+    const loaded = load('[bridges.a]\nurl = ["mqtt://ann:hunter2@a", "mqtt://ann:hunter2@b"]\nout = "a"');
+    expect(printConfig(loaded)).toContain('# url = ["mqtt://ann:********@a", "mqtt://ann:********@b"]');
+    expect(printConfig(loaded) + JSON.stringify(givenSettings(loaded))).not.toContain('hunter2');
+  });
+
   it('in the log, or when the process fails', () => {
     const lines: string[] = [];
     const destination = { isTerminal: false, flush: () => {}, write: (line: string) => void lines.push(line) };
