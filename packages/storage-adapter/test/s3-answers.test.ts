@@ -215,6 +215,26 @@ it('keeps an old object of which a trim has passed only a part', async () => {
   expect(texts((await again.read(shard, { ...all, from: parseOffset(2) })).records)).toEqual(['c', 'd']);
 });
 
+it('continues offsets and timestamps of a fully trimmed shard after a restart with a clock that lags', async () => {
+  await using store = await SmallS3.start();
+  const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
+  await using storage = await openS3Storage({ ...store.options, retentionEveryMs: 1_000 }, { clock });
+  const shard = await storage.createShard('shard', { cleanup: 'keep' });
+  for (const text of ['a', 'b', 'c']) await storage.append(shard, [record(text)]);
+  const lastTimestampMs = clock.wallTime();
+  await storage.trim(shard, parseOffset(3));
+  clock.advance('2h');
+  const stored = () => [...store.objects.keys()].filter((key) => key.startsWith('p/log/')).length;
+  while (stored() === 3) await clock.advanceAndSettle(1_000);
+  await storage.close();
+  const lagging = new ManualClock({ wallTimeMs: lastTimestampMs - 60_000 });
+  await using again = await openS3Storage(store.options, { clock: lagging });
+  await again.append(shard, [record('d')]);
+  const { records } = await again.read(shard, { ...all, from: parseOffset(3) });
+  expect(texts(records)).toEqual(['d']);
+  expect(records[0]?.timestampMs).toBeGreaterThanOrEqual(lastTimestampMs);
+});
+
 describe('a bucket of Amazon S3', () => {
   const before = { ...process.env };
   afterEach(() => {
