@@ -155,7 +155,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'frames-of-the-dead',
     what: 'what a broker sends that is off the list is still applied',
-    from: 196,
+    from: 158,
     seconds: 1,
     file: `${CLUSTER}/peer-brokers.ts`,
     changes: [['peer.dismiss();\n      this.#deps.onGone(peer);', 'this.#deps.onGone(peer);']],
