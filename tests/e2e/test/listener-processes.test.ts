@@ -1,7 +1,7 @@
 // A server of several processes (mqtt.processes) loses some of them, and all of them. On the built artefact, and on a
 // version of Node whose processes can share a port.
 
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -40,7 +40,14 @@ async function childrenOf({ pid }: ServerProcess): Promise<number[]> {
   return children.trim().split(' ').map(Number);
 }
 
-const isAlive = (pid: number) => existsSync(`/proc/${pid}`);
+/** An orphan that has exited stays a zombie until init reaps it, which may take seconds. */
+function isAlive(pid: number): boolean {
+  try {
+    return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
+  } catch {
+    return false;
+  }
+}
 
 onNode24(
   'clients lose nothing that was acknowledged, whichever processes of their server are killed',
