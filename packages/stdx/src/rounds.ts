@@ -30,7 +30,7 @@ export class Rounds {
     });
   }
 
-  /** Runs one round now, or other `work` in its place, after the round in progress. */
+  /** Runs one round now, or other `work` instead, after the round in progress. */
   runOnce(work: () => Promise<void> = this.#work): Promise<void> {
     this.#last = this.#last.then(work);
     return this.#last;

@@ -1,7 +1,7 @@
 // PUBLISH packets that are encoded for one client and not yet given to its socket, in order. Control packets overtake
 // them.
 //
-// Small parts are copied into counted blocks, because a view would pin the whole buffer it lies in. Large parts are
+// Small parts are copied into counted blocks, because a view would pin its whole parent buffer. Large parts are
 // shared by all clients that wait for them.
 
 import { assert } from '@robustmq/stdx/assert';
