@@ -6,6 +6,7 @@
 import { type KeyValue, type LeaseId, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { type Moment, momentOf } from '@robustmq/stdx/moment';
 import { RuntimeError } from './errors.js';
 import { limitedSignal } from './limited-signal.js';
 import { decodeNodeRecord, encodeNodeRecord, type NodeRecord, nodeKey } from './node-record.js';
@@ -48,7 +49,7 @@ export class NodeClaim {
    * Writes the record under a fresh lease, and returns that with the time it was asked for. Throws NODE_ID_TAKEN,
    * MetaError, or the signal's reason.
    */
-  async acquire({ patienceMs, signal }: ClaimOptions): Promise<{ readonly lease: LeaseId; readonly sentMs: number }> {
+  async acquire({ patienceMs, signal }: ClaimOptions): Promise<{ readonly lease: LeaseId; readonly sent: Moment }> {
     const { meta, clock } = this.#deps;
     const untilMs = clock.now() + patienceMs;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -61,9 +62,9 @@ export class NodeClaim {
         await this.#waitUntilGone(held, { fromRevision: revision + 1, leftMs, signal });
         continue;
       }
-      const sentMs = clock.now();
+      const sent = momentOf(clock);
       const { id: lease } = await meta.grantLease(this.#ttlMs, withSignal(signal));
-      if (await this.#write({ over: held, lease, signal })) return { lease, sentMs };
+      if (await this.#write({ over: held, lease, signal })) return { lease, sent };
       await meta.revokeLease(lease, withSignal(signal)); // somebody was faster: look again
     }
     throw this.#taken(undefined);

@@ -2,12 +2,13 @@
 // is lost the node registers again; when another process took its place it stops.
 
 import { randomUUID } from 'node:crypto';
-import type { LeaseId, MetaClient } from '@robustmq/meta-raft/client';
+import { type LeaseId, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { later } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { RuntimeError } from './errors.js';
@@ -71,7 +72,6 @@ type State =
   | { readonly kind: 'closed' };
 
 class Registration implements NodeRegistration {
-  readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #onReplaced: (error: RuntimeError) => void;
@@ -80,18 +80,19 @@ class Registration implements NodeRegistration {
   readonly #ttlMs: number;
   readonly #beatMs: number;
   readonly #claim: NodeClaim;
+  readonly #renewer: LeaseRenewer;
   readonly #closing = new AbortController();
   #state: State = { kind: 'registering' };
   #lease: LeaseId = '';
   #timer: Timer | undefined;
   #lastFailure: string | undefined;
-  #beat: Promise<void> = Promise.resolve();
+  /** The attempt to register again that is in flight, or the last one. */
+  #reregistering: Promise<void> = Promise.resolve();
   #closed: Promise<void> | undefined;
 
   constructor({ node, leaseTtlMs = LEASE_TTL_MS }: RegisterNodeOptions, deps: RegisterNodeDeps) {
     const { meta, clock = systemClock, log = nullLogger, onReplaced, note = () => {} } = deps;
     this.#beforeLeaving = deps.beforeLeaving ?? (async () => {});
-    this.#meta = meta;
     this.#clock = clock;
     this.#log = log;
     this.#onReplaced = onReplaced;
@@ -100,6 +101,19 @@ class Registration implements NodeRegistration {
     this.#beatMs = leaseTtlMs / HEARTBEATS_PER_TTL;
     const record = { ...node, incarnation: randomUUID(), startedAt: new Date(clock.wallTime()).toISOString() };
     this.#claim = new NodeClaim(record, leaseTtlMs, { meta, clock, log, note });
+    this.#renewer = new LeaseRenewer(
+      { ttlMs: leaseTtlMs, renewEveryMs: this.#beatMs, renewalTimeoutMs: this.#beatMs },
+      {
+        meta,
+        clock,
+        onRenewed: () => this.#confirmed(),
+        onFailed: (error) => this.#heartbeatFailed(error),
+        onExpired: () => {
+          log.warn('the lease of this node ran out; registering again');
+          this.#reregistering = this.#reregister();
+        },
+      },
+    );
   }
 
   get record(): NodeRecord {
@@ -119,7 +133,6 @@ class Registration implements NodeRegistration {
     for (;;) {
       try {
         await this.#register({ patienceMs: this.#ttlMs + this.#beatMs, signal });
-        this.#scheduleBeat();
         return;
       } catch (error) {
         // Repeating is safe: what an unknown outcome left behind carries our incarnation, and is ours.
@@ -152,7 +165,7 @@ class Registration implements NodeRegistration {
 
   async update(change: Partial<Pick<NodeRecord, 'roles' | 'addresses'>>): Promise<void> {
     assert(this.#state.kind === 'registered', 'only a registered node changes its record');
-    await this.#beat; // one that registers again may have written the record as it was
+    await this.#reregistering; // one that registers again may have written the record as it was
     await this.#claim.rewrite({ ...this.record, ...change }, this.#lease);
   }
 
@@ -166,12 +179,13 @@ class Registration implements NodeRegistration {
     const wasRegistered = this.#state.kind === 'registered';
     this.#state = { kind: 'closed' };
     this.#timer?.cancel();
+    this.#renewer.stop();
     this.#closing.abort();
-    await this.#beat;
+    await this.#reregistering;
     if (!wasRegistered) return;
     const limit = limitedSignal({ afterMs: Math.min(LEAVE_MS_MAX, this.#beatMs), clock: this.#clock });
     try {
-      await this.#meta.revokeLease(this.#lease, { signal: limit.signal });
+      await this.#renewer.revoke({ signal: limit.signal });
     } catch (error) {
       // The lease then ends by itself: the cluster learns a few seconds later.
       this.#log.debug({ why: errorMessage(error) }, 'the registration was not taken back');
@@ -185,47 +199,32 @@ class Registration implements NodeRegistration {
   }
 
   async #register(options: { readonly patienceMs: number; readonly signal: AbortSignal | undefined }): Promise<void> {
-    const { lease, sentMs } = await this.#claim.acquire(options);
+    const { lease, sent } = await this.#claim.acquire(options);
     this.#lease = lease;
-    this.#confirmed(sentMs);
+    this.#renewer.adopt(lease, later(sent, this.#ttlMs));
+    this.#confirmed();
   }
 
-  #confirmed(sentMs: number): void {
+  #confirmed(): void {
     if (this.#state.kind === 'closed') return;
-    this.#state = { kind: 'registered', confirmedMs: sentMs };
+    this.#state = { kind: 'registered', confirmedMs: this.#renewer.heldUntil.nowMs - this.#ttlMs };
+    if (this.#lastFailure !== undefined) this.#log.info('heartbeats are confirmed again');
+    this.#lastFailure = undefined;
   }
 
-  #scheduleBeat(): void {
-    this.#timer = this.#clock.setTimer(this.#beatMs, () => {
-      this.#beat = this.#heartbeat().then(() => {
-        if (this.#state.kind === 'registered') this.#scheduleBeat();
-      });
-    });
-  }
-
-  /** Never rejects: a failure is a state (check) and a log line. */
-  async #heartbeat(): Promise<void> {
+  /** Retries at the heartbeat interval. Never rejects: a failure is a state (check) and a log line. */
+  async #reregister(): Promise<void> {
     const limit = limitedSignal({ afterMs: this.#beatMs, clock: this.#clock, signal: this.#closing.signal });
     try {
-      await this.#keepAlive(limit.signal);
-      if (this.#lastFailure !== undefined) this.#log.info('heartbeats are confirmed again');
-      this.#lastFailure = undefined;
+      await this.#register({ patienceMs: 0, signal: limit.signal });
     } catch (error) {
       this.#heartbeatFailed(error);
+      if (this.#state.kind !== 'registered') return;
+      this.#timer = this.#clock.setTimer(this.#beatMs, () => {
+        this.#reregistering = this.#reregister();
+      });
     } finally {
       limit.end();
-    }
-  }
-
-  async #keepAlive(signal: AbortSignal): Promise<void> {
-    const sentMs = this.#clock.now();
-    try {
-      await this.#meta.keepLeaseAlive(this.#lease, { signal });
-      this.#confirmed(sentMs);
-    } catch (error) {
-      if (!(error instanceof CodedError) || error.code !== 'LEASE_NOT_FOUND') throw error;
-      this.#log.warn('the lease of this node ran out; registering again');
-      await this.#register({ patienceMs: 0, signal });
     }
   }
 
@@ -233,6 +232,7 @@ class Registration implements NodeRegistration {
     if (this.#state.kind === 'closed') return;
     if (error instanceof RuntimeError && error.code === 'NODE_ID_TAKEN') {
       this.#state = { kind: 'replaced', error };
+      this.#renewer.stop();
       this.#onReplaced(error);
       return;
     }

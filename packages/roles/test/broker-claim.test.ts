@@ -13,12 +13,10 @@ import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
 import { type NodeRegistration, type PeerState, registerNode, StartSteps } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
-import { BrokerClaim, type BrokerClaimOptions } from '../src/claim/broker-claim.js';
-import { CLAIM_TTL_MS, ClaimLease } from '../src/claim/claim-lease.js';
+import { BrokerClaim, type BrokerClaimOptions, CLAIM_TTL_MS } from '../src/claim/broker-claim.js';
 import { SharedClaim } from '../src/claim/shared-claim.js';
 import { closeWhenLost, startClaimedBroker } from '../src/start/claimed-broker.js';
 
@@ -338,7 +336,7 @@ describe('a takeover', () => {
     const cluster = new Cluster();
     await (await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) })).claiming;
     await cluster.clock.advanceAndSettle(LONG_MS);
-    expect(await new SharedClaim(cluster.meta).isShared(new AbortController().signal)).toBe(false);
+    expect(await new SharedClaim(cluster.meta, cluster.clock).isShared(new AbortController().signal)).toBe(false);
   });
 
   it('fences all storages and outwaits the old lease before the broker starts, which is then fenced itself', async () => {
@@ -376,20 +374,4 @@ describe('a takeover', () => {
     link.cut();
     expect(sessions.revision).toBe(revision);
   });
-});
-
-it('counts a renewed lease from the request, because the response may be late', async () => {
-  const { clock, meta } = new Cluster();
-  const lease = await ClaimLease.grant({ meta, clock, log: nullLogger }, new AbortController().signal);
-  const keepLeaseAlive = meta.keepLeaseAlive.bind(meta);
-  let expiresMs = 0;
-  meta.keepLeaseAlive = async (id) => {
-    const response = await keepLeaseAlive(id);
-    expiresMs = clock.now() + response.ttlMs;
-    await pause(clock, 1_000);
-    return response;
-  };
-  await clock.advanceAndSettle(1_600);
-  await lease.close();
-  expect(lease.heldUntil.nowMs).toBe(expiresMs);
 });

@@ -8,7 +8,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { BrokerPort } from '@robustmq/mqtt-broker';
 import { Health, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
-import { systemClock as clock } from '@robustmq/stdx/clock';
+import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { BrokerArrival } from '../src/claim/broker-arrival.js';
 import { BrokerClaim, CLAIM_KEY } from '../src/claim/broker-claim.js';
@@ -234,20 +234,24 @@ it.each([
   expect(await servesBesideOthers(node, meta)).toBe(true);
 });
 
-it('a broker that has arrived says so no more, also when it arrives while its lease is renewed', async () => {
+it('a broker that has arrived says so no more, also when it arrives while its expired lease is replaced', async () => {
   const meta = createMemoryMeta({ clock });
   const { config } = loadConfig({ set: ['node_id=1', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
-  const node = { config, clock, log: nullLogger } as unknown as Node; // all that it needs of one
+  const manual = new ManualClock();
+  const node = { config, clock: manual, log: nullLogger } as unknown as Node; // all that it needs of one
   const arrival = new BrokerArrival(node, { meta, address: 'a:1', port: { dial: async () => 'refused' } });
   const { signal } = new AbortController();
   await arrival.wait(() => {}, signal);
   const arriving = () => meta.get('mqtt/broker-arriving/1');
   expect(await arriving()).toBeDefined();
-  const renew = meta.keepLeaseAlive.bind(meta);
-  jest.spyOn(meta, 'keepLeaseAlive').mockImplementation(async (...lease) => {
+  await meta.revokeLease((await arriving())?.lease ?? '');
+  await manual.advanceAndSettle(1_000);
+  const grant = meta.grantLease.bind(meta);
+  const granted = jest.spyOn(meta, 'grantLease').mockImplementation(async (...lease) => {
     await arrival.end(signal);
-    return await renew(...lease);
+    return await grant(...lease);
   });
   await arrival.keep(signal);
+  expect(granted).toHaveBeenCalledTimes(1);
   expect(await arriving()).toBeUndefined();
 });

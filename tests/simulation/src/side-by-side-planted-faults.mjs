@@ -210,8 +210,8 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${CLUSTER}/broker-membership.ts`,
     changes: [
       [
-        'const heldUntil = later(sent, ttlMs);',
-        'const heldUntil = { nowMs: sent.wallMs + ttlMs, wallMs: Number.POSITIVE_INFINITY };',
+        'return this.#renewer.heldUntil;',
+        'return { nowMs: this.#renewer.heldUntil.wallMs, wallMs: Number.POSITIVE_INFINITY };',
       ],
       [
         'else if (type === FrameType.removed) this.#joined.removed();',

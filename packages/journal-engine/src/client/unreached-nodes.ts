@@ -6,7 +6,7 @@
 //   - Who reaches half of the nodes or fewer says nothing: it is cut off itself.
 //   - What was reported is taken back when the node answers, and ends with its lease when this client is gone.
 
-import type { LeaseId, MetaClient } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -65,7 +65,7 @@ export class UnreachedNodes {
     const sinceMs = clock.now();
     const answered = new AbortController();
     const over = AbortSignal.any([answered.signal, this.#closed.signal]);
-    let lease: LeaseId | undefined;
+    const lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: PAUSE_MS }, { meta, clock });
     let unanswered = 0;
     while (!over.aborted) {
       void ask(node, ANSWER_MS).then((answer) => {
@@ -73,25 +73,22 @@ export class UnreachedNodes {
         else answered.abort();
       });
       await pause(clock, PAUSE_MS, over);
-      if (!over.aborted && unanswered >= QUESTIONS_MIN && clock.now() - sinceMs >= SILENT_MS)
-        lease = await this.#report(node, lease).catch(() => undefined); // the metadata is away: later
+      const isSilent = !over.aborted && unanswered >= QUESTIONS_MIN && clock.now() - sinceMs >= SILENT_MS;
+      if (isSilent && lease.id === undefined)
+        await this.#report(node, lease).catch(() => void lease.revoke().catch(() => {})); // retried in the next round
     }
-    if (lease === undefined) return;
-    await meta.revokeLease(lease).catch(() => {}); // it runs out by itself
-    if (!this.#closed.signal.aborted) logger.info({ otherNode: node }, 'this node reaches a journal node again');
+    const wasReported = lease.id !== undefined;
+    await lease.revoke().catch(() => {}); // it expires by itself
+    if (wasReported && !this.#closed.signal.aborted)
+      logger.info({ otherNode: node }, 'this node reaches a journal node again');
   }
 
-  async #report(node: number, known: LeaseId | undefined): Promise<LeaseId | undefined> {
+  async #report(node: number, renewer: LeaseRenewer): Promise<void> {
     const { meta, client, nodeId, logger } = this.#deps;
-    if (known !== undefined) {
-      await meta.keepLeaseAlive(known);
-      return known;
-    }
-    if (!(await this.#reachesMostWithout(node))) return undefined;
-    const { id: lease } = await meta.grantLease(LEASE_MS);
+    if (!(await this.#reachesMostWithout(node))) return;
+    const lease = await renewer.acquire();
     await meta.put(JOURNAL_KEYS.unreachedBy(node, client), Buffer.from(`${nodeId ?? ''}`), { lease });
     logger.warn({ otherNode: node }, 'this node does not reach a journal node: others are to write its shards');
-    return lease;
   }
 
   /** The silent node is not asked once more. */

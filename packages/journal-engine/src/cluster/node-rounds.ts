@@ -7,11 +7,11 @@
 //   - At most one node audits: the key with its lease says who. Two that both believe it only do work twice, for every
 //     change they make is a transaction.
 
-import type { LeaseId, MetaClient, WatchEvent } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { type CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -68,9 +68,8 @@ const AS_KNOWN_HERE = { consistency: 'serializable' } as const;
 export class NodeRounds {
   readonly #options: NodeRoundsOptions;
   readonly #deps: NodeRoundsDeps;
-  #lease: LeaseId | undefined;
+  readonly #lease: LeaseRenewer;
   #renewal: 'works' | 'fails' = 'works';
-  #renewTimer: Timer | undefined;
   /** The call that tells the others of this node. One at a time, because each may grant a lease. */
   #telling: Promise<void> | undefined;
   /** The record of this node that the others have as long as the lease lasts. */
@@ -93,6 +92,21 @@ export class NodeRounds {
     this.#options = options;
     this.#deps = deps;
     this.#fullNodes = new FullNodes(options.nodeId, deps.logger);
+    this.#lease = new LeaseRenewer(
+      { ttlMs: options.livenessMs, renewEveryMs: options.livenessMs / BEATS_PER_LIFE },
+      {
+        meta: deps.meta,
+        clock: deps.clock,
+        onRenewed: () => {
+          this.#renewal = 'works';
+        },
+        onFailed: (error) => {
+          this.#renewal = 'fails';
+          this.#roundFailed(error);
+        },
+        onExpired: () => void this.#rejoin(),
+      },
+    );
     const comesOrGoes = (event: WatchEvent) =>
       event.type === 'delete' || event.kv.createRevision === event.kv.modRevision;
     this.#watches = [JOURNAL_KEYS.live, JOURNAL_KEYS.unreached, JOURNAL_KEYS.takeOvers(options.nodeId)].map(
@@ -120,7 +134,6 @@ export class NodeRounds {
   async start(): Promise<void> {
     assert(this.#rounds === 0, 'the rounds of a node begin once');
     for (const watch of this.#watches) watch.start();
-    this.#renewLater();
     this.#begin();
     await this.#round;
   }
@@ -130,7 +143,7 @@ export class NodeRounds {
     this.#ended.abort();
     this.#audits = false;
     this.#timer?.cancel();
-    this.#renewTimer?.cancel();
+    this.#lease.stop();
     for (const watch of this.#watches) watch.stop();
     await waitAtMost(this.#deps.clock, STOP_MS_MAX, this.#leave());
   }
@@ -138,9 +151,7 @@ export class NodeRounds {
   async #leave(): Promise<void> {
     await this.#round;
     await this.#telling?.catch(() => {}); // a renewal may have begun it, and it may have got a lease
-    const lease = this.#lease;
-    this.#lease = undefined;
-    if (lease !== undefined) await this.#deps.meta.revokeLease(lease).catch(() => {}); // it runs out by itself
+    await this.#lease.revoke().catch(() => {}); // it expires by itself
   }
 
   /** A round now; the next one follows at its time, or at once when something came up meanwhile. */
@@ -165,7 +176,7 @@ export class NodeRounds {
   async #runRound(): Promise<void> {
     this.#rounds++;
     try {
-      if (this.#lease === undefined) await this.#tell();
+      if (this.#lease.id === undefined) await this.#tell();
       // Both calls end before the next round begins.
       for (const done of await Promise.allSettled([this.#tell(), this.#look()]))
         if (done.status === 'rejected') throw done.reason;
@@ -234,33 +245,12 @@ export class NodeRounds {
     this.#beside('repair', () => this.#deps.auditor.repair());
   }
 
-  /** Renews the lease by a timer of its own: it waits neither for an answer nor for the writes of a round. */
-  #renewLater(): void {
-    if (this.#stopped) return;
-    this.#renewTimer = this.#deps.clock.setTimer(this.#options.livenessMs / BEATS_PER_LIFE, () => {
-      this.#renewLater();
-      if (this.#lease !== undefined) void this.#renew(this.#lease);
-    });
-  }
-
-  /** Never rejects. */
-  async #renew(lease: LeaseId): Promise<void> {
-    try {
-      await this.#deps.meta.keepLeaseAlive(lease);
-      this.#renewal = 'works';
-    } catch (error) {
-      const isLost = (error as Partial<CodedError>).code === 'LEASE_NOT_FOUND'; // whatever the client threw
-      if (!isLost) {
-        this.#renewal = 'fails';
-        this.#roundFailed(error);
-      } else if (this.#lease === lease && !this.#stopped) {
-        this.#lease = undefined;
-        this.#told = undefined;
-        this.#beside('look for shards that others took over', () => this.#leaveOvertaken());
-        await this.#telling?.catch(() => {}); // what is under way belongs to the lease that is lost
-        await this.#tell().catch((failed: unknown) => this.#roundFailed(failed));
-      }
-    }
+  /** Registers again after the lease has expired. Never rejects. */
+  async #rejoin(): Promise<void> {
+    this.#told = undefined;
+    this.#beside('look for shards that others took over', () => this.#leaveOvertaken());
+    await this.#telling?.catch(() => {}); // a write in flight belongs to the expired lease
+    await this.#tell().catch((error: unknown) => this.#roundFailed(error));
   }
 
   /**
@@ -283,11 +273,10 @@ export class NodeRounds {
 
   async #tellNews(): Promise<void> {
     const { meta } = this.#deps;
-    const { livenessMs, nodeId } = this.#options;
+    const { nodeId } = this.#options;
     if (this.#stopped) return;
-    this.#lease ??= (await meta.grantLease(livenessMs)).id;
+    const lease = this.#lease.id ?? (await this.#lease.acquire());
     if (this.#stopped) return;
-    const lease = this.#lease;
     const key = JOURNAL_KEYS.liveNode(nodeId);
     const self = this.#deps.self();
     const news = self === undefined ? 'nothing' : inSteps(self);
@@ -295,7 +284,7 @@ export class NodeRounds {
     this.#told = undefined; // until it is certain
     if (self) await meta.put(key, encodeRecord(self), { lease });
     else await meta.delete({ key });
-    if (this.#lease === lease) this.#told = news; // else the key went with its lease
+    if (this.#lease.id === lease) this.#told = news; // else the key went with its lease
   }
 
   async #lookForTakeOvers(): Promise<void> {
@@ -319,7 +308,7 @@ export class NodeRounds {
     const { meta } = this.#deps;
     const key = JOURNAL_KEYS.auditor;
     const mine = String(this.#options.nodeId);
-    const lease = this.#lease; // it may run out meanwhile, and a key without a lease would stay for ever
+    const lease = this.#lease.id; // it may run out meanwhile, and a key without a lease would stay for ever
     if (lease === undefined) return false;
     const found = await meta.get(key, AS_KNOWN_HERE);
     if (found) return found.value.toString() === mine && found.lease === lease;

@@ -7,6 +7,7 @@ export { type ConnectMetaDeps, connectMeta } from './connect-meta.js';
 export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMITS } from './connect-options.js';
 export { CHANNEL_OPTIONS } from './endpoints.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
+export { LeaseRenewer } from './lease-renewer.js';
 export type { KnownMembers } from './member-watch.js';
 export {
   type CallOptions,

@@ -12,13 +12,14 @@ import {
   type Fence,
   FencedMetaClient,
   type LeaseId,
+  LeaseRenewer,
   type MetaClient,
   MetaError,
   raiseFence,
   unchanged,
 } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { isOver, later, type Moment, momentOf } from '@robustmq/stdx/moment';
@@ -93,10 +94,7 @@ export class BrokerMembership {
   /** By epoch, since when a broker has to leave that others do not hear. */
   readonly #silentSinceMs = new Map<number, number>();
   readonly #lease: LeaseId;
-  /** Until this time no other broker can have taken this one for dead for want of its lease. */
-  heldUntil: Moment;
-  /** When the oldest renewal without an answer was sent; infinite when all renewals have an answer. */
-  #unansweredSinceMs = Number.POSITIVE_INFINITY;
+  readonly #renewer: LeaseRenewer;
   #state: BrokerState = 'joining';
   #unheard: ReadonlyMap<number, Unheard> = new Map();
   /** The entry on the list as it was written last. */
@@ -104,7 +102,6 @@ export class BrokerMembership {
   #writing: Promise<void> = Promise.resolve();
   /** Waits for the one that is under way. */
   #nextWrite: Promise<void> | undefined;
-  #timer: Timer | undefined;
   #closed: 'no' | 'yes' = 'no';
   readonly #leaving = new AbortController();
 
@@ -115,7 +112,18 @@ export class BrokerMembership {
     this.#newest = drawn.epoch;
     this.#fence = { key: fenceOf(place.node), epoch: drawn.epoch };
     this.#lease = drawn.lease;
-    this.heldUntil = drawn.heldUntil;
+    const onFailed = (error: unknown) => {
+      deps.logger.debug({ error: errorMessage(error) }, 'the place on the list of brokers was not renewed');
+      this.#onFailed(error);
+    };
+    const onRenewed = () => {
+      if (this.#written !== this.#text()) this.#write().catch(onFailed);
+    };
+    this.#renewer = new LeaseRenewer(
+      { ttlMs: LEASE_MS, renewEveryMs: RENEW_MS },
+      { meta: deps.meta, clock: deps.clock, onRenewed, onFailed, onExpired: onFailed },
+    );
+    this.#renewer.adopt(drawn.lease, drawn.heldUntil);
   }
 
   /**
@@ -137,6 +145,11 @@ export class BrokerMembership {
       throw error;
     }
     return membership;
+  }
+
+  /** Until this time no other broker can have taken this one for dead for want of its lease. */
+  get heldUntil(): Moment {
+    return this.#renewer.heldUntil;
   }
 
   /** The other brokers on the list. */
@@ -188,12 +201,12 @@ export class BrokerMembership {
    */
   get isMetaSilent(): boolean {
     const { meta, sessions, clock } = this.#deps;
-    return sessions === meta && clock.now() - this.#unansweredSinceMs >= RENEW_MS;
+    return sessions === meta && clock.now() - this.#renewer.unansweredSinceMs >= RENEW_MS;
   }
 
   /** A renewal is sent now, where none is under way. */
   askMeta(): void {
-    if (this.#closed === 'no' && this.#unansweredSinceMs === Number.POSITIVE_INFINITY) void this.#renew();
+    this.#renewer.renewNow();
   }
 
   /** Tells the others that they may count on this broker. Errors: MetaError. */
@@ -247,12 +260,11 @@ export class BrokerMembership {
   /** Takes this broker off the list, because it stops in order. */
   async leave(): Promise<void> {
     this.#closed = 'yes';
-    this.#timer?.cancel();
+    this.#renewer.stop();
     for (const watch of this.#watches) watch.close();
-    const { meta, clock } = this.#deps;
-    const timer = clock.setTimer(LEAVE_MS_MAX, () => this.#leaving.abort());
+    const timer = this.#deps.clock.setTimer(LEAVE_MS_MAX, () => this.#leaving.abort());
     await this.#writing;
-    await meta.revokeLease(this.#lease, { signal: this.#leaving.signal }).catch(() => {}); // it runs out by itself
+    await this.#renewer.revoke({ signal: this.#leaving.signal }).catch(() => {}); // it runs out by itself
     timer.cancel();
   }
 
@@ -262,7 +274,6 @@ export class BrokerMembership {
 
   async #begin(): Promise<void> {
     const { sessions, storages } = this.#deps;
-    this.#renewLater();
     await raiseFence(sessions, this.#fence);
     for (const storage of storages)
       await storage.claim({ writer: writerOf(this.#place.node), epoch: this.epoch }, (refusal) => this.#lost(refusal));
@@ -419,38 +430,9 @@ export class BrokerMembership {
   #lost(error: unknown): void {
     if (this.#closed === 'yes') return;
     this.#closed = 'yes';
-    this.#timer?.cancel();
+    this.#renewer.stop();
     for (const watch of this.#watches) watch.close();
     this.#deps.onLost(error);
-  }
-
-  /**
-   * Sends the next renewal without waiting for the answer to this one: it renews the lease also where that answer is
-   * late or lost.
-   */
-  #renewLater(): void {
-    if (this.#closed === 'yes') return;
-    this.#timer = this.#deps.clock.setTimer(RENEW_MS, () => {
-      this.#renewLater();
-      void this.#renew();
-    });
-  }
-
-  /** Never rejects. What was not renewed is seen by who looks at heldUntil. */
-  async #renew(): Promise<void> {
-    const { meta, clock, logger } = this.#deps;
-    const sent = momentOf(clock);
-    this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, sent.nowMs);
-    try {
-      const { ttlMs } = await meta.keepLeaseAlive(this.#lease);
-      this.#unansweredSinceMs = Number.POSITIVE_INFINITY;
-      const heldUntil = later(sent, ttlMs);
-      if (heldUntil.nowMs >= this.heldUntil.nowMs) this.heldUntil = heldUntil; // answers may overtake each other
-      if (this.#text() !== this.#written) await this.#write();
-    } catch (error) {
-      logger.debug({ error: errorMessage(error) }, 'the place on the list of brokers was not renewed');
-      this.#onFailed(error);
-    }
   }
 }
 

@@ -9,7 +9,7 @@
 
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
-import { type LeaseId, type MetaClient, MetaError } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import type { BrokerPort } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isUnknownName } from '@robustmq/mqtt-broker/cluster';
 import { type Config, formatAddress, listNodes } from '@robustmq/node-runtime';
@@ -20,6 +20,7 @@ import type { ClaimingNode } from './claiming-node.js';
 
 const ARRIVING = 'mqtt/broker-arriving/';
 const LEASE_MS = 10_000;
+const RENEW_MS = 1_000;
 const AGAIN_MS = 500;
 
 interface Arriving {
@@ -57,12 +58,14 @@ export interface ArrivalDeps {
 export class BrokerArrival {
   readonly #node: ClaimingNode;
   readonly #deps: ArrivalDeps;
-  #lease: LeaseId | undefined;
-  #said: Said = { state: 'arriving', misses: [] };
+  readonly #lease: LeaseRenewer;
+  /** Undefined before the key is written, and after end(). */
+  #said: Said | undefined;
 
   constructor(node: ClaimingNode, deps: ArrivalDeps) {
     this.#node = node;
     this.#deps = deps;
+    this.#lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: RENEW_MS }, { meta: deps.meta, clock: node.clock });
   }
 
   /** Resolves when nothing stands in the way, or the signal aborts. Errors: MetaError. */
@@ -85,27 +88,17 @@ export class BrokerArrival {
   }
 
   /**
-   * Keeps the key of this broker's arrival. To be called again and again until the listeners are open. Errors:
+   * Writes the key again if its lease has expired. To be called periodically until the listeners are open. Errors:
    * MetaError.
    */
   async keep(signal: AbortSignal): Promise<void> {
-    const lease = this.#lease;
-    if (lease === undefined) return;
-    try {
-      await this.#deps.meta.keepLeaseAlive(lease, { signal });
-    } catch (error) {
-      if (!isLeaseGone(error)) throw error;
-      if (this.#lease !== lease) return; // it has arrived meanwhile
-      this.#lease = undefined;
-      await this.#write(this.#said, signal); // the key went with it
-    }
+    if (this.#said !== undefined && this.#lease.id === undefined) await this.#write(this.#said, signal);
   }
 
   /** Removes the key when the broker has arrived, or does not come. Errors: MetaError; the key then runs out. */
   async end(signal: AbortSignal): Promise<void> {
-    const lease = this.#lease;
-    this.#lease = undefined;
-    if (lease !== undefined) await this.#deps.meta.revokeLease(lease, { signal });
+    this.#said = undefined;
+    await this.#lease.revoke({ signal });
   }
 
   /** Returns the revision of the key. */
@@ -116,12 +109,12 @@ export class BrokerArrival {
     const written: Arriving = { ...said, address, machine: hostname(), listeners: portsOf(config) };
     const value = Buffer.from(JSON.stringify(written));
     while (!signal.aborted) {
-      this.#lease ??= (await meta.grantLease(LEASE_MS, { signal })).id;
+      const lease = await this.#lease.acquire({ signal });
+      if (this.#said === undefined) return await this.end(signal).then(() => 0); // it has arrived meanwhile
       try {
-        return (await meta.put(ARRIVING + config.node_id, value, { lease: this.#lease, signal })).revision;
+        return (await meta.put(ARRIVING + config.node_id, value, { lease, signal })).revision;
       } catch (error) {
-        if (!isLeaseGone(error)) throw error;
-        this.#lease = undefined; // it ran out while the metadata or this process stood still
+        if (!this.#lease.noteExpiry(lease, error)) throw error;
       }
     }
     throw signal.reason;
@@ -207,8 +200,6 @@ export class BrokerArrival {
 
 /** Earlier versions say it only of one that takes clients. */
 const runsBroker = ({ runs, state }: BrokerSummary) => runs || state === 'serves';
-
-const isLeaseGone = (error: unknown) => error instanceof MetaError && error.code === 'LEASE_NOT_FOUND';
 
 /** The nodes that stand by because they do not reach the port for brokers of this one. Errors: MetaError. */
 export async function whoMisses(node: number, meta: MetaClient, signal: AbortSignal): Promise<readonly number[]> {

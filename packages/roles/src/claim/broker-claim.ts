@@ -12,6 +12,7 @@ import {
   FencedMetaClient,
   type KeyValue,
   type LeaseId,
+  LeaseRenewer,
   type MetaClient,
   MetaError,
   type MetaErrorCode,
@@ -27,7 +28,6 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LONG_AGO, type Moment } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
-import { CLAIM_TTL_MS, ClaimLease } from './claim-lease.js';
 import { type AskPeer, type HolderAddress, HolderWatch } from './holder-watch.js';
 import { describeRollback } from './rollback-cause.js';
 import { EXPECTED_NODES, forgetNode } from './silent-nodes.js';
@@ -43,6 +43,9 @@ const KEYS = {
 
 /** The key of the claim. Brokers that serve together hold it for all of them (shared-claim.ts). */
 export const CLAIM_KEY = KEYS.claim;
+
+/** The shortest TTL that the metadata grants. A broker that is only busy outlasts it (holder-watch.ts). */
+export const CLAIM_TTL_MS = 2_000;
 
 /** How soon a claim that could not be looked at or taken is tried again, in milliseconds. */
 const AGAIN_MS = 250;
@@ -104,7 +107,7 @@ export class BrokerClaim implements AsyncDisposable {
   readonly #deps: BrokerClaimDeps;
   readonly #mine: Holder;
   readonly #fence: Fence;
-  readonly #lease: ClaimLease;
+  readonly #lease: LeaseRenewer;
   readonly #lost = new AbortController();
   readonly #closing = new AbortController();
   readonly #aloneFromMs: number;
@@ -117,7 +120,7 @@ export class BrokerClaim implements AsyncDisposable {
     this.#mine = mine;
     this.#fence = { key: KEYS.epoch, epoch: taken.epoch };
     this.#lease = taken.lease;
-    this.#keyLease = taken.lease.id;
+    this.#keyLease = taken.keyLease;
     this.#aloneFromMs = taken.aloneFromMs;
   }
 
@@ -224,14 +227,14 @@ export class BrokerClaim implements AsyncDisposable {
     this.#closing.abort();
     await this.#keeping;
     await this.behindFence(this.#deps.meta).put(KEYS.claim, HELD_FOR_ALL, { lease });
-    await this.#lease.close();
+    this.#lease.stop();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
     await this.#keeping;
     if (!this.#lost.signal.aborted) await this.#leave();
-    await this.#lease.close();
+    this.#lease.stop();
   }
 
   /** Gives the claim back, so that others need not wait until the lease has run out. */
@@ -269,7 +272,7 @@ export class BrokerClaim implements AsyncDisposable {
     const { meta } = this.#deps;
     const { kvs, revision } = await meta.range({ key: KEYS.claim }, { signal });
     const [held] = kvs;
-    const lease = this.#lease.id;
+    const lease = await this.#lease.acquire({ signal });
     if (held?.lease !== lease) {
       const when = [unchanged(KEYS.claim, held)];
       const then = [{ put: { key: KEYS.claim, value: encode(this.#mine), lease } }];
@@ -303,7 +306,8 @@ interface TakenClaim {
   readonly kind: 'taken';
   readonly holder: Holder;
   readonly epoch: number;
-  readonly lease: ClaimLease;
+  readonly lease: LeaseRenewer;
+  readonly keyLease: LeaseId;
   /** When clients may be served, by the clock of this process. */
   readonly aloneFromMs: number;
 }
@@ -348,15 +352,16 @@ async function tryToTake(
       why: `the messages of this cluster lie on the disk of ${owner}, which is not started (to give them up, remove ${KEYS.disk} from the metadata)`,
     };
   }
-  const lease = await ClaimLease.grant(deps, signal);
+  const lease = new LeaseRenewer({ ttlMs: CLAIM_TTL_MS, renewEveryMs: CLAIM_TTL_MS / 4 }, { meta, clock });
   try {
+    const keyLease = await lease.acquire({ signal });
     // No less than the clock: storage of others may remember epochs of metadata that was lost.
     const epoch = Math.max(Number(last?.value.toString() ?? 0) + 1, Math.floor(clock.wallTime()));
     const { succeeded } = await meta.transact(
       {
         when: [held, last, kept].map((found, i) => unchanged(at(keys, i), found)),
         then: [
-          { put: { key: KEYS.claim, value: encode(mine), lease: lease.id } },
+          { put: { key: KEYS.claim, value: encode(mine), lease: keyLease } },
           { put: { key: KEYS.epoch, value: Buffer.from(String(epoch)) } },
           disk === 'own' ? { put: { key: KEYS.disk, value: encode(mine) } } : { delete: { key: KEYS.disk } },
         ],
@@ -370,14 +375,15 @@ async function tryToTake(
         holder: mine,
         epoch,
         lease,
+        keyLease,
         aloneFromMs: dead === undefined ? 0 : clock.now() + CLAIM_TTL_MS,
       };
     }
   } catch (error) {
-    await lease.close();
+    lease.stop();
     throw error;
   }
-  await lease.close();
+  lease.stop();
   return { kind: 'stand-by', why: 'another node becomes the broker at this moment' };
 }
 

@@ -1,8 +1,9 @@
 // The claim of brokers that serve together. While one of them lives it is held for all, so that a broker that is to
 // serve alone (by its settings, or because its version knows nothing else) stands by.
 
-import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
+import type { Clock } from '@robustmq/stdx/clock';
 import { type BrokerClaim, CLAIM_KEY, HELD_FOR_ALL } from './broker-claim.js';
 
 /** The lease of the claim. The brokers that share it look a second apart, and each may renew it. */
@@ -10,8 +11,10 @@ const LEASE_MS = 4_000;
 
 export class SharedClaim {
   readonly #meta: MetaClient;
+  readonly #lease: LeaseRenewer;
 
-  constructor(meta: MetaClient) {
+  constructor(meta: MetaClient, clock: Clock) {
+    this.#lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: LEASE_MS / 4 }, { meta, clock });
     this.#meta = meta;
   }
 
@@ -44,12 +47,13 @@ export class SharedClaim {
     // A read of this node's own state may be old: then the next look sees the change.
     const held = await this.#meta.get(CLAIM_KEY, { signal, consistency: 'serializable' });
     if (held === undefined) await this.#put(signal);
-    else if (held.lease !== undefined && held.value.equals(HELD_FOR_ALL))
-      await this.#meta.keepLeaseAlive(held.lease, { signal }).catch(unlessGone);
+    else if (held.lease !== undefined && held.value.equals(HELD_FOR_ALL)) this.#lease.adopt(held.lease);
+    else this.#lease.stop();
   }
 
   /** Leaves the claim when this broker ends; the last broker gives it back. Errors: MetaError. */
   async leave(signal: AbortSignal): Promise<void> {
+    this.#lease.stop();
     const { kvs: others } = await this.#meta.range({ prefix: BROKER_KEYS.brokers }, { signal, limit: 1 });
     if (others.length > 0) return;
     const held = await this.#meta.get(CLAIM_KEY, { signal });

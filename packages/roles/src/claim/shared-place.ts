@@ -48,7 +48,7 @@ export class SharedPlace implements AsyncDisposable {
     this.#node = node;
     this.#meta = meta;
     this.#port = port;
-    this.#shared = new SharedClaim(meta);
+    this.#shared = new SharedClaim(meta, node.clock);
     this.#arrival = new BrokerArrival(node, { meta, port, address });
     this.place = {
       clusterName: config.cluster_name,
@@ -101,8 +101,7 @@ export class SharedPlace implements AsyncDisposable {
     await this.#keeping;
     await this.#claim?.[Symbol.asyncDispose]();
     await this.#tell(async (signal) => {
-      await this.#arrival.end(signal);
-      await this.#shared.leave(signal);
+      await Promise.all([this.#arrival.end(signal), this.#shared.leave(signal)]);
     });
     await this.#port[Symbol.asyncDispose]();
   }
