@@ -3,8 +3,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { homedir } from 'node:os';
+import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -71,12 +72,17 @@ export class ServerProcess {
     const settings = { 'log.format': 'json', ...anyPorts, ...several.set, ...options.set };
     const args = ['start', ...Object.entries(settings).flatMap(([key, value]) => ['--set', `${key}=${value}`])];
     if (options.dataPath !== undefined) args.push('--data-path', options.dataPath);
+    // The default data directory is relative to the working directory, so concurrent servers must not share one.
+    const cwd = options.cwd ?? mkdtempSync(join(tmpdir(), 'robustmq-cwd-'));
     this.#child = spawn(launcher, [...args, ...(options.args ?? [])], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      cwd: options.cwd ?? repositoryRoot,
+      cwd,
       env: { PATH: process.env['PATH'] ?? '', HOME: process.env['HOME'] ?? '', ...several.env, ...options.env },
     });
-    this.exited = once(this.#child, 'close').then(([code, signal]) => ({ code, signal }));
+    this.exited = once(this.#child, 'close').then(([code, signal]) => {
+      if (cwd !== options.cwd) rmSync(cwd, { recursive: true, force: true });
+      return { code, signal };
+    });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       if (stream) createInterface({ input: stream }).on('line', (line) => this.#read(line));
     }
