@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// pnpm simulate [--journal | --brokers | --many-brokers | --bridges] --seeds N [--from SEED] [--seconds S] [--jobs J]
-// [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER] [--story]
+// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges] --seeds N [--from SEED]
+// [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER] [--story]
 //
 // Runs the simulation of the metadata service, of the journal, of brokers or of a bridge, for a row of seeds, in J
 // processes.
@@ -20,6 +20,7 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '20' },
     from: { type: 'string', default: '1' },
     journal: { type: 'boolean', default: false },
+    'one-broker': { type: 'boolean', default: false },
     brokers: { type: 'boolean', default: false },
     'many-brokers': { type: 'boolean', default: false },
     bridges: { type: 'boolean', default: false },
@@ -33,9 +34,10 @@ const { values } = parseArgs({
   },
 });
 
-const simulation = ['journal', 'brokers', 'many-brokers', 'bridges'].find((name) => values[name]) ?? 'meta';
+const simulation =
+  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges'].find((name) => values[name]) ?? 'meta';
 /** Of chaos per seed: the journal's faults are small, and more seeds find more than longer ones. */
-values.seconds ??= { meta: '60', journal: '5', brokers: '30', 'many-brokers': '30', bridges: '1' }[simulation];
+values.seconds ??= { meta: '60', journal: '5', bridges: '1' }[simulation] ?? '30';
 
 const [seeds, from, seconds, jobs] = ['seeds', 'from', 'seconds', 'jobs'].map((name) => {
   const value = Number(values[name]);

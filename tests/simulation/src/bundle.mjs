@@ -8,6 +8,7 @@ import { build } from 'esbuild';
 import { BRIDGE_PLANTED_FAULTS } from './bridge-planted-faults.mjs';
 import { BROKER_PLANTED_FAULTS } from './broker-planted-faults.mjs';
 import { JOURNAL_PLANTED_FAULTS } from './journal-planted-faults.mjs';
+import { ONE_BROKER_PLANTED_FAULTS } from './one-broker-planted-faults.mjs';
 import { PLANTED_FAULTS } from './planted-faults.mjs';
 import { SIDE_BY_SIDE_PLANTED_FAULTS } from './side-by-side-planted-faults.mjs';
 
@@ -21,6 +22,7 @@ const SIMULATIONS = {
   meta: { program: 'run-seeds.ts', faults: PLANTED_FAULTS },
   journal: { program: 'run-journal-seeds.ts', faults: JOURNAL_PLANTED_FAULTS },
   brokers: { program: 'run-broker-seeds.ts', faults: BROKER_PLANTED_FAULTS },
+  'one-broker': { program: 'run-one-broker-seeds.ts', faults: ONE_BROKER_PLANTED_FAULTS },
   bridges: { program: 'run-bridge-seeds.ts', faults: BRIDGE_PLANTED_FAULTS },
   'many-brokers': { program: 'run-side-by-side-seeds.ts', faults: SIDE_BY_SIDE_PLANTED_FAULTS },
 };

@@ -3,5 +3,5 @@
 import { simulateBrokers } from './brokers/broker-simulation.js';
 import { runSeeds } from './run-row.js';
 
-await runSeeds(simulateBrokers);
+await runSeeds((options) => simulateBrokers({ ...options, serving: 'one at a time' }));
 process.exit(); // brokers that were killed have left timers, which nobody ends

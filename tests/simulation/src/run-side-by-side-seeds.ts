@@ -2,8 +2,7 @@
 // without a planted fault.
 
 import { simulateBrokers } from './brokers/broker-simulation.js';
-import { sideBySide } from './brokers/side-by-side.js';
 import { runSeeds } from './run-row.js';
 
-await runSeeds((options) => simulateBrokers({ ...options, program: sideBySide }));
+await runSeeds((options) => simulateBrokers({ ...options, serving: 'together' }));
 process.exit(); // brokers that were killed have left timers, which nobody ends

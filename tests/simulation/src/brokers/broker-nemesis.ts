@@ -3,10 +3,11 @@
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
+import type { Serving } from './broker-program.js';
 import type { SharedMeta } from './far-meta.js';
 import type { SharedStorage } from './far-storage.js';
 import { META, type SimNetwork, SLOWNESS_MS, STORAGE } from './sim-network.js';
-import type { SimNode } from './sim-node.js';
+import { RESTART_MS, type SimNode } from './sim-node.js';
 import { CLIENTS } from './sim-socket.js';
 
 export const BROKER_FAULTS = [
@@ -39,8 +40,8 @@ export interface BrokerNemesisDeps {
   readonly say: (who: string, text: string) => void;
   /** Mean of the time between two faults, in milliseconds. */
   readonly meanMs: number;
-  /** Brokers that serve together are stopped in order as well, and two of them parted from each other. */
-  readonly serving: 'one at a time' | 'together';
+  /** Brokers that serve together or alone are also shut down gracefully; the former are also partitioned in pairs. */
+  readonly serving: Serving;
   /** `stay away`: a machine that is gone comes back when the others have taken over from it. */
   readonly machines: 'come back soon' | 'stay away';
 }
@@ -60,6 +61,10 @@ const HEARD_AGAIN_MS = 1_000;
 /** Mean of the time until a machine is gone, and for how long it is at least: the others take over after 10 s. */
 const LOST_MS = 5_000;
 const LOST_MS_MIN = 12_000;
+/** Mean of the time between two restarts of a broker that is alone. */
+const RESTARTED_MS = [1_500, 4_000, 10_000];
+/** What can happen to a process whose storage and metadata are its own. */
+const OF_EMBEDDED: readonly BrokerFault[] = ['kill', 'power loss', 'pause', 'long pause', 'no clients', 'no room'];
 /** While they last brokers may not hear each other. */
 const PARTING: readonly BrokerFault[] = ['pause', 'long pause', 'only clients', 'isolation', 'one-way cut'];
 
@@ -76,7 +81,7 @@ export class BrokerNemesis {
 
   constructor(deps: BrokerNemesisDeps) {
     this.#deps = deps;
-    this.#chosen = BROKER_FAULTS.filter(() => deps.prng.chance(0.35));
+    this.#chosen = (deps.serving === 'embedded' ? OF_EMBEDDED : BROKER_FAULTS).filter(() => deps.prng.chance(0.35));
     deps.network.cut((from, to) => {
       for (const cut of this.#cuts) if (cut(from, to)) return true;
       return false;
@@ -108,6 +113,10 @@ export class BrokerNemesis {
       if (pairs.chance(0.3)) this.#partNext(pairs);
       if (disks.chance(0.3)) this.#hangNext(disks);
     }
+    if (serving === 'alone' || serving === 'embedded') {
+      const restarts = prng.fork('restarts');
+      this.#restartNext(restarts, restarts.pick(RESTARTED_MS));
+    }
     if (this.#chosen.length === 0) return;
     const next = () => {
       if (this.#state === 'healed') return;
@@ -118,17 +127,41 @@ export class BrokerNemesis {
   }
 
   #stopNext(prng: Prng): void {
-    const { world, nodes, say } = this.#deps;
+    const { world, nodes } = this.#deps;
     world.schedule(-Math.log(1 - prng.next()) * STOPPED_MS, {
       source: 'script',
       fire: () => {
         if (this.#state === 'healed') return;
-        const node = prng.pick(nodes);
-        this.counts.set('stop', (this.counts.get('stop') ?? 0) + 1);
-        say('nemesis', `stop, machine ${node.host.id}`);
-        node.stop();
-        this.#calmSinceMs = Math.max(this.#calmSinceMs, world.nowMs + STOPPED_MS + AFTER_MS);
+        this.#stop(prng.pick(nodes));
         this.#stopNext(prng);
+      },
+    });
+  }
+
+  #stop(node: SimNode): void {
+    const { world, say } = this.#deps;
+    this.counts.set('stop', (this.counts.get('stop') ?? 0) + 1);
+    say('nemesis', `stop, machine ${node.host.id}`);
+    node.stop();
+    this.#calmSinceMs = Math.max(this.#calmSinceMs, world.nowMs + STOPPED_MS + AFTER_MS);
+  }
+
+  /** A graceful shutdown or a kill. Some follow the last one so closely that they interrupt a shutdown or a start. */
+  #restartNext(prng: Prng, meanMs: number): void {
+    const { world, nodes } = this.#deps;
+    const afterMs = prng.chance(0.25) ? prng.pick([0, 500]) + prng.next() * 50 : -Math.log(1 - prng.next()) * meanMs;
+    world.schedule(afterMs, {
+      source: 'script',
+      fire: () => {
+        if (this.#state === 'healed') return;
+        const node = prng.pick(nodes);
+        if (prng.chance(0.5)) this.#stop(node);
+        else {
+          this.counts.set('kill', (this.counts.get('kill') ?? 0) + 1);
+          node.end('process', RESTART_MS);
+          this.#calmSinceMs = Math.max(this.#calmSinceMs, world.nowMs + RESTART_MS + AFTER_MS);
+        }
+        this.#restartNext(prng, meanMs);
       },
     });
   }

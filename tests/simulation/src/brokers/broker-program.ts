@@ -5,6 +5,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { ClientTransport } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { onAbort } from '@robustmq/stdx/on-abort';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { Route } from './sim-network.js';
@@ -34,6 +35,14 @@ export interface BrokerLife {
 
 /** Where clients connect. */
 export const MQTT_PORT = 1883;
+
+/**
+ * How the machines of a simulation serve. `alone` is one server that restarts on its data; `embedded` is the same for a
+ * program that calls startBroker() on stores of its own.
+ */
+export type Serving = 'one at a time' | 'together' | 'alone' | 'embedded';
+
+export const aborted = (signal: AbortSignal): Promise<void> => new Promise((resolve) => onAbort(signal, resolve));
 
 /** Resolves when the process has ended by itself; it is started again then. */
 export type BrokerProgram = (life: BrokerLife) => Promise<void>;

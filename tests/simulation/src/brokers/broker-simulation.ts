@@ -8,8 +8,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { BrokerNemesis } from './broker-nemesis.js';
-import type { BrokerProgram } from './broker-program.js';
+import type { BrokerProgram, Serving } from './broker-program.js';
 import { drawClients, JOBS } from './draw-clients.js';
+import { embedded } from './embedded.js';
 import { SharedMeta } from './far-meta.js';
 import { SharedStorage } from './far-storage.js';
 import { History } from './history.js';
@@ -17,6 +18,7 @@ import { leftoversOf } from './leftovers.js';
 import { holdMeetings } from './meetings.js';
 import { oneAtATime } from './one-at-a-time.js';
 import { Owners } from './owners.js';
+import { sideBySide } from './side-by-side.js';
 import { type ClientPlan, SimClient, type SimClientDeps } from './sim-client.js';
 import { META, SimNetwork, STORAGE } from './sim-network.js';
 import { SimNode } from './sim-node.js';
@@ -27,7 +29,7 @@ export interface BrokerSimulationOptions {
   readonly seconds: number;
   /** Hears what happens, when and where. */
   readonly story?: (line: string) => void;
-  readonly program?: BrokerProgram;
+  readonly serving: Serving;
 }
 
 export interface BrokerSimulationReport {
@@ -50,6 +52,13 @@ export interface BrokerSimulationReport {
   readonly takeOvers: number;
   readonly faults: Readonly<Record<string, number>>;
 }
+
+const PROGRAMS: Readonly<Record<Serving, BrokerProgram>> = {
+  'one at a time': oneAtATime,
+  together: sideBySide,
+  alone: oneAtATime,
+  embedded,
+};
 
 const STEP_MS = 100;
 /** From this seed on whole machines are lost until the others have taken over, and nothing else goes wrong. */
@@ -83,7 +92,8 @@ class BrokerSimulation {
   #violation: string | undefined;
 
   constructor(options: BrokerSimulationOptions) {
-    const { seed, program = oneAtATime } = options;
+    const { seed, serving } = options;
+    const program = PROGRAMS[serving];
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');
@@ -97,10 +107,10 @@ class BrokerSimulation {
     const find = (process: string) => this.#nodes.find((node) => node.process === process);
     const violated = (error: unknown) => this.#violate(describe(error));
     const sockets = seed % 4 === 1 ? 'listener processes' : 'broker';
-    const serving = program === oneAtATime ? 'one at a time' : 'together';
     const machines = serving === 'together' && seed >= LOST_FROM_SEED ? 'stay away' : 'come back soon';
     const common = { world, network: this.#network, storage: this.#storage, meta: this.#meta, say };
-    this.#nodes = Array.from({ length: setup.between(2, 5) }, (_, i) => {
+    const length = serving === 'alone' || serving === 'embedded' ? 1 : setup.between(2, 5);
+    this.#nodes = Array.from({ length }, (_, i) => {
       const host = newHost(i + 1, setup.pick([1, 0.9995, 1.0005]));
       host.wallOffsetMs = setup.between(-50, 50);
       return new SimNode(host, { ...common, program, sockets, find, violated, prng: this.#prng.fork(`node ${i + 1}`) });
@@ -113,8 +123,8 @@ class BrokerSimulation {
     const violate = (what: string) => this.#violate(what);
     const calmSinceMs = () => this.#nemesis.calmSinceMs;
     const willsWaitUntilMs = (atMs: number) => this.#storage.willsWaitUntilMs(atMs);
-    const ordered = program === oneAtATime ? 'publisher' : 'connection';
-    const heardAgainMs = (atMs: number) => (program === oneAtATime ? atMs : this.#nemesis.heardAgainMs(atMs));
+    const ordered = serving === 'together' ? 'connection' : 'publisher';
+    const heardAgainMs = (atMs: number) => (serving === 'together' ? this.#nemesis.heardAgainMs(atMs) : atMs);
     const hasEnded = (process: string) => find(process) === undefined;
     const judging = { calmSinceMs, willsWaitUntilMs, heardAgainMs, hasEnded, ordered } as const;
     this.#history = new History({ nowMs: () => world.nowMs, violate, ...judging });
@@ -125,9 +135,7 @@ class BrokerSimulation {
       processOn: (node) => this.#nodes.find(({ host }) => host.id === node)?.process ?? '',
       ...{ calmSinceMs, claimsMs: this.#storage.claimsMs },
     };
-    this.#clients = drawClients(setup.fork('clients'), program === oneAtATime ? 'one at a time' : 'together').map(
-      (plan) => this.#client(plan),
-    );
+    this.#clients = drawClients(setup.fork('clients'), serving).map((plan) => this.#client(plan));
   }
 
   async run(): Promise<BrokerSimulationReport> {
@@ -142,7 +150,7 @@ class BrokerSimulation {
     await this.#settle();
     this.#phase = 'verdict';
     await this.#judge();
-    if (this.#options.program !== undefined) {
+    if (this.#options.serving === 'together') {
       await this.#judgeLeftovers();
       if (this.#violation === undefined) await this.#meet();
     }
@@ -231,7 +239,7 @@ class BrokerSimulation {
     if (this.#violation !== undefined) return;
     this.#history.judge();
     const nodes = this.#clientDeps.nodes;
-    const places = this.#options.program === undefined ? [nodes] : nodes.map((node) => [node]);
+    const places = this.#options.serving === 'together' ? nodes.map((node) => [node]) : [nodes];
     const readers = places.map((place) => this.#readerAt(place));
     for (const { client } of readers) await this.#serve(client);
     await this.#pass(5_000);

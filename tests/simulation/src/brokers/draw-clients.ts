@@ -1,4 +1,5 @@
 import type { Prng } from '@robustmq/stdx/prng';
+import type { Serving } from './broker-program.js';
 import { WILLS } from './history.js';
 import type { ClientPlan } from './sim-client.js';
 
@@ -10,7 +11,7 @@ export const JOBS = 'jobs';
  * Draws the clients of a seed: publishers, sessions that are kept for long or briefly, clients without one, a group,
  * and rivals for one filter.
  */
-export function drawClients(prng: Prng, serving: 'one at a time' | 'together'): readonly ClientPlan[] {
+export function drawClients(prng: Prng, serving: Serving): readonly ClientPlan[] {
   const publishers = prng.between(1, 3);
   const pace = prng.pick([0.5, 1, 1, 3]);
   const plan = (clientId: string, more: Partial<ClientPlan>): ClientPlan => ({

@@ -1,7 +1,7 @@
-// Today's cluster: one broker works, the others wait for its end.
+// A server with mqtt.cluster.brokers = one: one broker serves, and any others stand by.
 
 import { BrokerClaim, startClaimedBroker } from '@robustmq/roles/testing';
-import { type BrokerLife, MQTT_PORT } from './broker-program.js';
+import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 
 /** Small, so that a minute sees what takes a server days. */
 export const OPTIONS = {
@@ -26,9 +26,11 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
   );
   const steps = { note: () => {} };
   const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger };
-  const lost = new Promise<void>((resolve) => claim.lost.addEventListener('abort', () => resolve(), { once: true }));
   if (claim.lost.aborted) return;
   const broker = await startClaimedBroker(OPTIONS, deps, claim.lost);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
-  await lost;
+  await Promise.race([aborted(claim.lost), aborted(life.stop)]);
+  if (claim.lost.aborted) return;
+  await broker.close();
+  await claim[Symbol.asyncDispose]();
 }

@@ -3,7 +3,7 @@
 import type { ClientTransport, ClusterPlace } from '@robustmq/mqtt-broker';
 import { startBesideOthers } from '@robustmq/roles/testing';
 import { pause } from '@robustmq/stdx/pause';
-import { type BrokerLife, MQTT_PORT } from './broker-program.js';
+import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 import { OPTIONS } from './one-at-a-time.js';
 
 const BROKERS_PORT = 1229;
@@ -33,8 +33,8 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
       },
     },
   };
-  const ended = new Promise<void>((resolve) => lost.signal.addEventListener('abort', () => resolve(), { once: true }));
-  const stopped = new Promise<void>((resolve) => life.stop.addEventListener('abort', () => resolve(), { once: true }));
+  const ended = aborted(lost.signal);
+  const stopped = aborted(life.stop);
   const shared = { place, lost: lost.signal };
   const broker = await Promise.race([
     startBesideOthers(OPTIONS, { shared, storage, meta, sessions: meta, clock, prng, logger }),

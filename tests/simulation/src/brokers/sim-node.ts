@@ -26,7 +26,7 @@ export interface SimNodeDeps {
 }
 
 /** How soon a process that has ended is started again. */
-const RESTART_MS = 500;
+export const RESTART_MS = 500;
 /** Frames of a listener process arrive in pieces up to this length: most are cut. */
 const FRAME_PIECE_BYTES_MAX = 64;
 
