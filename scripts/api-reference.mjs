@@ -4,7 +4,7 @@ const HEAD = `# HTTP API
 
 <!-- Written from the routes of the dashboard by scripts/reference.mjs. Do not edit. -->
 
-All paths are below \`/api/v1\`. [How a program logs in](../dashboard.md#the-http-api). \`GET /openapi.json\` has every field of the answers.
+All paths are below \`/api/v1\`. [How a program logs in](../dashboard.md#http-api). \`GET /openapi.json\` has every field of the answers.
 
 \`GET\` and \`DELETE\` take their fields as a query, and \`POST\` takes them as JSON. A field with \`?\` may be left out.`;
 

@@ -7,12 +7,12 @@ const SECTIONS = [
   {
     prefix: 'mqtt_cluster_',
     head: 'Brokers that serve together',
-    about: 'Only on nodes whose brokers [serve together](../cluster.md#what-clients-notice-of-the-cluster).',
+    about: 'Only on nodes whose brokers [serve together](../cluster.md#delivery-guarantees).',
   },
   {
     prefix: 'mqtt_listener_process_',
     head: 'Listener processes',
-    about: 'Only with [several processes](../configure.md#several-cores). `process` is 1 for the first of them.',
+    about: 'Only with [several processes](../configure.md#multiple-cores). `process` is 1 for the first of them.',
   },
   {
     prefix: 'bridge_',
