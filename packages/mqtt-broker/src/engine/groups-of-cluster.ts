@@ -17,6 +17,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { StorageError } from '@robustmq/storage-adapter';
 import { type BrokerFrame, FrameType } from '../cluster/broker-frames.js';
 import {
   decodeMembership,
@@ -72,6 +73,8 @@ interface OwnMember {
   readonly subscription: SharedSubscription<Session>;
   /** Called when the group's place is written. */
   readonly waiters: (() => void)[];
+  /** Rejects the SUBSCRIBE of a new member while it waits for the group's cursor. */
+  refuse?: ((error: StorageError) => void) | undefined;
 }
 
 const AGAIN_MS = 20;
@@ -119,10 +122,15 @@ export class GroupsOfCluster implements ShareGroups {
     const member: OwnMember = { membership, subscription, waiters: [...(this.#own.get(key)?.waiters ?? [])] };
     this.#own.set(key, member);
     if (this.#ended.signal.aborted) return Promise.resolve(); // it is counted where its session goes on
-    if (this.#handsOut === this.#deps.others.epoch) return this.#keepPlace(name, age);
-    return new Promise((resolve) => {
-      member.waiters.push(resolve);
-      this.#tellOf(member, age);
+    return new Promise<void>((resolve, reject) => {
+      if (age === 'new') member.refuse = reject;
+      if (this.#handsOut === this.#deps.others.epoch) this.#keepPlace(name, age).then(resolve, reject);
+      else {
+        member.waiters.push(resolve);
+        this.#tellOf(member, age);
+      }
+    }).finally(() => {
+      member.refuse = undefined;
     });
   }
 
@@ -334,7 +342,10 @@ export class GroupsOfCluster implements ShareGroups {
       }
   }
 
-  /** Resolves when storage has the group's place, or the group has gone, or this broker ends. */
+  /**
+   * Resolves when storage has the group's cursor, or the group has gone, or this broker stops. Each failed attempt
+   * refuses the new members on this broker; those on other brokers run into their time limit.
+   */
   async #commitPlace(backlog: ShareBacklog): Promise<void> {
     const { clock, logger, cursors, kept } = this.#deps;
     const { signal } = this.#ended;
@@ -346,6 +357,9 @@ export class GroupsOfCluster implements ShareGroups {
         logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be noted yet');
       }
       if (cursors.committedOf(backlog) !== undefined || backlog.cursorState === 'forgotten' || signal.aborted) return;
+      const error = new StorageError('UNAVAILABLE', 'the cursor of a shared subscription could not be stored');
+      for (const { session } of backlog.group.members)
+        this.#own.get(keyOf({ ...backlog.name, clientId: session.clientId }))?.refuse?.(error);
       await pause(clock, AGAIN_MS, signal);
     }
   }

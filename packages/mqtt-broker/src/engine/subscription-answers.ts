@@ -1,4 +1,5 @@
 import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
 import { encodeSuback, encodeUnsuback } from '../protocol/encode.js';
 import type { SubscribePacket, UnsubscribePacket } from '../protocol/packets.js';
 import { isFailure, type ReasonCode } from '../protocol/reason-codes.js';
@@ -25,4 +26,19 @@ export function answerUnsubscribe(
 ): void {
   const unsuback = encodeUnsuback({ packetId, reasonCodes }, profile);
   if (unsuback) port.outbox.write(unsuback);
+}
+
+/** Longer than it takes to remove an unreachable broker from the list and to take over its shared subscriptions. */
+const SUBACK_MS_MAX = 25_000;
+
+/** Waits for the steps that a SUBACK depends on. Rejects when one of them fails, or when they take too long. */
+export function inTime(clock: Clock, steps: readonly Promise<void>[]): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.setTimer(SUBACK_MS_MAX, () =>
+      reject(new Error(`storage or another broker has not confirmed it within ${SUBACK_MS_MAX / 1000} s`)),
+    );
+    Promise.all(steps)
+      .then(resolve, reject)
+      .finally(() => timer.cancel());
+  });
 }

@@ -38,7 +38,7 @@ import type { ResolvedEngineOptions } from './engine-options.js';
 import { heldLike, isExclusive } from './exclusive-form.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
 import type { ShareGroups } from './share-groups.js';
-import { answerOld, answerUnsubscribe } from './subscription-answers.js';
+import { answerOld, answerUnsubscribe, inTime } from './subscription-answers.js';
 
 export interface SubscriptionsDeps {
   readonly options: ResolvedEngineOptions;
@@ -550,7 +550,7 @@ export class Subscriptions {
     try {
       const enforced = this.#enforce(session, { ...before, replay: 'resume' });
       if (target.kind === 'exclusive') void this.#takeAgain(session, record.topicFilter, target.filter);
-      await enforced;
+      await inTime(this.#deps.clock, [enforced]);
       const held = session.subscriptions.get(record.topicFilter);
       // their reading may have ended with it
       if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
@@ -576,7 +576,10 @@ export class Subscriptions {
   ): Promise<'kept' | 'failed'> {
     try {
       if (session.lifetime === 'durable') await session.writer.saveSubscriptions();
-      for (const { kept } of granted) await kept;
+      await inTime(
+        this.#deps.clock,
+        granted.map(({ kept }) => kept),
+      );
       return 'kept';
     } catch (error) {
       this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} could not be kept`);
