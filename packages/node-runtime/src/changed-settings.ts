@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Config } from './config/load-config.js';
 import { settingsIn, valueAt } from './config/setting-tree.js';
 
-/** The dotted keys of the settings that differ, in the order of the reference. */
+/** Returns the dotted keys of the settings that differ, in schema order. */
 export function changedSettings(before: Config, after: Config): string[] {
   return settingsIn(before, after)
     .filter(({ path }) => !isDeepStrictEqual(valueAt(before, path), valueAt(after, path)))

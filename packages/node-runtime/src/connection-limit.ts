@@ -2,19 +2,19 @@ import type { Server, Socket } from 'node:net';
 
 export interface ConnectionLimit {
   readonly most: number;
-  /** Whether a request of it is being answered: it stays. */
+  /** Whether the connection has a request in progress. Such a connection is never evicted. */
   readonly isServed: (socket: Socket) => boolean;
-  /** Called when a connection is closed to make room for another one. */
+  /** Called when a connection is closed because the limit is reached. */
   readonly onFull: (closed: Socket) => void;
 }
 
 /**
- * Limits the connections of a server. A new one is let in, and the connection is closed for it that has been silent for
- * longest, or has sent a part of a request. So a probe gets its answer beside any number of those. While all are served
- * the new one is closed.
+ * Limits the connections of a server. At the limit, a new connection evicts the oldest one that is idle or has sent
+ * only part of a request, so that idle connections cannot lock out health probes. If every connection has a request in
+ * progress, the new one is closed.
  */
 export function limitConnections(server: Server, { most, isServed, onFull }: ConnectionLimit): void {
-  const open = new Set<Socket>(); // the oldest first
+  const open = new Set<Socket>(); // oldest first
   server.on('connection', (socket: Socket) => {
     if (open.size >= most) {
       const closed = [...open].find((one) => !isServed(one)) ?? socket;

@@ -1,16 +1,15 @@
-// The data directory of a node: who owns it, and that only one process does.
+// Opens and locks the data directory of a node, and verifies that it belongs to this node.
 //
-// identity.json is one JSON object in UTF-8 with a newline at its end:
-//   format        whole number; the version of the layout of the whole directory
-//   id            UUID; drawn when the directory was made, so that a copy or a fresh one can be told apart
-//   cluster_name, node_id   as configured when the directory was made; they never change
-//   metadata      "etcd" when the metadata of the node is in an etcd; absent when the nodes keep it. It never changes
-//   created       ISO 8601, for people
-// It is written to identity.json.tmp, synced, renamed, and the directory synced: after a crash it is whole or
-// absent. Absent means that nothing was acknowledged yet, because nothing else is written before it.
+// identity.json contains one JSON object in UTF-8, followed by a newline:
+//   format        integer; the layout version of the whole directory
+//   id            UUID generated at creation, used to recognize a copied or recreated directory
+//   cluster_name, node_id   as configured at creation; immutable
+//   metadata      "etcd" if the node's metadata is in etcd, absent for the embedded backend; immutable
+//   created       ISO 8601, informational
+// The file is written to identity.json.tmp, synced and renamed, and then the directory is synced. After a crash it is
+// therefore either complete or absent. It is the first file written, so if it is absent, nothing was acknowledged.
 //
-// Nothing is written into a directory that holds files of somebody else, and the identity is read and written only
-// under the lock.
+// Nothing is written to a directory that contains foreign files. The identity is read and written only under the lock.
 
 import { randomUUID } from 'node:crypto';
 import { access, constants } from 'node:fs/promises';
@@ -22,15 +21,13 @@ import type { Disk, DiskLock } from '@robustmq/wal';
 import * as z from 'zod';
 import { RuntimeError } from './errors.js';
 
-/** The layout this program writes and reads. */
+/** The layout version that this release reads and writes. */
 export const DATA_FORMAT = 1;
 
 const IDENTITY_FILE = 'identity.json';
 const IDENTITY_BYTES_MAX = 64 * 1024;
 
-/**
- * Files that a directory may hold before it is ours: the lock, a torn first write, files of file systems and mounts.
- */
+/** Files allowed in an uninitialized directory: the lock, a torn first write, and files created by file systems. */
 const HARMLESS = /^(LOCK(-.*)?|identity\.json\.tmp|lost\+found|\..*)$/;
 
 const identitySchema = z.object({
@@ -45,13 +42,11 @@ const identitySchema = z.object({
 type Identity = z.output<typeof identitySchema>;
 
 export interface DataDirectoryOptions {
-  /** Absolute; made when it is missing. */
+  /** An absolute path. The directory is created if it is missing. */
   readonly path: string;
   readonly clusterName: string;
   readonly nodeId: number;
-  /**
-   * Which service keeps the metadata that knows what lies in this directory. Default `embedded`: nodes of this program.
-   */
+  /** The backend that stores the metadata for this directory. Default: `embedded`. */
   readonly metadata?: 'embedded' | 'etcd';
 }
 
@@ -63,12 +58,12 @@ export interface DataDirectoryDeps {
 
 export interface DataDirectory extends AsyncDisposable {
   readonly path: string;
-  /** The UUID of this directory: who holds it is the only process with this id. */
+  /** The UUID of this directory. The lock guarantees that only one process uses it. */
   readonly id: string;
   readonly state: 'new' | 'existing';
-  /** A path in the directory. */
+  /** Returns a path inside the directory. */
   within(...names: string[]): string;
-  /** Gives the directory back. */
+  /** Releases the lock. */
   close(): Promise<void>;
 }
 
@@ -103,8 +98,7 @@ export async function openDataDirectory(
 }
 
 /**
- * Whether openDataDirectory() would take it, without taking or writing anything. A directory that is missing is fine
- * where it can be made.
+ * Runs the checks of openDataDirectory() without locking or writing. A missing directory passes if it can be created.
  */
 export async function checkDataDirectory(options: DataDirectoryOptions, disk: Disk): Promise<void> {
   const { path } = options;
@@ -114,18 +108,18 @@ export async function checkDataDirectory(options: DataDirectoryOptions, disk: Di
     if (text !== undefined) refuseMismatch(parseIdentity(text, path), options);
     let nearest = path;
     while (!(await disk.exists(nearest)) && dirname(nearest) !== nearest) nearest = dirname(nearest);
-    await disk.list(nearest); // a file is refused
+    await disk.list(nearest); // fails for a regular file
     await access(nearest, constants.W_OK);
   });
 }
 
-/** Failures of the file system, said for the whole directory. */
+/** Converts file system errors to DATA_PATH_UNUSABLE. */
 async function usable<Result>(path: string, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
   } catch (error) {
     if (error instanceof RuntimeError) throw error;
-    const why = errorMessage(error).replace(/, \w+ '.*$/, ''); // without ", open '/x'": the path is named already
+    const why = errorMessage(error).replace(/, \w+ '.*$/, ''); // strip ", open '/x'": the message has the path
     throw new RuntimeError(
       'DATA_PATH_UNUSABLE',
       `cannot use the data directory ${path}: ${why}. ${adviceFor(why)} data_path (--data-path) to another directory`,
@@ -181,8 +175,8 @@ function parseIdentity(text: string, path: string): Identity {
   } catch (error) {
     throw new RuntimeError('DATA_PATH_CORRUPT', `${file} is damaged: not JSON. ${todo}`, { cause: error });
   }
-  // The format is looked at first: another version may have other fields.
-  const format = (value as { format?: unknown } | null)?.format; // any JSON may be here
+  // Check the format first, because another version may have different fields.
+  const format = (value as { format?: unknown } | null)?.format; // may be any JSON value
   if (typeof format === 'number' && format !== DATA_FORMAT) throw otherFormat(path, format);
   const parsed = identitySchema.safeParse(value);
   if (parsed.success) return parsed.data;
@@ -190,7 +184,7 @@ function parseIdentity(text: string, path: string): Identity {
   throw new RuntimeError('DATA_PATH_CORRUPT', `${file} is damaged (${where}). ${todo}`);
 }
 
-/** The directory is whole, and the settings or the version of the program do not fit it: nobody may repair it. */
+/** The directory is intact but does not match the settings or the software version. It must not be repaired. */
 export class NotDamaged extends RuntimeError {}
 
 function otherFormat(path: string, format: number): NotDamaged {
@@ -226,8 +220,8 @@ function refuseMismatch(identity: Identity, options: DataDirectoryOptions): void
 }
 
 /**
- * Writes a damaged identity.json anew. To be called by the holder of the lock, when it is known from elsewhere which
- * node the directory belongs to. `id`: the id by which others know the directory.
+ * Rewrites a damaged identity.json. The caller must hold the lock and know which node owns the directory. `id` is the
+ * directory id that the cluster has on record.
  */
 export async function renewIdentity(
   options: DataDirectoryOptions,

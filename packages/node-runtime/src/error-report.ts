@@ -1,4 +1,4 @@
-// Words for an operator when the process gives up, and the code with which it ends.
+// Turns a fatal error into a message for the operator and an exit code.
 
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
@@ -6,12 +6,12 @@ import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RUNTIME_ERRORS, RuntimeError } from './errors.js';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
 
-/** A chain of causes longer than this is a loop or a fault. */
+/** A longer chain of causes indicates a cycle or a bug. */
 const CAUSES_MAX = 8;
 
 export interface ErrorReport {
   readonly exitCode: ExitCode;
-  /** One line for a coded error; for other errors, and on request, one more for each cause that says something new. */
+  /** One line for a coded error. Other errors, and all errors in debug mode, add a line for each distinct cause. */
   readonly lines: readonly string[];
 }
 
@@ -19,7 +19,7 @@ export function reportError(thrown: unknown, options: { readonly debug: boolean 
   const { first, later } = unsuppress(thrown);
   const error = recognize(first);
   const lines: string[] = [errorMessage(error) || String(error)];
-  // A coded error says what, why and what to do in its one line; its causes are printed on request.
+  // The message of a coded error is self-contained, so its causes are printed only in debug mode.
   const causes = error instanceof CodedError && !options.debug ? [] : causesOf(error);
   for (const cause of causes) {
     const text = errorMessage(cause).split('\n')[0] ?? '';
@@ -35,8 +35,8 @@ export function reportError(thrown: unknown, options: { readonly debug: boolean 
 }
 
 /**
- * `await using` wraps a failure in a SuppressedError when closing fails on top of it. What failed first is what
- * the operator asks about, and what decides the exit code.
+ * Unwraps the SuppressedError that `await using` throws if disposal fails after another error. The original error is
+ * reported first and determines the exit code.
  */
 function unsuppress(thrown: unknown): { readonly first: unknown; readonly later: readonly unknown[] } {
   const later: unknown[] = [];
@@ -48,7 +48,7 @@ function unsuppress(thrown: unknown): { readonly first: unknown; readonly later:
   return { first, later };
 }
 
-/** A start failure ends the process with the code of what made it fail. */
+/** Returns the exit code for an error. A startup failure uses the exit code of its cause. */
 export function exitCodeOf(thrown: unknown): ExitCode {
   if (thrown instanceof RuntimeError) {
     if (thrown.code === 'START_FAILED' && thrown.cause !== undefined) return exitCodeOf(thrown.cause);
@@ -59,7 +59,7 @@ export function exitCodeOf(thrown: unknown): ExitCode {
   return isSystemError(thrown) ? EXIT_CODES.runtime : EXIT_CODES.internal;
 }
 
-/** Codes of the other packages that mean more than a failure; their catalogues know nothing of processes. */
+/** Exit codes for errors from other packages, whose error catalogues do not define any. */
 const EXIT_CODE_OF_OTHERS: Readonly<Record<string, ExitCode>> = {
   UNAVAILABLE: EXIT_CODES.unavailable,
   DEADLINE: EXIT_CODES.unavailable,
@@ -82,7 +82,7 @@ const EXIT_CODE_OF_OTHERS: Readonly<Record<string, ExitCode>> = {
   WRONG_CLUSTER: EXIT_CODES.config,
 };
 
-/** Failures that reach us as something else's error, and deserve words of ours. */
+/** Replaces known third-party errors with an actionable RuntimeError. */
 export function recognize(thrown: unknown): unknown {
   for (const error of [thrown, ...causesOf(thrown)]) {
     const message = errorMessage(error);
@@ -98,12 +98,12 @@ export function recognize(thrown: unknown): unknown {
   return thrown;
 }
 
-/** The causes of an error, outermost first. */
+/** Returns the causes of an error, outermost first. */
 function causesOf(thrown: unknown): readonly unknown[] {
   const causes: unknown[] = [];
   let current = thrown;
   while (current instanceof Error && causes.length < CAUSES_MAX) {
-    // Several failures at once (closing, dialling two addresses): the first stands for all.
+    // For an AggregateError (from closing, or from dialing two addresses), follow only the first error.
     const next = current.cause ?? (current instanceof AggregateError ? current.errors[0] : undefined);
     if (next === undefined) break;
     causes.push(next);
@@ -120,7 +120,7 @@ function stacksOf(error: unknown): readonly string[] {
   return [error, ...causesOf(error)].flatMap((one) => (one instanceof Error ? (one.stack ?? '').split('\n') : []));
 }
 
-/** An error as fields of a log line; the stack as a list, so that it stays readable on one line. */
+/** Converts an error to log fields. The stack becomes an array, so that it stays readable on one line. */
 export function flattenError(error: unknown): object {
   if (!(error instanceof Error)) return { message: String(error) };
   return {

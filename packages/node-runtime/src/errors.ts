@@ -1,7 +1,7 @@
 import { CodedError, type CodedErrorOptions, type ErrorKind } from '@robustmq/stdx/coded-error';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
 
-/** An operating error of the process itself, with the exit code it ends the process with. */
+/** An operational error of the process, with its exit code. */
 export interface RuntimeErrorKind extends ErrorKind {
   readonly exitCode: ExitCode;
 }
@@ -121,10 +121,7 @@ export const RUNTIME_ERRORS = {
 
 export type RuntimeErrorCode = keyof typeof RUNTIME_ERRORS;
 
-/**
- * The one error class of this package. The message is what an operator reads: what happened, why, and what
- * to do, in one line.
- */
+/** The error class of this package. Its one-line message tells the operator what happened, why, and what to do. */
 export class RuntimeError extends CodedError<RuntimeErrorCode> {
   constructor(code: RuntimeErrorCode, message: string, options?: CodedErrorOptions) {
     super({ code, kind: RUNTIME_ERRORS[code] }, message, options);

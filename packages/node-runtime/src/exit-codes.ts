@@ -1,22 +1,22 @@
-// The exit codes of every program of ours; docs/reference/errors.md explains them to operators.
-// The numbers above 63 are those of sysexits.h, so that init systems and scripts know them already.
+// The exit codes of all RobustMQ executables, documented in docs/reference/errors.md. Codes above 63 follow sysexits.h,
+// which init systems and scripts already understand.
 
 export const EXIT_CODES = {
-  /** Stopped as asked, or the command did what it was told. */
+  /** The command succeeded, or the server shut down on request. */
   ok: 0,
-  /** Failed while running, or closing had to be cut short. */
+  /** A runtime failure, or a shutdown that timed out. */
   runtime: 1,
-  /** The command line is wrong (EX_USAGE). */
+  /** The command line is invalid (EX_USAGE). */
   usage: 64,
-  /** A port, a peer or a directory that is needed is missing or taken (EX_UNAVAILABLE). */
+  /** A required port, peer or directory is unavailable or in use (EX_UNAVAILABLE). */
   unavailable: 69,
-  /** A fault of the program itself (EX_SOFTWARE). Please report it. */
+  /** A bug (EX_SOFTWARE). */
   internal: 70,
-  /** The configuration, or what it points at, must be changed first (EX_CONFIG). */
+  /** The configuration, or a file that it refers to, must be corrected (EX_CONFIG). */
   config: 78,
-  /** SIGINT cut the start or the stop short (128 + 2). */
+  /** SIGINT interrupted startup or shutdown (128 + 2). */
   interrupted: 130,
-  /** SIGTERM cut the start or the stop short (128 + 15). */
+  /** SIGTERM interrupted startup or shutdown (128 + 15). */
   terminated: 143,
 } as const;
 

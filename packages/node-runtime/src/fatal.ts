@@ -1,4 +1,4 @@
-/** The only place where the process is ended; whatever must be written has been written before. */
+/** The only call of process.exit(). The caller must flush all output first. */
 export function exitProcess(code: number): never {
   process.exit(code);
 }

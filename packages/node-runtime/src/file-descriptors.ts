@@ -2,28 +2,24 @@ import { BESIDE_SOCKETS, openFileLimit, socketsWithin } from '@robustmq/stdx/ope
 import { RuntimeError } from './errors.js';
 
 /**
- * Descriptors that a node opens beside its clients: 512 segment files; 64 sockets each for clients that are being
- * refused, for probes and for questions to an authorizer; 192 for logs, level stores, peers, storage services and Node
- * itself.
+ * File descriptors reserved for uses other than clients: 512 for segment files; 64 each for refused clients, health
+ * probes and authorizer requests; and 192 for logs, LevelDB, peers, storage backends and Node.js itself.
  */
 const RESERVED = 896;
 
-/** The kernel spreads clients over the processes by chance: the fullest one has so much more than an even part. */
+/** Headroom for the busiest listener process, because the kernel distributes connections randomly. */
 const UNEVEN = 1.25;
 
-/** With fewer descriptors a node cannot do useful work, however few connections are asked for. */
+/** The minimum limit that a node needs, regardless of the number of connections. */
 const LIMIT_MIN = 1024;
 
 export interface FileDescriptorNeed {
   readonly maxConnections: number;
-  /**
-   * Whether the configuration gives the number: then it is a promise, and fewer descriptors are refused instead of
-   * taken.
-   */
+  /** Whether max_connections was set explicitly. If so, an insufficient limit is an error instead of lowering it. */
   readonly isExplicit: boolean;
-  /** Processes that hold the connections, and have a limit of their own each. Default: this process holds them. */
+  /** The number of listener processes, each with its own limit. Default: this process holds the connections. */
   readonly listenerProcesses?: number;
-  /** The open-file limit; asked of the system when absent, and unknown on systems without /proc. */
+  /** The open-file limit. Default: the limit of this process, which is unknown on systems without /proc. */
   readonly limit?: number | undefined;
 }
 
@@ -32,8 +28,8 @@ export type FileDescriptorVerdict =
   | { readonly kind: 'lowered'; readonly maxConnections: number; readonly warning: string };
 
 /**
- * How many connections the limit on open files allows. Throws TOO_FEW_FILE_DESCRIPTORS when it is below what was
- * asked for by name, or below what a node needs for itself.
+ * Returns how many connections the open-file limit allows. Throws TOO_FEW_FILE_DESCRIPTORS if the limit is too low for
+ * an explicit max_connections, or for the node itself.
  */
 export function checkFileDescriptors(need: FileDescriptorNeed): FileDescriptorVerdict {
   const { maxConnections, isExplicit, listenerProcesses = 0 } = need;

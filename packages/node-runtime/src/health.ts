@@ -1,28 +1,28 @@
-// Health that tells the truth: at each request every check asks the part it is about.
+// Liveness and readiness. Every request runs all checks, so results are never stale.
 //
-// Live means: the process works; restarting it would gain nothing. Ready means: clients may be sent here. A node that
-// stands by does its part, and is no place for clients. A check that was named and is not yet bound is not true, so
-// that a node is never ready by omission.
+// Live means that the process works and a restart would not help. Ready means that clients may be routed to this node.
+// A standby node is healthy but not ready. A check that is declared but not yet bound fails, so that a node is never
+// ready by omission.
 
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
-/** Milliseconds a check may take; longer is an answer too. */
+/** A check that takes longer than this fails. */
 const CHECK_MS_MAX = 1000;
 
 export type CheckResult =
   | {
       readonly ok: true;
       readonly detail?: string;
-      /** Writes stall or are refused, as `detail` says. The node stays ready, because no other node does better. */
+      /** Writes stall or are rejected; see `detail`. The node stays ready, because other nodes are affected too. */
       readonly degraded?: true;
     }
   | {
       readonly ok: false;
       readonly reason: string;
       /**
-       * `reads`: these are served, and all else by itself when the reason ends. `unknown`: the machine is too busy to
-       * tell. A node may start like that.
+       * `reads`: the node serves reads and recovers automatically. `unknown`: the check timed out on a busy machine.
+       * Startup may complete in either state.
        */
       readonly serves?: 'reads' | 'unknown';
     };
@@ -31,16 +31,16 @@ export type Check = () => CheckResult | Promise<CheckResult>;
 
 export interface HealthReport {
   readonly status: 'ready' | 'standing by' | 'not ready';
-  /** The reason why a node stands by, or is still starting. */
+  /** The reason why the node is on standby or still starting. */
   readonly waitsFor?: string;
   readonly checks: Readonly<Record<string, CheckResult>>;
 }
 
 export interface HealthOptions {
-  /** The checks that must all be true; each is bound once its part is started. */
+  /** The names of the checks that must pass. Each is bound when its component has started. */
   readonly checks: readonly string[];
   readonly clock?: Clock;
-  /** The step that is being started, and how far it is, in words; undefined when nothing is being started. */
+  /** Describes the current startup step and its progress; undefined outside startup. */
   readonly starting?: () => string | undefined;
 }
 
@@ -63,12 +63,12 @@ export class Health {
     for (const name of checks) this.#checks.set(name, undefined);
   }
 
-  /** The part behind the check is started and answers for itself from now on. */
+  /** Binds a check. Called when the checked component has started. */
   bind(name: string, check: Check): void {
     this.#checks.set(name, check);
   }
 
-  /** Returns what gives back the checks of this moment: parts that were started later have ended. */
+  /** Returns a function that restores the current set of checks, for use after later components have stopped. */
   mark(): () => void {
     const checks = new Map(this.#checks);
     const sparings = this.#sparings;
@@ -78,20 +78,20 @@ export class Health {
     };
   }
 
-  /** Notes why this node does not serve clients, although nothing is wrong with it; undefined when it is its turn. */
+  /** Records why this healthy node is on standby. Pass undefined when it becomes active. */
   standBy(why: string | undefined): void {
     this.#standsBy = why;
   }
 
   /**
-   * Spares checks of parts that may be missing on all nodes. While `isSpared` says that others go without the part as
-   * well, failures are only reported: if every node were not ready, clients would have nowhere to go.
+   * Exempts checks of dependencies that all nodes share. While `isSpared` returns true, other nodes lack the dependency
+   * too, and a failure is reported as degraded. Otherwise no node would be ready and clients could not connect at all.
    */
   spare(names: readonly string[], isSpared: () => boolean): void {
     this.#sparings = [...this.#sparings, { names, isSpared }];
   }
 
-  /** Whether one of these checks fails, spared or not. Checks that are not bound do not count. */
+  /** Whether any of these checks fails, even if it is exempt. Unbound checks are ignored. */
   async fails(names: readonly string[]): Promise<boolean> {
     const results = await Promise.all(names.map((name) => this.#ask(this.#checks.get(name))));
     return results.some((result) => !result.ok && result !== NOT_STARTED);
@@ -101,12 +101,12 @@ export class Health {
     return this.#standsBy;
   }
 
-  /** Makes the node not ready from now on, because the orderly stop has begun. */
+  /** Marks the node as not ready, because graceful shutdown has started. */
   stopping(): void {
     if (this.#phase.kind === 'running') this.#phase = { kind: 'stopping' };
   }
 
-  /** Neither ready nor live from now on: only a restart helps. */
+  /** Marks the node as neither ready nor live. Only a restart recovers from this. */
   failed(why: string): void {
     this.#phase = { kind: 'failed', why };
   }
@@ -123,7 +123,7 @@ export class Health {
     if (this.#phase.kind === 'stopping') checks['process'] = { ok: false, reason: 'it is stopping' };
     if (this.#phase.kind === 'failed') checks['process'] = { ok: false, reason: this.#phase.why };
     const waitsFor = this.#standsBy;
-    // A part that is started when it is this node's turn is not missing.
+    // On a standby node, components that start only on activation are not reported as missing.
     const started = Object.entries(checks).filter(([, check]) => check !== NOT_STARTED);
     if (waitsFor !== undefined && started.every(([, { ok }]) => ok))
       return { status: 'standing by', waitsFor, checks: Object.fromEntries(started) };

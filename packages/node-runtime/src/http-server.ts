@@ -1,4 +1,4 @@
-// Health, status and metrics over HTTP, for probes, scrapers and operators. Reads only, changes nothing.
+// The HTTP server for health, status and metrics. Its own routes are read-only.
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
@@ -16,7 +16,7 @@ import type { PrometheusMetrics } from './metrics.js';
 
 export interface HttpServerOptions {
   readonly bind: Address;
-  /** With a certificate browsers may also speak TLS, on the port of plain HTTP. */
+  /** A certificate that enables HTTPS on the same port as plain HTTP. */
   readonly tls?: HttpPem | undefined;
 }
 
@@ -25,48 +25,45 @@ export interface HttpServerDeps {
   readonly clock?: Clock;
   readonly health: Health;
   readonly metrics: PrometheusMetrics;
-  /** The answer to `/status`, as JSON: the node and its state. Read at every request. */
+  /** Returns the JSON body of `/status`. Called for every request. */
   readonly status: () => object | Promise<object>;
-  /** The answer to `/clients?matching=TEXT`, as JSON; without it the path is unknown. */
+  /** Returns the JSON body of `/clients?matching=TEXT`. If absent, the route does not exist. */
   readonly clients?: (matching: string) => object | Promise<object>;
-  /** The answer to `/brokers`, as JSON; without it the path is unknown. */
+  /** Returns the JSON body of `/brokers`. If absent, the route does not exist. */
   readonly brokers?: () => Promise<object>;
-  /** Answers on all paths that this server does not know itself. */
+  /** Handles all paths other than the built-in routes. */
   readonly others?: HttpHandler;
-  /** Is asked first on the paths of this server, and answers those whom it refuses. */
+  /** Runs before a built-in route, and sends the response itself if it rejects the request. */
   readonly refuses?: HttpHandler;
 }
 
 /**
- * Resolves when its answer is with the system or the connection is gone; to false, without having read the body or
- * written anything, when it does not know the path.
+ * Resolves to true when the response has been written or the connection has closed. Resolves to false, without reading
+ * the body or writing anything, if it does not handle the request.
  */
 export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => Promise<boolean>;
 
 export interface HttpServer extends AsyncDisposable {
   readonly address: Address;
-  /** Shows another certificate from now on, where there was one. */
+  /** Replaces the certificate. Has no effect on a server that was started without one. */
   useCertificate(pem: HttpPem): void;
   close(): Promise<void>;
 }
 
-/** Connections at one time: probes and scrapers, a handful. file-descriptors.ts counts on it. */
+/** The limit on concurrent connections. file-descriptors.ts reserves this many descriptors. */
 const CONNECTIONS_MAX = 64;
 const HEADERS_MAX = 64;
-/** A topic or client id of 65,535 bytes stands in a query with three characters for each. */
+/** Fits a percent-encoded topic or client id of 65,535 bytes in the query string. */
 const HEADER_BYTES_MAX = 256 * 1024;
-/** A request carries no body we read; a client slower than this is gone. */
+/** A client that takes longer to send its request is disconnected. */
 const REQUEST_MS_MAX = 5000;
-/** How often Node looks for those. */
+/** The interval at which Node.js checks that timeout. */
 const LOOK_MS = 1000;
-/**
- * Requests that wait on one connection; clients that send a second one before the first is answered are rare, and send
- * a few.
- */
+/** The limit on queued requests per connection. Few clients pipeline requests, and those send only a few. */
 const WAITING_MAX = 256;
-/** A client that does not read its answer is gone after so long. */
+/** A client that does not read its response for this long is disconnected. */
 const SILENCE_MS_MAX = 30_000;
-/** Answers in progress may take this long when closing. */
+/** The grace period for in-flight responses when the server closes. */
 const CLOSE_MS_MAX = 1000;
 
 interface Answer {
@@ -77,7 +74,7 @@ interface Answer {
 
 type Route = (query: URLSearchParams) => Promise<Answer> | Answer;
 
-/** Resolves when the server listens. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
+/** Resolves when the server is listening. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
 export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: HttpServerDeps): Promise<HttpServer> {
   const { log = nullLogger, clock = systemClock } = deps;
   const routes = routesOf(deps, clock);
@@ -121,7 +118,7 @@ export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: Ht
   });
   server.maxHeadersCount = HEADERS_MAX;
   await listen(server, bind);
-  const { port } = server.address() as AddressInfo; // a TCP server that listens has one
+  const { port } = server.address() as AddressInfo; // a listening TCP server has an AddressInfo
   const address = { host: bind.host, port };
   log.debug({ address: formatAddress(address) }, 'HTTP listens');
 
@@ -168,11 +165,11 @@ function routesOf(
   return routes;
 }
 
-/** Gives all requests that come while an answer is being made that one answer: many at once cost as much as one. */
+/** Coalesces concurrent requests for a route, so that they share one computed response. */
 function shared(route: Route, clock: Clock): Route {
   let beingMade: Promise<Answer> | undefined;
   return (query) => {
-    // The answer is made in the next turn, so that other requests of this turn can share it.
+    // Defer to the next event-loop iteration, so that the other requests of this iteration share the response.
     beingMade ??= new Promise<void>((resolve) => clock.setImmediate(resolve))
       .then(() => route(query))
       .finally(() => {
@@ -183,7 +180,7 @@ function shared(route: Route, clock: Clock): Route {
 }
 
 interface Exchange {
-  /** A request whose body broke off does not know it any more. */
+  /** Stored separately, because an aborted request loses its reference to the socket. */
   readonly socket: Socket;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -194,8 +191,8 @@ interface Exchange {
 }
 
 /**
- * Answers requests one after the other, with a turn of the event loop for all others between them, and not at all when
- * the connection is gone.
+ * Handles the requests of one connection in order, yielding to the event loop between them. Stops when the connection
+ * closes.
  */
 async function answerAll(exchanges: Exchange[], clock: Clock): Promise<void> {
   for (let next = exchanges[0]; next !== undefined && !next.socket.destroyed; next = exchanges[0]) {
@@ -205,7 +202,7 @@ async function answerAll(exchanges: Exchange[], clock: Clock): Promise<void> {
   }
 }
 
-/** Resolves when the answer is with the system, or the connection is gone. */
+/** Resolves when the response has been written or the connection has closed. */
 async function respond({ socket, request, response, routes, others, refuses, log }: Exchange): Promise<void> {
   const isDone = await (routes.has(pathOf(request)) ? refuses : others)?.(request, response);
   if (isDone) return;
@@ -220,7 +217,7 @@ async function respond({ socket, request, response, routes, others, refuses, log
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
     ...(answer.code === 405 ? { allow: 'GET, HEAD' } : {}),
-    ...(hasBody ? { connection: 'close' } : {}), // nobody reads it
+    ...(hasBody ? { connection: 'close' } : {}), // the body is never read
   });
   if (socket.destroyed) return;
   await new Promise<void>((resolve) => {
@@ -258,7 +255,7 @@ function listen(server: Server, bind: Address): Promise<void> {
   });
 }
 
-/** TLS has a socket of its own around that of the connection; both say who is at the other end. */
+/** Identifies a connection by its remote address, which a TLS socket shares with the underlying TCP socket. */
 const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
 function closeWithin({ server, ...connections }: DoubleServer, clock: Clock): Promise<void> {

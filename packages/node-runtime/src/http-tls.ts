@@ -1,5 +1,5 @@
-// TLS on the port of plain HTTP. The first byte of a connection says which of both it is, so browsers on other machines
-// are encrypted, while probes, scrapers and the commands of this machine need no certificate.
+// Serves HTTP and HTTPS on one port, distinguished by the first byte of the connection. Remote browsers get encryption,
+// while probes, scrapers and local commands need no certificate.
 
 import { createServer as createPlainServer, type RequestListener, type Server } from 'node:http';
 import { createServer, type ServerOptions } from 'node:https';
@@ -16,24 +16,24 @@ export interface HttpPem {
   readonly key: Buffer;
 }
 
-/** Loads the certificate and its key. Undefined without files. Rejects with CONFIG_UNREADABLE or CONFIG_INVALID. */
+/** Loads the certificate and key, or returns undefined if none are set. Throws CONFIG_UNREADABLE or CONFIG_INVALID. */
 export async function loadHttpTls(files: HttpTlsFiles): Promise<HttpPem | undefined> {
   const { cert, key } = await loadTlsFiles(files, 'http.tls');
   return cert && key && { cert, key };
 }
 
-/** The first byte of a TLS connection: a record of the handshake (RFC 8446, 5.1). No HTTP request begins with it. */
+/** The first byte of a TLS handshake record (RFC 8446, 5.1). No HTTP request starts with it. */
 const HANDSHAKE = 0x16;
 
 export interface DoubleServer {
   readonly server: Server;
-  /** Changes the certificate for connections that begin from now on. */
+  /** Replaces the certificate for new connections. */
   readonly useCertificate: (pem: HttpPem) => void;
   readonly closeAllConnections: () => void;
   readonly closeIdleConnections: () => void;
 }
 
-/** A server that answers plain HTTP, and with a certificate also HTTPS. */
+/** Creates a server for plain HTTP that also serves HTTPS if it has a certificate. */
 export function createHttpServer(options: ServerOptions, answer: RequestListener, pem?: HttpPem): DoubleServer {
   const server = createPlainServer(options, answer);
   if (pem === undefined)
@@ -45,17 +45,17 @@ export function createHttpServer(options: ServerOptions, answer: RequestListener
     };
   const { headersTimeout: handshakeTimeout } = options;
   const secure = createServer({ ...options, ...pem, ...(handshakeTimeout && { handshakeTimeout }) }, answer);
-  secure.emit('listening'); // Node looks for late requests from then on, and this server gets its connections from the other
-  const [answerPlain] = server.listeners('connection') as ((socket: Socket) => void)[]; // the one of node:http
+  secure.emit('listening'); // starts the request timeout checks; this server never listens itself
+  const [answerPlain] = server.listeners('connection') as ((socket: Socket) => void)[]; // the listener of node:http
   server.removeAllListeners('connection');
   server.on('connection', (socket: Socket) => {
-    socket.once('error', () => socket.destroy()); // nobody else listens yet
+    socket.once('error', () => socket.destroy()); // no other error handler is attached yet
     const late = () => socket.destroy();
     socket.setTimeout(options.headersTimeout ?? 0, late);
     socket.once('readable', () => {
-      socket.setTimeout(0).off('timeout', late); // the server that takes it has a limit of its own
+      socket.setTimeout(0).off('timeout', late); // the HTTP server sets its own timeout
       const first: Buffer | null = socket.read(1);
-      if (first === null) return void socket.destroy(); // it has ended without a byte
+      if (first === null) return void socket.destroy(); // closed without sending data
       socket.unshift(first);
       if (first[0] === HANDSHAKE) secure.emit('connection', socket);
       else answerPlain?.call(server, socket);

@@ -3,11 +3,11 @@ import { RuntimeError } from './errors.js';
 
 export interface LimitedSignal {
   readonly signal: AbortSignal;
-  /** To be called when the work is over, so that a signal that lives longer does not keep it in memory. */
+  /** Must be called when the operation finishes, so that a long-lived parent signal does not leak listeners. */
   end(): void;
 }
 
-/** A signal that aborts after a time on the given clock, or when the given signal does. */
+/** Returns a signal that aborts after a timeout on the given clock, or when the parent signal aborts. */
 export function limitedSignal(options: {
   readonly afterMs: number;
   readonly clock: Clock;

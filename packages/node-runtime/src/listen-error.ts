@@ -3,7 +3,7 @@ import { type Address, formatAddress } from './config/address.js';
 import { RuntimeError } from './errors.js';
 
 export interface ListenFailure {
-  /** The part that cannot listen: `the HTTP server`. */
+  /** The component that failed to listen, such as `the HTTP server`. */
   readonly what: string;
   readonly address: Address;
   /** The key of the setting to change. */
@@ -12,13 +12,13 @@ export interface ListenFailure {
 
 const PORT_MAX = 65_535;
 
-/** The flag as it is typed: shells take brackets for a pattern of file names. */
+/** Formats a `--set` flag for a bind address. IPv6 addresses are quoted, because shells expand brackets. */
 export function bindFlag(setting: string, address: Address): string {
   const flag = `${setting}=${formatAddress(address)}`;
   return `--set ${flag.includes('[') ? `'${flag}'` : flag}`;
 }
 
-/** A failure to listen, in words that name the address and the setting. */
+/** Converts a listen failure to an error that names the address and the setting to change. */
 export function listenError(thrown: unknown, { what, address, setting }: ListenFailure): RuntimeError {
   const at = formatAddress(address);
   const text = errorMessage(thrown);

@@ -1,9 +1,8 @@
-// Logging: one JSON object a line, or lines for people when a person watches.
+// The logger: one JSON object per line, or human-readable lines on a terminal.
 //
-// A line of the log is a line of ours: control characters and marks that turn the direction of text, whoever sent them,
-// are written as visible escapes, so that no client can forge a line, drive the reader's terminal, or read as another
-// name. A line is bounded, too: of a long text, such as a client id of 60,000 bytes, the beginning and the length are
-// written. Passwords in URLs are masked.
+// Control characters and bidirectional marks are escaped, so that a client cannot forge a log line, control the
+// terminal, or disguise a name. Long strings, such as a 60,000-byte client id, are truncated and logged with their
+// length. Passwords in URLs are masked.
 
 import type { AddedMember } from '@robustmq/stdx/added-member';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -15,36 +14,35 @@ import { flattenError } from './error-report.js';
 import { type LogDestination, StandardOutput } from './standard-output.js';
 import { withVisibleMarks } from './visible-marks.js';
 
-/** Characters of each text in a line. */
+/** The maximum length of a string field, in characters. */
 const TEXT_MAX = 1000;
 const MESSAGE_MAX = 8000;
 
 export interface LoggerOptions {
   /** The `[log]` table of the configuration. */
   readonly log: Config['log'];
-  /** Fields of every line, such as the node id. */
+  /** Fields added to every line, such as the node id. */
   readonly fields?: Readonly<Record<string, unknown>>;
   readonly noColor?: boolean;
-  /** The destination of lines; standard output when absent. */
+  /** Default: standard output. */
   readonly destination?: LogDestination;
 }
 
 export interface RuntimeLogger extends Logger {
-  /** The level of this logger and of children made later; with `silent` nothing is written any more. */
+  /** The level of this logger and of children created later. `silent` disables logging. */
   level: string;
   child(fields: object): RuntimeLogger;
-  /** Changes the level of this logger, and of its children that have this level. */
+  /** Changes the level of this logger and of the children that have the same level. */
   setLevel?: AddedMember;
-  /** Writes what is buffered, now. Called before the process ends. */
+  /** Writes buffered lines synchronously. Called before the process exits. */
   flush(): void;
   /**
-   * Writes lines for a person as they are, in their place between those of the log; undefined where no person reads on
-   * a terminal.
+   * Writes unformatted lines, in order with the log lines. Undefined unless the log is pretty-printed to a terminal.
    */
   readonly show?: AddedMember;
 }
 
-/** The logger that createLogger() makes. */
+/** The logger that createLogger() returns. */
 export interface NodeLogger extends Required<RuntimeLogger> {
   setLevel(level: string): void;
   readonly show: ((lines: readonly string[]) => void) | undefined;
@@ -58,7 +56,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
   const stream = isPretty
     ? prettyStream(destination, options.noColor === true || !destination.isTerminal ? 'plain' : 'coloured')
     : { write: (line: string) => destination.write(withVisibleMarks(line)) };
-  /** The loggers of the parts of a node, of which there are a dozen: a changed level holds for them as well. */
+  /** The component loggers (about a dozen), tracked so that setLevel() also applies to them. */
   const children: pino.Logger[] = [];
   const logger = pino(
     {
@@ -101,7 +99,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
 function prettyStream(destination: LogDestination, colours: 'coloured' | 'plain'): DestinationStream {
   const format = pretty.prettyFactory({
     colorize: colours === 'coloured',
-    // A person watches one node, and the texts of steps say their number and time themselves.
+    // A terminal shows a single node, and step messages already include their number and duration.
     ignore: 'pid,hostname,node,step,tookMs',
     translateTime: 'SYS:HH:MM:ss.l',
     singleLine: true,
@@ -116,7 +114,8 @@ function prettyStream(destination: LogDestination, colours: 'coloured' | 'plain'
 }
 
 /**
- * No name stands twice in a line: strict readers of JSON refuse that. What a line says of another node is `otherNode`.
+ * Avoids duplicate keys, which strict JSON parsers reject. A conflicting `node` field, for example, becomes
+ * `otherNode`.
  */
 function besides(ofEveryLine: LoggerOptions['fields'] = {}, fields: object): object {
   const own: Record<string, unknown> = {};
@@ -142,8 +141,8 @@ const shortened = (text: string, charactersMax: number): string =>
     : `${maskUrlsIn(text.slice(0, 2 * charactersMax)).slice(0, charactersMax)}… (${text.length} characters)`;
 
 /**
- * Escapes that stand for control characters are doubled, so that the pretty printer, which decodes the JSON,
- * prints `\n` and not a new line. Other escapes stay: quotes, backslashes, letters.
+ * Doubles the backslash of escaped control characters, so that the pretty printer, which decodes the JSON, prints `\n`
+ * instead of a newline. Other escapes are unchanged.
  */
 function escapeForPeople(line: string): string {
   return line.replace(/\\(u[0-9a-fA-F]{4}|.)/g, (sequence, kind: string) => {

@@ -14,19 +14,19 @@ import { openHandles } from './open-handles.js';
 
 export interface PrometheusMetrics extends MetricsRegistry {
   readonly contentType: string;
-  /** All metrics in the text format of Prometheus, read at this moment. */
+  /** Collects all metrics and returns them in the Prometheus text format. */
   expose(): Promise<string>;
   /** See `NodeMetrics`. */
   part?: AddedMember;
 }
 
-/** The metrics that createMetrics() makes. */
+/** The registry that createMetrics() returns. */
 export interface NodeMetrics extends PrometheusMetrics {
-  /** Metrics of a part of the process that may end before the process: end() takes back what was registered there. */
+  /** Returns a scoped registry for a component that may stop before the process. end() unregisters its metrics. */
   part(): NodeMetrics & { end(): void };
 }
 
-/** A registry of its own, with the metrics of the process in it: memory, CPU, event-loop delay, collections. */
+/** Creates a registry with the process metrics: memory, CPU, event-loop delay and garbage collection. */
 export function createMetrics(labels: Readonly<Record<string, string>> = {}, clock: Clock = systemClock): NodeMetrics {
   const registry = new ProcessRegistry();
   registry.setDefaultLabels(labels);
@@ -34,7 +34,7 @@ export function createMetrics(labels: Readonly<Record<string, string>> = {}, clo
   const metrics = registering(registry, () => {});
   for (const [name, { help, read }] of openHandles(clock)) {
     registry.removeSingleMetric(name);
-    // the registry needs no more of a metric than its name and get()
+    // the registry uses only a metric's name and get()
     registry.registerMetric(new ReadMetric('gauge', { name, help }, read) as unknown as Metric);
   }
   for (const [reading, [help, read]] of Object.entries(EVENT_LOOP_DELAY)) {
@@ -45,9 +45,9 @@ export function createMetrics(labels: Readonly<Record<string, string>> = {}, clo
   return metrics;
 }
 
-/** The resolution of prom-client. Delays include it, so with another one all readings would change. */
+/** The default resolution of prom-client. Measured delays include it, so changing it would shift all values. */
 const RESOLUTION_MS = 10;
-/** The longest that Node's timers know: prom-client measures nothing. */
+/** The longest timer that Node.js supports, which effectively disables prom-client's own sampling. */
 const NOT_BY_ITSELF_MS = 2 ** 31 - 1;
 
 const EVENT_LOOP_DELAY: Readonly<Record<string, readonly [help: string, read: (delay: IntervalHistogram) => number]>> =
@@ -62,11 +62,11 @@ const EVENT_LOOP_DELAY: Readonly<Record<string, readonly [help: string, read: (d
   };
 
 /**
- * Measuring the delay of the event loop wakes the process a hundred times a second, a third of the work of an idle
- * server that is alone. So it begins when the metrics are read for the first time.
+ * A registry that starts sampling the event-loop delay at the first scrape. Sampling wakes the process 100 times per
+ * second, which is a third of the CPU usage of an idle single node.
  */
 class ProcessRegistry extends Registry {
-  /** Delays of the event loop since the metrics were read last. */
+  /** Event-loop delays since the last scrape. */
   readonly delay = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
 
   override async metrics(): Promise<string> {
@@ -81,7 +81,7 @@ class ProcessRegistry extends Registry {
 
 function registering(registry: Registry, onName: (name: string) => void): NodeMetrics {
   const register = (metric: ReadMetric | CountedHistogram): void => {
-    // prom-client keeps values; ours are read when scraped. Its registry asks a metric for no more than this.
+    // Values are read at scrape time instead of being stored in prom-client. The registry uses only name and get().
     registry.registerMetric(metric as unknown as Metric);
     onName(metric.name);
   };
@@ -104,7 +104,7 @@ function registering(registry: Registry, onName: (name: string) => void): NodeMe
       };
       const onName = (name: string) => {
         if (state === 'open') names.push(name);
-        else registry.removeSingleMetric(name); // a start that was given up may go on for a while
+        else registry.removeSingleMetric(name); // an abandoned startup may still register metrics
       };
       return { ...registering(registry, onName), end };
     },
@@ -113,7 +113,7 @@ function registering(registry: Registry, onName: (name: string) => void): NodeMe
 
 type ReadSamples = () => number | readonly MetricSample[] | Promise<number>;
 
-/** A metric whose numbers belong to the code that counts; asked for at every scrape. */
+/** A metric whose value is read from a callback at every scrape. */
 class ReadMetric {
   readonly name: string;
   readonly #help: string;
@@ -134,12 +134,12 @@ class ReadMetric {
   }
 }
 
-/** A histogram without labels, which cost each observation of prom-client's more than all else. */
+/** A histogram without labels. Label handling dominates the cost of an observation in prom-client's histogram. */
 class CountedHistogram implements Histogram {
   readonly name: string;
   readonly #help: string;
   readonly #bounds: readonly number[];
-  /** For each bound, the number of values that were at most that, and above the bound before; the last: above all. */
+  /** The non-cumulative count of each bucket. The last element counts values above the highest bound. */
   readonly #counts: number[];
   #sum = 0;
 
@@ -154,7 +154,7 @@ class CountedHistogram implements Histogram {
     assert(Number.isFinite(value), 'what is observed is a number', value);
     let at = 0;
     while (at < this.#bounds.length && value > (this.#bounds[at] as number)) at++; // at < length
-    this.#counts[at] = (this.#counts[at] as number) + 1; // one more than there are bounds
+    this.#counts[at] = (this.#counts[at] as number) + 1; // there is one more count than bounds
     this.#sum += value;
   }
 

@@ -1,7 +1,8 @@
-// The claim of this process on its node id: the key `nodes/<id>`, written under a lease.
+// Claims a node id by writing the key `nodes/<id>` under a lease.
 //
-// At most one process is registered under a node id. The key is written only when it is absent, is of this process, or
-// is of an earlier process on the same data directory: that one is dead, because its lock is ours.
+// At most one process is registered under a node id. The key is written only if it is absent, belongs to this process,
+// or belongs to an earlier process on the same data directory. That process must be dead, because this process holds
+// the directory lock.
 
 import { type KeyValue, type LeaseId, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -11,19 +12,19 @@ import { RuntimeError } from './errors.js';
 import { limitedSignal } from './limited-signal.js';
 import { decodeNodeRecord, encodeNodeRecord, type NodeRecord, nodeKey } from './node-record.js';
 
-/** A key that changes hands more often while we look is a fault. */
+/** The limit on retries when the key changes concurrently. */
 const ATTEMPTS_MAX = 10;
 
 export interface NodeClaimDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Called with what the claim is waiting for. */
+  /** Reports what the claim is waiting for. */
   readonly note: (waitingFor: string) => void;
 }
 
 export interface ClaimOptions {
-  /** Milliseconds to wait for another holder to vanish; its lease may be running out. */
+  /** How long to wait for the lease of another holder to expire, in milliseconds. */
   readonly patienceMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -46,8 +47,8 @@ export class NodeClaim {
   }
 
   /**
-   * Writes the record under a fresh lease, and returns that with the time it was asked for. Throws NODE_ID_TAKEN,
-   * MetaError, or the signal's reason.
+   * Writes the record under a new lease. Returns the lease and the time at which it was requested. Throws
+   * NODE_ID_TAKEN, MetaError, or the signal's reason.
    */
   async acquire({ patienceMs, signal }: ClaimOptions): Promise<{ readonly lease: LeaseId; readonly sent: Moment }> {
     const { meta, clock } = this.#deps;
@@ -65,14 +66,14 @@ export class NodeClaim {
       const sent = momentOf(clock);
       const { id: lease } = await meta.grantLease(this.#ttlMs, withSignal(signal));
       if (await this.#write({ over: held, lease, signal })) return { lease, sent };
-      await meta.revokeLease(lease, withSignal(signal)); // somebody was faster: look again
+      await meta.revokeLease(lease, withSignal(signal)); // lost a race; retry
     }
     throw this.#taken(undefined);
   }
 
   /**
-   * Changes the record under the lease that holds it. Throws NODE_ID_TAKEN when it is not ours any more. Where the
-   * lease ran out, the next heartbeat finds that out and registers again, with this record.
+   * Updates the record under its lease. Throws NODE_ID_TAKEN if another process owns the key. If the lease has expired,
+   * the next heartbeat detects that and registers again with this record.
    */
   async rewrite(record: NodeRecord, lease: LeaseId): Promise<void> {
     this.#record = record;
@@ -91,7 +92,7 @@ export class NodeClaim {
     throw this.#taken(undefined);
   }
 
-  /** Whether the key may be written over. */
+  /** Whether this process may overwrite the key. */
   #isOurs(holder: NodeRecord | undefined): boolean {
     if (!holder) return false;
     const { incarnation, dataDirectoryId } = this.#record;
@@ -99,7 +100,7 @@ export class NodeClaim {
     return dataDirectoryId !== undefined && holder.dataDirectoryId === dataDirectoryId;
   }
 
-  /** False when the key is not any more as it was seen. */
+  /** Returns false if the key has changed since it was read. */
   async #write({ over, lease, signal }: WriteOptions): Promise<boolean> {
     const key = this.#key;
     const { succeeded } = await this.#deps.meta.transact(
@@ -147,7 +148,7 @@ interface WriteOptions {
 }
 
 interface WaitOptions {
-  /** The revision of the answer that had the key: history back to when it was written may be gone. */
+  /** Starts after the revision of the read, because the revision that wrote the key may have been compacted. */
   readonly fromRevision: number;
   readonly leftMs: number;
   readonly signal: AbortSignal | undefined;

@@ -1,4 +1,4 @@
-// A node as the cluster knows it: the JSON value of the key `nodes/<node id>` in the metadata.
+// The registration record of a node: the JSON value of the metadata key `nodes/<node id>`.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import * as z from 'zod';
@@ -8,14 +8,14 @@ const KEY_PREFIX = 'nodes/';
 
 const nodeRecordSchema = z.object({
   nodeId: z.int().min(1),
-  /** `cluster_name`; earlier versions do not say it. */
+  /** The `cluster_name`. Absent in records written by earlier versions. */
   cluster: z.string().optional(),
-  /** Drawn by each process: two records with one node id and two incarnations are two processes. */
+  /** A random id per process, which distinguishes two processes with the same node id. */
   incarnation: z.string(),
-  /** The UUID of the data directory, of which there is one holder; absent on a node that keeps nothing. */
+  /** The UUID of the data directory; absent on a stateless node. */
   dataDirectoryId: z.string().optional(),
   roles: z.array(z.enum(ROLES)),
-  /** Where the services of the node are reached: `grpc`, `mqtt.tcp`, … to host:port. */
+  /** The host:port of each service, by name: `grpc`, `mqtt.tcp`, … */
   addresses: z.record(z.string(), z.string()),
   version: z.string(),
   /** ISO 8601. */
@@ -32,7 +32,7 @@ export function encodeNodeRecord(record: NodeRecord): Buffer {
   return Buffer.from(JSON.stringify(record));
 }
 
-/** `undefined` for what no version of ours wrote. Unknown fields, of a newer version, are let through. */
+/** Returns `undefined` for an invalid record. Tolerates unknown fields from a newer version. */
 export function decodeNodeRecord(value: Uint8Array): NodeRecord | undefined {
   try {
     return nodeRecordSchema.safeParse(JSON.parse(Buffer.from(value).toString('utf8'))).data;
@@ -41,7 +41,7 @@ export function decodeNodeRecord(value: Uint8Array): NodeRecord | undefined {
   }
 }
 
-/** The nodes that are registered now, by node id. */
+/** Returns the currently registered nodes, sorted by node id. */
 export async function listNodes(meta: MetaClient, options?: { readonly signal?: AbortSignal }): Promise<NodeRecord[]> {
   const { kvs } = await meta.range({ prefix: KEY_PREFIX }, options);
   return kvs.flatMap(({ value }) => decodeNodeRecord(value) ?? []).sort((a, b) => a.nodeId - b.nodeId);

@@ -1,5 +1,5 @@
-// Counts what the process holds open: handles and resources of Node, and file descriptors. Their names are those of the
-// default metrics of prom-client, which read each of them twice at a scrape, in one turn of the event loop.
+// Metrics for open handles, active resources and file descriptors. They replace the prom-client defaults of the same
+// names, which enumerate everything twice per scrape and block the event loop meanwhile.
 
 import { readdir, stat } from 'node:fs/promises';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -7,11 +7,11 @@ import type { MetricSample } from '@robustmq/stdx/metrics';
 
 type Kinds = ReadonlyMap<string, number>;
 
-/** A reading counts for so many times as long as it took: it costs a thousandth of the time, however many there are. */
+/** A count is cached for this multiple of the time it took, which limits counting to 0.1% of the time. */
 const KEPT_TIMES = 1000;
 const DESCRIPTORS = '/proc/self/fd';
 
-/** A count that is kept for a moment: it is not taken anew when it was just read. */
+/** A count by kind that is cached briefly. */
 class KeptCount {
   readonly #clock: Clock;
   readonly #kinds: () => readonly string[];
@@ -48,7 +48,7 @@ interface Reading {
   readonly read: () => number | readonly MetricSample[] | Promise<number>;
 }
 
-/** Readings by the name of their metric. */
+/** Returns the collectors, by metric name. */
 export function openHandles(clock: Clock): ReadonlyMap<string, Reading> {
   const handles = new KeptCount(clock, () => activeHandles().map((one) => one?.constructor?.name ?? 'Object'));
   const resources = new KeptCount(clock, () => process.getActiveResourcesInfo());
@@ -73,17 +73,15 @@ export function openHandles(clock: Clock): ReadonlyMap<string, Reading> {
   ]);
 }
 
-/** Node has no public way to these handles, and prom-client takes this one, too. */
+/** Node.js has no public API for these handles. prom-client uses the same private function. */
 function activeHandles(): readonly (object | undefined)[] {
-  // the types of Node leave it out
+  // missing from the Node.js type declarations
   const { _getActiveHandles: read } = process as { readonly _getActiveHandles?: () => object[] };
   return read?.call(process) ?? [];
 }
 
-/**
- * Linux has their number as the size of the directory since version 6.2; before, names are read beside the event loop.
- */
+/** Since Linux 6.2, the size of the directory is the descriptor count. Older kernels need an asynchronous readdir. */
 async function openDescriptors(): Promise<number> {
   const { size } = await stat(DESCRIPTORS);
-  return size > 0 ? size : (await readdir(DESCRIPTORS)).length - 1; // one is that of the directory itself
+  return size > 0 ? size : (await readdir(DESCRIPTORS)).length - 1; // excludes the descriptor of readdir itself
 }

@@ -8,22 +8,22 @@ import {
 } from './gen/grpc/health/v1/health.js';
 import type { Health } from './health.js';
 
-/** Milliseconds between two looks while a client watches. */
+/** The interval at which health is polled for a watching client. */
 const WATCH_EVERY_MS = 1000;
 
-/** More watchers at one time are refused: a node has a handful of probes. */
+/** The limit on concurrent watchers. A node has only a few probes. */
 const WATCHERS_MAX = 64;
 
 export interface GrpcHealthOptions {
   readonly health: Health;
   readonly clock: Clock;
-  /** Under this name the process answers at once that it lives, whatever its health. */
+  /** A service name that always returns SERVING, so that peers can check whether this process is alive. */
   readonly processId?: string | undefined;
-  /** The id of the data directory that this process has. */
+  /** The id of this process's data directory. */
   readonly directoryId?: string | undefined;
-  /** Called with the address of another process that has a directory with this id: a copy. */
+  /** Called with the address of a process that is starting on a copy of this data directory. */
   readonly onCopy?: (caller: string) => void;
-  /** A process that starts says who it is. */
+  /** Called when a starting process introduces itself. */
   readonly onNewcomer?: (newcomer: Newcomer, caller: string) => void;
 }
 
@@ -35,17 +35,12 @@ export interface Newcomer {
 
 const DIRECTORY = 'data-directory/';
 
-/**
- * The name under which other processes are asked whether they have the directory, too. The asking process does not mean
- * itself.
- */
+/** The service name that asks whether a process other than `askedBy` uses a data directory with this id. */
 export const copyName = (directoryId: string, askedBy: string): string => `${DIRECTORY}${directoryId}/${askedBy}`;
 
 const NEWCOMER = 'newcomer/';
 
-/**
- * The name under which a new process asks the health service. It wants no answer: the name says which process it is.
- */
+/** The service name with which a starting process introduces itself. The response is ignored. */
 export const newcomerName = ({ clusterName, nodeId, processId }: Newcomer): string =>
   `${NEWCOMER}${clusterName}/${nodeId}/${processId}`;
 
@@ -54,7 +49,7 @@ function newcomerOf(service: string): Newcomer {
   return { clusterName, nodeId: Number(nodeId), processId };
 }
 
-/** grpc.health.v1 for the whole server, whose name is empty; single services are not told apart. */
+/** Implements grpc.health.v1 for the whole server (the empty service name). Individual services are not reported. */
 export function grpcHealth(options: GrpcHealthOptions) {
   const { health, clock, processId, directoryId, onCopy = () => {}, onNewcomer = () => {} } = options;
   const isOfCopy = (service: string): boolean => {
@@ -81,7 +76,7 @@ export function grpcHealth(options: GrpcHealthOptions) {
         call.emit('error', { code: status.RESOURCE_EXHAUSTED, details: `${WATCHERS_MAX} watchers are the limit` });
         return;
       }
-      // An unknown service may come to be: the specification has the call stay open.
+      // The specification requires a watch on an unknown service to stay open, because the service may appear later.
       const isKnown = call.request.service === '';
       const state = isKnown ? () => servingStatus(health) : async () => ServingStatus.SERVICE_UNKNOWN;
       const watcher = new Watcher(call, { state, clock });
@@ -121,7 +116,7 @@ class Watcher {
     this.#clock = clock;
   }
 
-  /** Tells the state when it is another than the one told last, and looks again later. */
+  /** Sends the state if it has changed, and schedules the next poll. */
   look(): void {
     void this.#state().then((state) => {
       if (this.#phase === 'stopped') return;

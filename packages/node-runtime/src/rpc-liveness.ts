@@ -8,25 +8,21 @@ import { HealthClient } from './gen/grpc/health/v1/health.js';
 import { copyName, type Newcomer, newcomerName } from './rpc-health.js';
 
 /**
- * `gone`: the process has answered, and now its port is closed, or another process answers there. `silent`: that is not
- * known.
+ * `gone`: the process responded earlier, and now its port is closed or belongs to another process. `silent`: unknown.
  */
 export type PeerState = 'answers' | 'silent' | 'gone';
 
-/** Milliseconds an answer may take. */
+/** The default timeout of a probe. */
 const ANSWER_MS_MAX = 1_000;
-/** Time limit of an introduction. A process that introduces itself has to wait, or to end, in any case. */
+/** The timeout of an introduction. It can be long, because the process has to wait or exit anyway. */
 const INTRODUCTION_MS_MAX = 10_000;
 
-/**
- * Asks other nodes whether one certain process still runs there: their health service answers for its name
- * (rpc-health.ts).
- */
+/** Probes whether a specific process is still running on a peer, through its health service (rpc-health.ts). */
 export class PeerLiveness {
   readonly #credentials: ChannelCredentials;
   readonly #clock: Clock;
   #open: { readonly address: string; readonly client: HealthClient } | undefined;
-  /** The process that answered last, and where. */
+  /** The process that last responded, and its address. */
   #answered: { readonly process: string; readonly at: Taken | undefined } | undefined;
 
   constructor({
@@ -52,7 +48,7 @@ export class PeerLiveness {
     });
   }
 
-  /** Whether another process than the one that asks runs there on a data directory with this id. */
+  /** Whether a process other than `askedBy` is running at that address on a data directory with this id. */
   async hasDirectory(
     grpc: string,
     { directoryId, askedBy }: { readonly directoryId: string; readonly askedBy: string },
@@ -60,7 +56,7 @@ export class PeerLiveness {
     return (await this.ask({ grpc, process: copyName(directoryId, askedBy) })) === 'answers';
   }
 
-  /** Introduces this process to the node, which logs it where both cannot be in one cluster. */
+  /** Introduces this process to a node, which logs a warning if their cluster names or node ids conflict. */
   async introduce(grpc: string, newcomer: Newcomer): Promise<void> {
     await this.ask({ grpc, process: newcomerName(newcomer) }, INTRODUCTION_MS_MAX);
   }
@@ -71,8 +67,8 @@ export class PeerLiveness {
   }
 
   /**
-   * The state of a process that does not answer. If it never did, nothing is known: its address may lead to another
-   * machine, or to this one, and a firewall may refuse connections in its place.
+   * Classifies a failed probe. If the process has never responded, its state is unknown: the address may resolve to the
+   * wrong machine, or a firewall may be refusing the connection.
    */
   async #stateAfter({ code }: ServiceError, process: string): Promise<PeerState> {
     if (this.#answered?.process !== process) return 'silent';
@@ -90,7 +86,7 @@ export class PeerLiveness {
   }
 }
 
-/** The address that a connection has reached; undefined where gRPC names no IP address. */
+/** Returns the resolved address of a connection, or undefined if gRPC does not report an IP address. */
 function takenOf(peer: string): Taken | undefined {
   const { host, port } = parseAddress(peer) ?? {};
   return host !== undefined && port !== undefined && isIP(host) ? { ip: host, port } : undefined;

@@ -1,4 +1,4 @@
-// The questions of nodes to each other about their brokers (proto/robustmq/node), over grpc.bind.
+// Server and client of the node-to-node service for querying and controlling brokers (proto/robustmq/node).
 
 import { type ChannelCredentials, Metadata, type ServiceError, type sendUnaryData, status } from '@grpc/grpc-js';
 import { CHANNEL_OPTIONS, channelCredentials, reasonOf } from '@robustmq/meta-raft/client';
@@ -20,34 +20,31 @@ export const NODE_SERVICE = NodeServiceService;
 export type BrokerSummary = GetBrokerResponse;
 
 export interface ConnectedClients {
-  /** The number of all clients that match. */
+  /** The total number of matching clients. */
   readonly total: number;
-  /** The first clients that match. */
+  /** The first matching clients. */
   readonly clients: readonly ConnectedClient[];
 }
 
-/** An order to a broker: to send its clients to the others for good, to take clients again, or to send some away. */
+/** A command for a broker: drain all clients, accept clients again, or disconnect some clients. */
 export type BrokerOrder =
   | { readonly kind: 'drain' }
   | { readonly kind: 'serve' }
   | { readonly kind: 'send away'; readonly count: number };
 
-/** The answers of one node. A rejection of `change` goes back to the caller. */
+/** The request handlers of a node. If `change` rejects, the error is returned to the caller. */
 export interface NodeAnswers {
   readonly broker: () => Promise<BrokerSummary>;
   readonly clients: (matching: string) => ConnectedClients;
   readonly change: (order: BrokerOrder) => Promise<void>;
-  /** Answers a question of the dashboard by its name, with an input that was not checked. */
+  /** Handles a dashboard query by name. The input is not validated yet. */
   readonly ask?: (question: string, input: unknown) => Promise<object>;
 }
 
-/**
- * The key in the metadata of a call under which the caller names the node that it means. Earlier versions do not name
- * it.
- */
+/** The gRPC metadata key for the id of the intended node. Earlier versions do not send it. */
 const TO = 'robustmq-to';
 
-/** `node`: its own id. Callers that mean another node are told so: an address may lead to the wrong machine. */
+/** Creates the service. Calls intended for an id other than `node` fail, because an address may be misconfigured. */
 export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?: number): NodeServiceServer {
   const settle = <Answer>(
     { metadata }: { readonly metadata: Metadata },
@@ -100,7 +97,7 @@ function orderOf({ change, count }: { readonly change: BrokerChange; readonly co
   }
 }
 
-/** A node that lives answers within milliseconds. */
+/** The call timeout. A healthy node responds within milliseconds. */
 const ANSWER_MS_MAX = 2_000;
 
 export interface NodeCallOptions {
@@ -109,8 +106,7 @@ export interface NodeCallOptions {
 }
 
 /**
- * Asks one node; `to` is its id, where the caller knows it. Errors: RuntimeError NO_ANSWER, and USAGE for what it
- * refuses.
+ * The client. `to` is the target's node id, if known. Calls throw NO_ANSWER, or USAGE if the node rejects the request.
  */
 export class NodeCalls {
   readonly #credentials: ChannelCredentials;
@@ -137,7 +133,7 @@ export class NodeCalls {
     await this.#ask({ address, to }, (client, ...rest) => client.changeBroker(request, ...rest));
   }
 
-  /** The answer is not checked. */
+  /** The response is not validated. */
   async ask(
     address: string,
     { question, input }: { readonly question: string; readonly input: object },

@@ -8,9 +8,9 @@ import {
 } from '@grpc/grpc-js';
 
 /**
- * Lets in calls whose metadata says `authorization: Bearer <secret>`, or `token: <secret>` as the clients of etcd do,
- * and calls of the open paths. Others end with UNAUTHENTICATED before a message of theirs is read, and `onRefused` is
- * told.
+ * Returns an interceptor that accepts calls to open paths, and calls with `authorization: Bearer <secret>` or, as etcd
+ * clients send it, `token: <secret>`. Other calls fail with UNAUTHENTICATED before any message is read, and are
+ * reported to `onRefused`.
  */
 export function requireSecret(
   secret: string,
@@ -38,7 +38,7 @@ export function requireSecret(
 const MISSING = 'the shared secret is missing: set grpc.secret on the calling node as on this one';
 const WRONG = 'the shared secret is wrong: grpc.secret must be the same on every node';
 
-/** Digests have equal length whatever was given, so that comparing them takes equal time. */
+/** Digests have a fixed length, which allows a constant-time comparison. */
 function digest(text: string | Buffer): Buffer {
   return createHash('sha256').update(text).digest();
 }

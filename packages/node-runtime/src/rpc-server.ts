@@ -1,9 +1,9 @@
-// The gRPC server of a node: it listens before anything else is started, so that peers can reach this node, and
-// each service answers UNAVAILABLE until it is mounted.
+// The gRPC server of a node. It listens before any other component starts, so that peers can reach this node. Each
+// service returns UNAVAILABLE until it is mounted.
 //
-// A call without the shared secret reaches no service and its messages are not read. Only the health service may be
-// asked without it, because probes carry no secrets, and methods that ask for it themselves. With TLS a caller without
-// a certificate of the cluster's authority is refused in the handshake: it reaches no service at all, health included.
+// A call without the shared secret is rejected before its messages are read. The exceptions are the health service,
+// because probes have no secret, and methods that check the secret themselves. With TLS, a caller without a certificate
+// from the cluster's CA fails the handshake and cannot reach any service, including health.
 
 import {
   logVerbosity,
@@ -31,23 +31,23 @@ import { requireSecret } from './rpc-secret.js';
 
 export interface RpcServerOptions {
   readonly bind: Address;
-  /** The shared secret every call must carry; without it every call is let in. */
+  /** The shared secret that every call must carry. If absent, calls are not authenticated. */
   readonly secret?: string | undefined;
-  /** TLS with a certificate of every caller; plain text without. */
+  /** Mutual TLS credentials. If absent, the server uses plaintext. */
   readonly tls?: ServerCredentials | undefined;
-  /** All services this node may ever offer: callers hear "starting" from them until they are mounted. */
+  /** All services that this node may offer. They return UNAVAILABLE until they are mounted. */
   readonly services: readonly ServiceDefinition[];
-  /** Paths of methods that ask for the secret themselves. */
+  /** Paths of methods that check the secret themselves. */
   readonly openMethods?: readonly string[];
-  /** The name by which others ask whether this very process lives. */
+  /** The id with which peers check whether this process is alive. */
   readonly processId?: string;
-  /** The id of its data directory: a process that has a copy of it asks here, and does not start. */
+  /** The id of the data directory. A process on a copy of the directory checks it and refuses to start. */
   readonly directoryId?: string;
-  /** The identity of this node. A process that starts under the same node id, or in another cluster, is told of it. */
+  /** The identity of this node, used to warn about a starting process with the same node id or another cluster name. */
   readonly node?: Omit<Newcomer, 'processId'>;
   /**
-   * Milliseconds calls in progress may take when closing; then they are cut. Default 2,000: unary calls take
-   * milliseconds, and streams between nodes never end by themselves.
+   * How long close() waits for in-flight calls before canceling them, in milliseconds. Default: 2,000. Unary calls
+   * finish much sooner, and streams between nodes never finish on their own.
    */
   readonly closeDeadlineMs?: number;
 }
@@ -55,18 +55,18 @@ export interface RpcServerOptions {
 export interface RpcServerDeps {
   readonly log?: Logger;
   readonly clock?: Clock;
-  /** Answers grpc.health.v1. */
+  /** The source for grpc.health.v1. */
   readonly health: Health;
-  /** Answers other nodes, and callers with the secret. Default: such calls are unknown. */
+  /** The handlers of the node service. If absent, the service is not offered. */
   readonly answers?: NodeAnswers;
-  /** What the node does while a service is not mounted, in words: `starting meta`. */
+  /** Describes the current activity, such as `starting meta`, for calls to a service that is not mounted yet. */
   readonly activity?: () => string | undefined;
 }
 
 export interface RpcServer extends AsyncDisposable {
-  /** The address of the server; the port is the one the system chose when 0 was asked for. */
+  /** The bound address. If port 0 was requested, this has the port that the system assigned. */
   readonly address: Address;
-  /** Has calls of the service reach the implementation from now on. */
+  /** Routes the calls of a declared service to its implementation. */
   mount<Service extends UntypedServiceImplementation>(
     definition: ServiceDefinition<Service>,
     implementation: NoInfer<Service>,
@@ -74,16 +74,13 @@ export interface RpcServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/**
- * The largest message, in bytes; grpc's own limit of 4 MiB is below a batch of large records. A record has up to 64
- * MiB, and travels in a batch and a frame.
- */
+/** The maximum message size. It fits a 64 MiB record plus batch and frame overhead; the gRPC default is only 4 MiB. */
 const MESSAGE_BYTES_MAX = 72 * MiB;
 
 /**
- * How soon the streams of a dead client are given up. That is not urgent: other nodes notice its end by its leases, and
- * by their own connections to it, which ask every second. The answer may take five, because a process that stalls for a
- * second collecting garbage is alive, and here too a due timer runs before a waiting answer is read.
+ * The keepalive that cleans up the streams of a dead client. It can be slow, because other nodes detect the failure
+ * through leases and their own keepalive pings every second. The timeout is 5 seconds, because a live process may pause
+ * for a second in garbage collection, and Node.js runs due timers before it reads a pending response.
  */
 const KEEPALIVE_EVERY_MS = 10_000;
 const KEEPALIVE_ANSWER_MS = 5000;
@@ -92,12 +89,12 @@ const STRANGER =
   'a node of another cluster looked for others of its own here, and was turned away: correct its cluster_name or its meta.peers';
 const TWIN = 'another process was started with the node_id of this node: give it one of its own, or stop one of them';
 
-/** A node with a wrong secret calls several times a second. */
+/** The rate-limit window for rejection warnings. A node with a wrong secret calls several times per second. */
 const REFUSALS_MS = 60_000;
 
-/** Resolves when the server listens. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
+/** Resolves when the server is listening. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
 export async function startRpcServer(options: RpcServerOptions, deps: RpcServerDeps): Promise<RpcServer> {
-  // grpc-js writes to the console by itself; what it would say there we throw or log.
+  // Silence the console output of grpc-js. Its errors are thrown or logged here instead.
   setLogVerbosity(logVerbosity.NONE);
   const server = new MountableServer(options, deps);
   await server.listen();
@@ -111,7 +108,7 @@ class MountableServer implements RpcServer {
   readonly #clock: Clock;
   readonly #activity: () => string | undefined;
   readonly #health: ReturnType<typeof grpcHealth>;
-  /** Handlers of methods by their paths; missing until their service is mounted. */
+  /** Method handlers by path. A handler is absent until its service is mounted. */
   readonly #handlers = new Map<string, UntypedHandleCall>();
   readonly #declared: ReadonlySet<ServiceDefinition>;
   #port: number;
@@ -175,7 +172,7 @@ class MountableServer implements RpcServer {
     for (const [name, method] of methodsOf(definition)) {
       const handler = implementation[name];
       assert(handler, 'each method of a service is implemented', method.path);
-      this.#handlers.set(method.path, handler.bind(implementation) as UntypedHandleCall); // binding changes no type
+      this.#handlers.set(method.path, handler.bind(implementation) as UntypedHandleCall); // bind() preserves the type
     }
   }
 
@@ -212,15 +209,15 @@ class MountableServer implements RpcServer {
 
   #forwarder({ path, responseStream }: MethodDefinition<unknown, unknown>): UntypedHandleCall {
     const forward = (call: RefusableCall, answer: (refusal: Refusal) => void) => {
-      // all four shapes take these two
+      // all four handler types accept these two arguments
       const handler = this.#handlers.get(path) as ((call: unknown, answer: unknown) => void) | undefined;
       if (handler) return handler(call, answer);
-      // UNIMPLEMENTED would mean: do not come again
+      // Clients treat UNIMPLEMENTED as permanent and would not retry.
       const refusal = { code: status.UNAVAILABLE, details: this.#activity() ?? 'starting' };
       if (responseStream) call.emit('error', refusal);
       else answer(refusal);
     };
-    return forward as unknown as UntypedHandleCall; // grpc-js calls each of the four kinds of handler this way
+    return forward as unknown as UntypedHandleCall; // matches all four handler types of grpc-js
   }
 }
 

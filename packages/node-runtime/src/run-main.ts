@@ -1,6 +1,6 @@
-// The frame around every program of ours: one catcher, one exit.
+// The entry point wrapper of every executable: handles signals and errors, and exits the process.
 //
-// Whatever main throws is printed once, as one line with its causes, and decides the exit code.
+// An error thrown by main is printed once, with its causes, and determines the exit code.
 
 import type { AddedMember } from '@robustmq/stdx/added-member';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
@@ -13,46 +13,46 @@ import type { RuntimeLogger } from './logger.js';
 import { type ProcessHost, thisProcess } from './process-host.js';
 import { exitCodeOfSignal, type StopReason, StopRequest } from './shutdown.js';
 
-/** Milliseconds until the configured deadline is known; a stop before that closes next to nothing. */
+/** The shutdown deadline before the configuration is loaded, when there is almost nothing to close. */
 const DEADLINE_MS_BEFORE_CONFIG = 10_000;
 
 export interface RunContext {
   readonly environment: Environment;
-  /** Aborts when a stop is asked for. */
+  /** Aborts when shutdown is requested. */
   readonly stopSignal: AbortSignal;
-  /** Resolves when a stop is asked for: by SIGTERM, SIGINT or fail(). */
+  /** Resolves when shutdown is requested by SIGTERM, SIGINT or fail(). */
   shutdownRequested(): Promise<StopReason>;
   /**
-   * Calls the listener at SIGHUP, which a closed terminal sends as well, and does not end the process. The listener
-   * given last counts.
+   * Sets the SIGHUP listener, replacing any earlier one. SIGHUP, which a closed terminal also sends, then does not
+   * terminate the process.
    */
   onHangUp?: AddedMember;
-  /** A part of the process cannot go on: an orderly stop begins, and the error decides the exit code. */
+  /** Starts a graceful shutdown after a fatal component failure. The error determines the exit code. */
   fail(error: unknown): void;
-  /** Called once the configuration is known. */
+  /** Supplies the logger and the shutdown settings once the configuration is loaded. */
   adopt(running: RunningParts): void;
 }
 
 export interface RunningParts {
   readonly log?: RuntimeLogger;
-  /** Milliseconds an orderly stop may take. */
+  /** The deadline for graceful shutdown, in milliseconds. */
   readonly shutdownDeadlineMs?: number;
-  /** The part that is being closed at this moment; StartSteps knows. */
+  /** Describes the component that is being closed; see StartSteps.activity. */
   readonly activity?: () => string | undefined;
 }
 
-/** The returned value becomes the exit code; nothing means 0. */
+/** The return value is the exit code. Default: 0. */
 // biome-ignore lint/suspicious/noConfusingVoidType: TypeScript 5 takes no function that returns nothing for one that may return undefined
 export type Main = (context: Required<RunContext>) => Promise<ExitCode | undefined | void>;
 
 export interface RunMainOptions {
-  /** The name in front of what is printed, such as `robust-server`. */
+  /** The prefix of error messages, such as `robust-server`. */
   readonly program: string;
   readonly host?: ProcessHost;
   readonly clock?: Clock;
 }
 
-/** Runs a program to its end and ends the process. */
+/** Runs `main` to completion and exits the process. */
 export async function runMain(main: Main, options: RunMainOptions): Promise<void> {
   const run = new Run(options);
   await run.toTheEnd(main);
@@ -77,14 +77,13 @@ class Run {
 
   async toTheEnd(main: Main): Promise<void> {
     const release = this.#host.stayAlive();
-    // Without a listener Node opens its debugger at the first signal, to everybody on this machine, and ends at the
-    // second.
+    // Without listeners, SIGUSR1 opens the Node.js inspector to all local users, and SIGUSR2 kills the process.
     for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) this.#host.on(signal, () => this.#explain(signal));
     this.#host.onFault((fault) => this.#endWithFault(fault));
     this.#stop.listen((signal) => this.#end(exitCodeOfSignal[signal], [`${signal} again: ended at once`]));
     this.#stop.signal.addEventListener('abort', () => this.#watchTheStop(), { once: true });
     try {
-      const code = (await main(this.#context())) as ExitCode | undefined; // nothing is undefined
+      const code = (await main(this.#context())) as ExitCode | undefined; // void is undefined
       this.#endAfter(code ?? EXIT_CODES.ok);
     } catch (error) {
       this.#endWithError(error);
@@ -110,14 +109,14 @@ class Run {
     };
   }
 
-  /** Logs that the signal does nothing here. Other programs open their logs anew with it, or write data. */
+  /** Logs that the signal is ignored. Other servers use these signals to reopen logs or to save data. */
   #explain(signal: 'SIGUSR1' | 'SIGUSR2'): void {
     this.#parts.log?.info(
       `${signal} does nothing here: the log goes to standard output, and what was acknowledged is on disk. SIGHUP reads the configuration again`,
     );
   }
 
-  /** main() came back: in order, or because a part of the process had failed. */
+  /** Exits after main() has returned, either normally or because a component failed. */
   #endAfter(code: number): void {
     const reason = this.#stop.reason;
     if (reason?.kind === 'failure') this.#endWithError(reason.error);
@@ -134,8 +133,8 @@ class Run {
   }
 
   /**
-   * Ends the process after a rejection or an exception that was not handled: its state is not known any more.
-   * Everything that was acknowledged is on disk, and the next start recovers it.
+   * Exits after an uncaught exception or unhandled rejection, because the process state is unknown. All acknowledged
+   * data is on disk, and the next startup recovers it.
    */
   #endWithFault(fault: unknown): void {
     const { lines } = this.#report(fault);
@@ -143,7 +142,7 @@ class Run {
     this.#end(EXIT_CODES.internal, [`ended by a failure that nobody handled: ${lines[0]}`, ...lines.slice(1)]);
   }
 
-  /** An orderly stop has a deadline; what still hangs then is named. */
+  /** Enforces the shutdown deadline, and reports the component that is still closing. */
   #watchTheStop(): void {
     const deadlineMs = this.#parts.shutdownDeadlineMs ?? DEADLINE_MS_BEFORE_CONFIG;
     this.#clock.setTimer(deadlineMs, () => {

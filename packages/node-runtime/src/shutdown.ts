@@ -1,20 +1,19 @@
-// Stop signals as one promise.
+// Turns SIGTERM and SIGINT into a shutdown request.
 //
-// The first SIGTERM or SIGINT asks for an orderly stop. A second one of either kind ends the process at once: a person
-// who asks twice does not want to wait.
+// The first signal starts a graceful shutdown. A second signal of either kind exits the process immediately.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { EXIT_CODES } from './exit-codes.js';
 
 export type StopSignal = 'SIGINT' | 'SIGTERM';
 
-/** The part of the process that delivers signals; a test passes its own. */
+/** The source of process signals. Tests substitute a fake. */
 export interface SignalSource {
   on(signal: StopSignal | OtherSignal, listener: () => void): unknown;
   off(signal: StopSignal | OtherSignal, listener: () => void): unknown;
 }
 
-/** Signals that stop nothing. */
+/** Signals that do not stop the process. */
 export type OtherSignal = 'SIGHUP' | 'SIGUSR1' | 'SIGUSR2';
 
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
@@ -25,12 +24,12 @@ export const exitCodeOfSignal: Readonly<Record<StopSignal, number>> = {
 };
 
 /**
- * Milliseconds in which a second signal counts as the first. One key press can arrive twice: the terminal signals the
- * whole process group, and a launcher such as npm passes its own signal on.
+ * A second signal within this time is treated as a duplicate. One Ctrl-C can arrive twice, because the terminal signals
+ * the whole process group and a launcher such as npm also forwards the signal.
  */
 const SAME_WISH_MS = 400;
 
-/** Why the process stops: a signal, or a part of it that failed for good. */
+/** The cause of a shutdown: a signal or a fatal component failure. */
 export type StopReason =
   | { readonly kind: 'signal'; readonly signal: StopSignal }
   | { readonly kind: 'failure'; readonly error: unknown };
@@ -48,7 +47,7 @@ export class StopRequest {
     this.#clock = clock;
   }
 
-  /** Aborts when a stop is asked for; its reason is the StopReason. */
+  /** Aborts with the StopReason when shutdown is requested. */
   get signal(): AbortSignal {
     return this.#abort.signal;
   }
@@ -69,7 +68,7 @@ export class StopRequest {
     }
   }
 
-  /** Only the first reason counts. */
+  /** Requests shutdown. Only the first reason is recorded. */
   request(reason: StopReason): void {
     if (this.#reason) return;
     this.#reason = reason;

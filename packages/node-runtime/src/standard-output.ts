@@ -1,20 +1,16 @@
-// Standard output for the log: its reader never holds the event loop up, and may go away.
+// Writes the log to standard output without blocking the event loop, and tolerates a slow or closed reader.
 
 import { write, writeSync } from 'node:fs';
 import { systemClock } from '@robustmq/stdx/clock';
 
 const DESCRIPTOR = 1;
-/**
- * Characters that wait for a reader that does not read: a burst of 30,000 lines. Then lines are dropped, counted and
- * told of.
- */
+/** The buffer limit in characters, enough for about 30,000 lines. Further lines are dropped, counted and reported. */
 const WAITING_MAX = 8 * 1024 * 1024;
-/** A terminal that is full takes more after so many milliseconds. */
+/** The retry delay when the output is full. */
 const AGAIN_MS = 50;
-/** Time limit for the last lines when the process ends, in milliseconds. */
+/** The timeout for flushing the last lines at exit. */
 const LAST_MS_MAX = 1_000;
 
-/** A place lines are written to. */
 export interface LogDestination {
   readonly isTerminal: boolean;
   write(text: string): void;
@@ -41,10 +37,7 @@ export class StandardOutput implements LogDestination {
     if (this.#state === 'idle') this.#writeNext(this.#take());
   }
 
-  /**
-   * Writes what waits before it returns. A reader that is gone, or takes nothing, does not keep the process from
-   * ending.
-   */
+  /** Writes the buffer synchronously. A closed or stalled reader does not prevent the process from exiting. */
   flush(): void {
     const untilMs = systemClock.now() + LAST_MS_MAX;
     for (let rest = this.#take(); rest.length > 0 && this.#state !== 'closed'; ) {
@@ -79,7 +72,7 @@ export class StandardOutput implements LogDestination {
       if (this.#state === 'closed') return;
       if (!error) this.#writeNext(written < bytes.length ? bytes.subarray(written) : this.#take());
       else if (isFull(error)) systemClock.setTimer(AGAIN_MS, () => this.#writeNext(bytes));
-      else this.#state = 'closed'; // a pipe or a terminal that was closed is the reader's choice, and ends nothing
+      else this.#state = 'closed'; // a closed pipe or terminal must not stop the server
     });
   }
 }

@@ -1,11 +1,11 @@
-// A start as a list of named steps, and the stop as the same list backwards.
+// Runs startup as a sequence of named steps, and shutdown as the same sequence in reverse.
 //
-// What a step returned is closed exactly once, in the reverse order of the steps, also when a later step failed or a
-// later close failed. A step that overran its deadline is given up; what it still returns later is closed at once. A
-// close waits a while for what such a step still does: it may hold files that the next start needs.
+// The result of each step is closed exactly once, in reverse order, even if a later step or another close fails. A step
+// that misses its deadline is abandoned, and a result that it returns later is closed immediately. Closing waits a
+// limited time for abandoned steps, because they may hold files that the next startup needs.
 //
-// Work that grows with the data tells when it has come further: its deadline counts from then on. Else it would be
-// given up on the way at every start, and begin anew at the next.
+// A step whose duration grows with the data reports progress, which resets its deadline. Otherwise it could time out at
+// every startup and never finish.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
@@ -15,33 +15,33 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import { recognize } from './error-report.js';
 import { RuntimeError } from './errors.js';
 
-/** Time limit of a close for steps that were given up, in milliseconds. */
+/** How long closing waits for abandoned steps. */
 const GIVEN_UP_MS_MAX = 10_000;
-/** The log says how far a step is at this interval, and first after its deadline if that is shorter. */
+/** The interval between progress log lines. The first line appears earlier if the step deadline is shorter. */
 const PROGRESS_MS = 10_000;
 
 export interface StartStepsOptions {
   readonly log?: Logger;
   readonly clock?: Clock;
-  /** Milliseconds a step may take, or go without progress, unless it says otherwise. */
+  /** The default time that a step may run without reporting progress, in milliseconds. */
   readonly deadlineMs: number;
-  /** Aborts when a stop is asked for: the running step is given up. */
+  /** Aborts on a shutdown request, which abandons the running step. */
   readonly signal?: AbortSignal;
-  /** How a step that is done is logged. Default `info`. */
+  /** The log level for completed steps. Default: `info`. */
   readonly level?: 'info' | 'debug';
 }
 
 export interface StepOptions {
   readonly deadlineMs?: number;
-  /** Advice for an operator when the step does not end in time. */
+  /** Advice for the operator if the step times out. */
   readonly hint?: string;
-  /** Gives the step up when it aborts: what the step stands on has ended. */
+  /** Abandons the step when it aborts, for example because a dependency has stopped. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * The work of a step: it gives up when the signal aborts, and notes what it is waiting for, so that a deadline
- * can say more than that it passed.
+ * The body of a step. It should stop when the signal aborts, and report what it is waiting for, which a timeout error
+ * then includes.
  */
 export type StepWork<Result> = (signal: AbortSignal, note: (waitingFor: string) => void) => Result | Promise<Result>;
 
@@ -55,13 +55,13 @@ export class StartSteps implements AsyncDisposable {
   readonly #log: Logger;
   readonly #clock: Clock;
   readonly #opened: Opened[] = [];
-  /** The works that are not over, by the names of their steps; also of those that were given up. */
+  /** The names of unfinished steps, including abandoned ones, by their promise. */
   readonly #works = new Map<Promise<void>, string>();
   readonly #startedAtMs: number;
   #closing: Promise<void> = Promise.resolve();
   #activity: string | undefined;
   #waitingFor: string | undefined;
-  /** How far the step in progress is; undefined when it has not said. */
+  /** The last progress report of the running step. */
   #progress: { readonly text: string | undefined; readonly atMs: number } | undefined;
   #begun: { readonly label: string; readonly atMs: number; sayAfterMs: number } | undefined;
 
@@ -72,51 +72,48 @@ export class StartSteps implements AsyncDisposable {
     this.#startedAtMs = this.#clock.now();
   }
 
-  /** The part that is being started or closed at this moment, for people who ask or wait. */
+  /** Describes the component that is currently starting or closing. */
   get activity(): string | undefined {
     return this.#activity;
   }
 
-  /** How far the step in progress is, and what it waits for; undefined when it has not said. */
+  /** The progress of the running step and what it is waiting for; undefined if it has reported neither. */
   get waitingFor(): string | undefined {
     const said = [this.#progress?.text, this.#waitingFor].filter((text) => text !== undefined);
     return said.length === 0 ? undefined : said.join('; ');
   }
 
-  /** The activity with what it waits for; undefined when nothing is being started or closed. */
+  /** The activity and what it is waiting for; undefined if nothing is starting or closing. */
   get inWords(): string | undefined {
     const { activity, waitingFor } = this;
     return activity === undefined || waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
   }
 
-  /** Called by the step in progress with what it waits for: a deadline then says more than that it passed. */
+  /** Records what the running step is waiting for, so that a timeout error can include it. */
   readonly note = (waitingFor: string | undefined): void => {
     this.#waitingFor = waitingFor;
   };
 
-  /**
-   * Called by the step in progress whenever it has come further: its deadline counts from then on. Undefined ends such
-   * a report.
-   */
+  /** Records progress of the running step and resets its deadline. Pass undefined to clear the progress text. */
   readonly progress = (text: string | undefined): void => {
     const begun = this.#begun;
-    if (begun === undefined) return; // it was given up
+    if (begun === undefined) return; // the step was abandoned
     const atMs = this.#clock.now();
     this.#progress = { text, atMs };
     const tookMs = Math.round(atMs - begun.atMs);
     if (text === undefined || tookMs < begun.sayAfterMs) return;
     begun.sayAfterMs = tookMs + PROGRESS_MS;
-    this.#log.warn({ tookMs }, `${begun.label} goes on: ${text}`); // info is not shown on a terminal at a start
+    this.#log.warn({ tookMs }, `${begun.label} goes on: ${text}`); // a terminal hides info lines during startup
   };
 
-  /** Milliseconds since the first step could begin. */
+  /** Milliseconds since this object was created. */
   get elapsedMs(): number {
     return this.#clock.now() - this.#startedAtMs;
   }
 
   /**
-   * Runs one step and logs how long it took. When the result can be disposed of, dispose() of the steps will do
-   * it, in its turn. Throws START_FAILED with the cause, START_DEADLINE, or INTERRUPTED.
+   * Runs one step and logs its duration. A disposable result is closed when the steps are disposed. Throws START_FAILED
+   * with the cause, START_DEADLINE, or INTERRUPTED.
    */
   async step<Result>(title: StepTitle, options: StepOptions, work: StepWork<Result>): Promise<Result> {
     const label = `step ${title.number} (${title.name})`;
@@ -141,26 +138,28 @@ export class StartSteps implements AsyncDisposable {
     this.#log[this.#options.level ?? 'info'](fields, text);
   }
 
-  /** Says in the log that a step does not apply, and why. */
+  /** Logs that a step is skipped, and why. */
   skip(title: StepTitle, why: string): void {
     this.#done({ step: title.number }, `step ${title.number} (${title.name}) skipped: ${why}`);
   }
 
-  /** Returns what closes the parts that later steps have opened: these may be taken again. It throws CLOSE_FAILED. */
+  /**
+   * Returns a function that closes all steps run after this call, so that they can be rerun. It throws CLOSE_FAILED.
+   */
   mark(): () => Promise<void> {
     const { length } = this.#opened;
     return () => this.#closeDownTo(length);
   }
 
-  /** Closes what the steps opened, last first. Throws CLOSE_FAILED naming all that failed. */
+  /** Closes all steps in reverse order. Throws CLOSE_FAILED, listing every failure. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#closeDownTo(0);
   }
 
-  /** Closes steps one after the other, the last one first: later steps rest on earlier ones. */
+  /** Closes steps sequentially in reverse order, because later steps depend on earlier ones. */
   #closeDownTo(length: number): Promise<void> {
     const closed = this.#closing.then(() => this.#close(length));
-    this.#closing = closed.catch(() => {}); // whoever asked for it is told
+    this.#closing = closed.catch(() => {}); // the caller receives the error
     return closed;
   }
 
@@ -188,7 +187,7 @@ export class StartSteps implements AsyncDisposable {
     });
   }
 
-  /** Waits for the end of works whose steps are closed: those that do not heed their signal fail soon as well. */
+  /** Waits for abandoned steps. A step that ignores its signal also fails soon, because its dependencies are closed. */
   async #endOfWorks(): Promise<void> {
     if (this.#works.size === 0) return;
     const names = [...this.#works.values()].join(', ');
@@ -270,21 +269,21 @@ export class StartSteps implements AsyncDisposable {
 }
 
 export interface StepTitle {
-  /** Several parts of one step share it. */
+  /** The step number. Related steps may share one. */
   readonly number: number;
   readonly name: string;
-  /** Words for an operator when the step fails, in front of the reason. Default: `the NAME did not start`. */
+  /** The prefix of the error message if the step fails. Default: `the NAME did not start`. */
   readonly notDone?: string;
 }
 
-/** A step that throws before its first await fails like any other. */
+/** Converts a synchronous throw to a rejection. */
 async function runWork<Result>(work: () => Result | Promise<Result>): Promise<Result> {
   return await work();
 }
 
 function startFailed(notDone: string, thrown: unknown, hint: string): RuntimeError {
   const cause = recognize(thrown);
-  // The hint is about what does not come up in time; what can never work says itself what to do.
+  // The hint is about timeouts. A permanent error includes its own advice.
   const advice = cause instanceof CodedError && cause.next === 'never' ? '' : hint;
   return new RuntimeError('START_FAILED', `${notDone}: ${errorMessage(cause)}${advice}`, { cause });
 }

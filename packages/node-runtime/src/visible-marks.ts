@@ -1,6 +1,6 @@
 /**
- * JSON leaves DEL, C1 controls, the line separators and the marks of direction (UAX #9) as they are; terminals and
- * readers obey them.
+ * Escapes DEL, C1 controls, line separators and bidirectional marks (UAX #9). JSON leaves these characters unescaped,
+ * but terminals interpret them.
  */
 export function withVisibleMarks(line: string): string {
   return line.replace(

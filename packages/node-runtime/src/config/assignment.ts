@@ -1,26 +1,26 @@
 import { parse as parseToml, TomlError } from 'smol-toml';
 import type { Setting } from './setting-tree.js';
 
-/** Receives a sentence about a setting that does not stop a start, and is probably a mistake. */
+/** Receives a warning about a setting that is probably a mistake but does not prevent startup. */
 export type Warn = (warning: string) => void;
 
-/** One setting given by one source. */
+/** A value for one setting, from one source (file, environment or flag). */
 export interface Assignment {
   readonly path: readonly string[];
-  /** The value as TOML gives it; text from the environment or a flag is read by the kind of the setting. */
+  /** The parsed TOML value. Text from the environment or a flag is converted to the setting's type. */
   readonly value: unknown;
-  /** The place where it was written, for messages and `config print`: `robust.toml:12`, `environment ROBUSTMQ_…`. */
+  /** The source location, for messages and `config print`: `robust.toml:12`, `environment ROBUSTMQ_…`. */
   readonly origin: string;
 }
 
 /**
- * Text from the environment or a flag, read as the kind of value the setting takes. Text that does not fit is
- * left as it is: the schema refuses it, with the words for that setting.
+ * Converts text from the environment or a flag to the setting's type. Text that cannot be converted is returned
+ * unchanged, so that schema validation reports it.
  */
 export function readText(text: string, setting: Setting, path: readonly string[]): unknown {
   switch (setting.kind) {
     case 'text':
-      // Text may be in quotes: the file and `config print` write it so, and quotes in an env file arrive here.
+      // Accept quotes, because `config print` writes them and env files pass them through.
       return /^".*"$/.test(text) ? readTomlValue(text) : text;
     case 'number':
       return /^-?\d+(_\d+)*$/.test(text) ? Number(text.replaceAll('_', '')) : text;
@@ -40,14 +40,11 @@ function splitList(text: string): readonly string[] {
     .filter((part) => part !== '');
 }
 
-/**
- * Reads the whole text as a value, or fails: in a table of one line nothing can follow a value, nor be taken for a
- * comment.
- */
+/** Parses the whole text as one TOML value. Wrapping it in an inline table rejects trailing text and comments. */
 function readTomlValue(text: string): unknown {
   try {
     const { table, ...others } = parseToml(`table = { value = ${text} }`);
-    const { value, ...more } = table as Record<string, unknown>; // as written
+    const { value, ...more } = table as Record<string, unknown>; // the inline table above
     return Object.keys(others).length + Object.keys(more).length === 0 ? value : text;
   } catch (error) {
     if (error instanceof TomlError) return text;

@@ -1,20 +1,20 @@
-// The tables `bridges.NAME`: connections to other systems. The operator chooses the names.
+// The `bridges.NAME` settings: connections to external systems. The operator chooses the names.
 
 import { DURATION } from '@robustmq/stdx/duration';
 import * as z from 'zod';
 import { setting } from './setting.js';
 
-/** Environment variables have to name a bridge as well: letters, digits and underscores, and `__` between levels. */
+/** A bridge name must be usable in an environment variable, where `__` separates levels. */
 const NAME = /^(?=.{1,32}$)[a-z0-9]+(_[a-z0-9]+)*$/;
 
-/** A list that may be written as one text where it has one entry. */
+/** A list of strings. A single string is accepted as a list of one. */
 const texts = () =>
   z.preprocess(
     (given) => (typeof given === 'string' ? [given] : given),
     z.array(z.string().min(1, 'must not be empty')).max(256).prefault([]),
   );
 
-/** A list of numbers; environment variables and flags have them as texts. */
+/** A list of node ids. Environment variables and flags supply them as strings. */
 const nodes = () =>
   z.preprocess((given) => (Array.isArray(given) ? given.map(Number) : given), z.array(z.int().min(1)).optional());
 
@@ -117,7 +117,7 @@ export const bridges = z
 
 export type BridgeSettings = z.output<typeof bridge>;
 
-/** Finds what is missing or stands alone in the tables of bridges. */
+/** Reports required bridge settings that are missing. */
 export function* bridgeContradictions(
   all: Readonly<Record<string, BridgeSettings>>,
 ): Iterable<{ readonly path: readonly string[]; readonly message: string }> {

@@ -1,7 +1,7 @@
 import { type Address, formatAddress, isWildcard } from './address.js';
 import type { Config } from './load-config.js';
 
-/** Returns a sentence for each two settings that bind one port. */
+/** Returns an error message for each pair of settings that bind the same port. */
 export function collidingListeners(
   config: Pick<Config, 'grpc' | 'http' | 'mqtt' | 'roles'>,
   platform: string,
@@ -25,7 +25,7 @@ export function collidingListeners(
 
 const BROKERS_PORT = 1229;
 
-/** The address at which other brokers reach this one; port 0 where another listener of this node has the usual port. */
+/** Returns the bind address for broker-to-broker traffic. The port is 0 if another listener uses the default port. */
 export function brokersBind({ grpc, http, mqtt }: Pick<Config, 'grpc' | 'http' | 'mqtt'>): Address {
   if (mqtt.cluster.bind !== undefined) return mqtt.cluster.bind;
   const others = [http.bind, ...Object.values(mqtt.listeners).map(({ bind }) => bind)];
@@ -33,7 +33,9 @@ export function brokersBind({ grpc, http, mqtt }: Pick<Config, 'grpc' | 'http' |
   return { host: grpc.bind.host, port: isTaken ? 0 : BROKERS_PORT };
 }
 
-/** Linux refuses one address beside all addresses; macOS lets the more exact one have its connections. */
+/**
+ * Linux rejects a specific address next to a wildcard on the same port. macOS allows it and prefers the specific one.
+ */
 function collide([one, other]: readonly [Address, Address], platform: string): boolean {
   if (one.port !== other.port) return false;
   const [a, b] = [one, other].map(({ host }) => (isWildcard(host) ? '*' : host === 'localhost' ? '127.0.0.1' : host));

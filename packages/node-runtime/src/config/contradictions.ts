@@ -1,4 +1,4 @@
-// Settings that are legal alone and wrong together.
+// Cross-field validation: finds settings that are valid individually but conflict with each other.
 
 import { type Address, isLoopback } from './address.js';
 import { otherStorages, takesOneWriter } from './storage-settings.js';
@@ -143,7 +143,8 @@ function* storageContradictions(config: DependentSettings): Iterable<Contradicti
   const others = otherStorages(config);
   const needed = { redis: storage.redis.url, postgres: storage.postgres.url, s3: storage.s3.bucket };
   for (const [engine, place] of Object.entries(needed)) {
-    const isOther = others.has(engine as keyof typeof needed) && !storage.rules.includes(`-${engine}`); // a key of it
+    // a key of `needed`
+    const isOther = others.has(engine as keyof typeof needed) && !storage.rules.includes(`-${engine}`);
     if (place !== undefined || (storage.type !== engine && !isOther)) continue;
     const because =
       storage.type === engine ? `storage.type is ${engine}` : `a storage rule or a stream names ${engine}`;

@@ -1,25 +1,25 @@
-// The only reader of the process environment in the repository. Everything else takes what it needs as an
-// argument, so that a test, an embedding and a second server on one machine see no hidden settings.
+// The only reader of the process environment in the repository. All other code takes arguments, so that tests, embedded
+// brokers and several servers on one machine have no hidden settings.
 
 export interface Environment {
-  /** The variables that begin with ROBUSTMQ_ and are settings: all but those named in NOT_SETTINGS. */
+  /** The ROBUSTMQ_ variables, except those in NOT_SETTINGS. */
   readonly settings: Readonly<Record<string, string>>;
-  /** Variables that end with PORT as those of Kubernetes do, and were set by a person: no setting has such a name. */
+  /** Ignored variables that are named like Kubernetes service variables (`…_PORT`) but appear to be set by hand. */
   readonly ignored?: readonly string[];
   /** NO_COLOR is set and not empty (https://no-color.org), or TERM is dumb. */
   readonly noColor: boolean;
   /** ROBUSTMQ_DEBUG is set, not empty and not 0: errors are printed with their stack. */
   readonly debug: boolean;
-  /** PATH: where the shell looks for programs. */
+  /** The value of PATH. */
   readonly path?: string;
 }
 
 export const ENVIRONMENT_PREFIX = 'ROBUSTMQ_';
 
-/** Read by the launcher or by runMain, hence no settings: they may be there without being an unknown key. */
+/** Variables for the launcher or runMain. They are not settings and are not reported as unknown. */
 const NOT_SETTINGS = new Set(['ROBUSTMQ_NODE', 'ROBUSTMQ_NODE_OPTIONS', 'ROBUSTMQ_DEBUG']);
 
-/** Variables that Kubernetes, and links of Docker, set in every container beside a service that is called robustmq. */
+/** Variables that Kubernetes and Docker links inject into every container if a service is named robustmq. */
 const OF_SERVICES =
   /^ROBUSTMQ_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/;
 
@@ -42,7 +42,7 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
   };
 }
 
-/** `ROBUSTMQ_MQTT__LISTENERS__TCP__BIND` names the setting `mqtt.listeners.tcp.bind`. */
+/** Maps `ROBUSTMQ_MQTT__LISTENERS__TCP__BIND` to the setting path `mqtt.listeners.tcp.bind`. */
 export function settingOfVariable(name: string): readonly string[] {
   return name
     .slice(ENVIRONMENT_PREFIX.length)

@@ -5,7 +5,7 @@ import { settingAt } from './setting-tree.js';
 
 type Issue = z.core.$ZodIssue;
 
-/** A finding of the schema, in our words, with the place the setting was written at. */
+/** Formats a zod validation issue as an error message that includes the setting's source location. */
 export function explainIssue(issue: Issue, originAt: (path: readonly string[]) => string | undefined): string {
   const path = issue.path.map(String);
   const origin = originAt(path);
@@ -40,7 +40,7 @@ function whatIsWrong(issue: Issue, path: readonly string[]): string {
   }
 }
 
-/** Writes a value such as `10MB` as a plain number. */
+/** Suggests the plain number for a value with a unit, such as `10MB`. */
 function inPlainNumbers(input: unknown, path: readonly string[]): string {
   const number = typeof input === 'string' ? plainNumber(input, path.at(-1) ?? '') : undefined;
   return number === undefined ? '' : `: write ${number}`;
@@ -55,9 +55,9 @@ const KINDS: Readonly<Record<string, string>> = {
   record: 'a table',
 };
 
-/** The value as it was given, unless it is a secret or too large to help. */
+/** Quotes the rejected value, unless it is a secret or too long to be useful. */
 function shown(input: unknown, path: readonly string[]): string {
-  const isTable = typeof input === 'object' && JSON.stringify(input).includes('{'); // it may hold any setting
+  const isTable = typeof input === 'object' && JSON.stringify(input).includes('{'); // it may contain secrets
   if (input === undefined || isTable || settingAt(path)?.secret) return '';
   const text = JSON.stringify(input, (_key, value) => (typeof value === 'string' ? maskUrl(value) : value));
   return text === undefined || text.length > 80 ? '' : `, not ${text}`;

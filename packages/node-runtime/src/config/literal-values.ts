@@ -1,12 +1,12 @@
-// Text settings are taken literally. One that looks like a mistake gets a warning, which never quotes the value: it may
-// be a secret.
+// Warns about string settings that look like a mistake, because values are used literally. A warning never quotes the
+// value, which may be a secret.
 
 import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
 import type { Assignment } from './assignment.js';
 import { isPathSetting } from './paths.js';
 import { settingAt } from './setting-tree.js';
 
-/** `${NAME}` anywhere, or `$NAME` as the whole value or the start of a path. */
+/** Matches `${NAME}` anywhere, or `$NAME` as the whole value or at the start of a path. */
 const VARIABLE = /\$\{[A-Z][A-Z\d_]+\}|^\$[A-Z][A-Z\d_]+(?:\/|$)/;
 
 export function literalValueWarning({ path, value, origin }: Assignment): string | undefined {

@@ -1,7 +1,7 @@
-// Configuration: defaults < TOML file < environment < flags < what the program itself fixes.
+// Loads the configuration. Precedence: defaults < TOML file < environment < flags < values fixed by the application.
 //
-// Everything wrong is found in one pass and told in one error, each with the place it was written. No file but
-// the configuration is opened, and nothing is created.
+// All problems are collected in one pass and reported in one error, each with its source location. Loading opens no
+// file other than the configuration file, and creates nothing.
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
@@ -19,42 +19,44 @@ import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from '.
 import { environmentAssignments, fileAssignments, flagAssignments, programAssignments } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 
-/** The settings of a node, checked, with what depends on the machine filled in. Keys as in the file. */
+/** The validated settings of a node, including machine-dependent defaults. Keys match the configuration file. */
 export interface Config extends Settings {
   readonly advertise_host: string;
-  /** Absolute. */
+  /** An absolute path. */
   readonly data_path: string;
   readonly journal: Settings['journal'] & { readonly replication_factor: number };
 }
 
 export interface ConfigSources {
-  /** The path of a TOML file; without it there is none. */
+  /** The path of the TOML file, if any. */
   readonly file?: string | undefined;
-  /** The environment; that of the process when absent. */
+  /** Default: the process environment. */
   readonly environment?: Environment;
-  /** Settings as `key.path=value`; of two for one key the later counts. */
+  /** Settings as `key.path=value`. If a key is repeated, the last value wins. */
   readonly set?: readonly string[] | undefined;
   /** The flag `--data-path`. */
   readonly dataPath?: string | undefined;
-  /** Settings that the program sets whatever its configuration says: `{ roles: ['meta'] }` for meta-only. */
+  /**
+   * Settings that the application enforces regardless of configuration, such as `{ roles: ['meta'] }` for meta-only.
+   */
   readonly program?: Readonly<Record<string, unknown>>;
-  /** The name of this machine; asked of the system when absent. */
+  /** Default: the host name of this machine. */
   readonly hostName?: string;
 }
 
 export interface LoadedConfig {
   readonly config: Config;
-  /** The place where each setting was given, by its dotted key; a key that is missing has its default. */
+  /** The source location of each explicit setting, by dotted key. A missing key has its default value. */
   readonly origins: ReadonlyMap<string, string>;
-  /** The settings as given, by their dotted key. */
+  /** The explicit values, by dotted key. */
   readonly given: ReadonlyMap<string, unknown>;
   /** The absolute path of the TOML file; undefined without one. */
   readonly file?: string | undefined;
-  /** Why one broker at a time serves a cluster where mqtt.cluster.brokers is not given; undefined when several do. */
+  /** The reason why mqtt.cluster.brokers defaults to a single active broker; undefined if it defaults to several. */
   readonly oneBrokerBecause?: string | undefined;
-  /** The name of this machine, where other machines are to reach this node by it for want of a setting. */
+  /** The host name of this machine, if it is advertised to other machines because no setting provides an address. */
   readonly assumedHost?: string | undefined;
-  /** A sentence for each value or variable that does not stop a start, and is probably a mistake. */
+  /** Warnings about values that are probably mistakes but do not prevent startup. */
   readonly warnings?: readonly string[];
 }
 
@@ -77,11 +79,12 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   warnings.push(...assignments.flatMap((assignment) => literalValueWarning(assignment) ?? []));
 
   const { tree, given, origins } = merge(assignments);
-  const checked = configSchema.safeParse(withDefaultRoles(tree), { reportInput: true, jitless: true }); // it checks once
+  // runs only once
+  const checked = configSchema.safeParse(withDefaultRoles(tree), { reportInput: true, jitless: true });
   if (!checked.success) {
     refuse(checked.error.issues.map((issue) => explainIssue(issue, (path) => originOf(origins, path))));
   }
-  const settings = checked.data as Settings; // success: refuse() threw otherwise
+  const settings = checked.data as Settings; // validation succeeded, otherwise the call above has thrown
   const configuredHost = settings.advertise_host ?? ownHost(settings);
   const hostName = sources.hostName ?? hostname();
   const config: Config = {
@@ -98,7 +101,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   return { config, given, origins, file, oneBrokerBecause: oneBrokerBecause(config), assumedHost, warnings };
 }
 
-/** The place where the setting, or the nearest one above it, was given. */
+/** Returns the source location of the setting, or of its nearest enclosing table. */
 export function originOf(origins: ReadonlyMap<string, string>, path: readonly string[]): string | undefined {
   for (let depth = path.length; depth > 0; depth--) {
     const origin = origins.get(path.slice(0, depth).join('.'));
@@ -119,14 +122,14 @@ function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonl
   });
 }
 
-/** Settings that are named when the written key may mean each of them. */
+/** The maximum number of suggestions for an unknown key. */
 const MEANT_MAX = 3;
-/** Names that other programs use for the address on which they listen. */
+/** Names that other servers use for their bind address. */
 const CALLED_BIND = new Set(['port', 'host', 'address', 'listen', 'listener']);
 
 /**
- * Settings that have all names of what was written, in their order: `tcp.bind` is `mqtt.listeners.tcp.bind`, and no
- * other `bind`. Without one, the setting that is spelled most like it.
+ * Suggests settings for an unknown key. Prefers settings that contain all its segments in order, so `tcp.bind` suggests
+ * only `mqtt.listeners.tcp.bind`. Falls back to the closest spelling.
  */
 function meantKeys(path: readonly string[], keys: readonly string[]): readonly string[] {
   const last = path.at(-1) ?? '';
@@ -159,7 +162,7 @@ interface MergedSettings {
   readonly origins: ReadonlyMap<string, string>;
 }
 
-/** Merges assignments: later ones win. One to a whole map replaces it; one to a key of it changes that key only. */
+/** Merges assignments; later ones win. Assigning a whole map replaces it, and assigning a key changes only that key. */
 function merge(assignments: readonly Assignment[]): MergedSettings {
   const tree: Record<string, unknown> = {};
   const given = new Map<string, unknown>();
@@ -182,7 +185,7 @@ function merge(assignments: readonly Assignment[]): MergedSettings {
   return { tree, given, origins };
 }
 
-/** Gives a node without named roles all roles but meta, where another service keeps the metadata. */
+/** With etcd as the metadata backend, `roles` defaults to all roles except meta. */
 function withDefaultRoles(tree: Record<string, unknown>): Record<string, unknown> {
   const { meta } = tree;
   if (tree['roles'] !== undefined || !isPlainTable(meta) || meta['backend'] !== 'etcd') return tree;
@@ -193,15 +196,12 @@ function isPlainTable(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Date);
 }
 
-/**
- * The usual number of copies. From three nodes on a cluster is expected to outlive the loss of any one of them, records
- * included.
- */
+/** Returns the default replication factor. A cluster of three or more nodes should survive the loss of any one node. */
 function usualReplication({ meta }: Settings): number {
   return meta.peers.size >= 3 ? 3 : 1;
 }
 
-/** The host at which others reach this node, as far as other settings than advertise_host say so. */
+/** Derives the advertised host from the other settings, if possible. */
 function ownHost({ grpc, meta, node_id }: Settings): string | undefined {
   const { host } = grpc.bind;
   return isWildcard(host) ? meta.peers.get(node_id)?.host : host;

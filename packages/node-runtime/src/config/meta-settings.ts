@@ -1,4 +1,4 @@
-// The table `meta`: who keeps the metadata of the cluster, and how it is reached.
+// The `meta` settings: the metadata backend and how to connect to it.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';

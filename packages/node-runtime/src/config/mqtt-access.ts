@@ -1,4 +1,4 @@
-// The tables `mqtt.auth` and `mqtt.acl`: who a client is, and what it may do.
+// The `mqtt.auth` and `mqtt.acl` settings: client authentication and authorization.
 
 import * as z from 'zod';
 import { HOUR_MS, setting } from './setting.js';

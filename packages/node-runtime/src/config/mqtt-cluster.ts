@@ -1,4 +1,4 @@
-// How many brokers serve a cluster, and how they reach each other.
+// The `mqtt.cluster` settings: how many brokers are active, and how they connect to each other.
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';

@@ -1,4 +1,4 @@
-// The tables below `mqtt.listeners`: where clients connect, and over what.
+// The `mqtt.listeners` settings: the addresses and transports on which clients connect.
 
 import * as z from 'zod';
 import { listenerAddress, setting } from './setting.js';

@@ -1,5 +1,5 @@
-// The table `mqtt`: listeners, who may connect, limits. Those that the broker has as options
-// are written from its own (packages/mqtt-broker/src/limits/option-tables.ts).
+// The `mqtt` settings. Those that correspond to broker options are generated from the broker's option tables
+// (packages/mqtt-broker/src/limits/option-tables.ts).
 
 import * as z from 'zod';
 import { BROKER_OPTIONS } from './broker-options.js';

@@ -1,4 +1,4 @@
-// The table `mqtt.topics`: what the broker makes of the topics that clients write.
+// The `mqtt.topics` settings: topic rewriting, automatic subscriptions and streams.
 
 import * as z from 'zod';
 import { BROKER_OPTIONS } from './broker-options.js';

@@ -1,5 +1,5 @@
-// Paths as people write them. No shell expands `~` in a file or after `--set key=`, and a variable from a file with
-// CRLF ends with a carriage return.
+// Normalizes path settings. The shell does not expand `~` in a file or after `--set key=`, and a variable from an env
+// file with CRLF line endings ends with a carriage return.
 
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -11,7 +11,9 @@ const PATH_SETTING = /^(?:data_path|data_dirs|cert|key|ca|crl|\w+_file)$/;
 export const isPathSetting = (path: readonly string[]): boolean =>
   PATH_SETTING.test(settingAt(path)?.path.at(-1) ?? '');
 
-/** Expands `~` and removes a line end. A path that exists as it is written stays, because it may hold data. */
+/**
+ * Expands `~` and strips a trailing newline. If the literal path exists it is left unchanged, because it may hold data.
+ */
 export function withIntendedPaths(assignment: Assignment, warn: Warn): Assignment {
   const { path, value, origin } = assignment;
   if (!isPathSetting(path)) return assignment;

@@ -1,4 +1,5 @@
-// Settings are plain numbers, and their names say of what. People write `5m` and `10MB`: the messages name the number.
+// Converts values with a unit (`5m`, `10MB`) to plain numbers for error messages. Settings accept only plain numbers,
+// in the unit that their name ends with.
 
 import { parseByteSize } from '@robustmq/stdx/byte-size';
 import { parseDuration } from '@robustmq/stdx/duration';
@@ -11,7 +12,7 @@ function bytesOf(amount: string, unit: string): number | undefined {
   return unit === 'b' ? parseByteSize(amount) : undefined;
 }
 
-/** Kinds of settings by the end of their name: the parser, the size of the setting's own unit, and its name. */
+/** For each name suffix: the parser, the size of the setting's unit, and the name of that unit. */
 const KINDS = [
   { end: /_ms$/, parse: msOf, one: 1, name: 'milliseconds' },
   { end: /_seconds$/, parse: msOf, one: 1000, name: 'seconds' },
@@ -19,7 +20,7 @@ const KINDS = [
 ] as const;
 
 /**
- * `300000 (milliseconds)` for `5m` of a setting such as `retention_ms`; undefined for what is no number with a unit.
+ * Returns `300000 (milliseconds)` for `5m` and `retention_ms`, or undefined if the text is not a number with a unit.
  */
 export function plainNumber(text: string, setting: string): string | undefined {
   const [, amount = '', unit = ''] = /^([\d.]+) *([a-zA-Z]+)$/.exec(text.trim()) ?? [];

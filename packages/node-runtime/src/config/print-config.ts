@@ -4,7 +4,7 @@ import { type LoadedConfig, originOf } from './load-config.js';
 import { type Setting, settingsIn } from './setting-tree.js';
 
 const MASK = '********';
-/** Defaults that the server works out at each start. In a file they would also hold for other machines. */
+/** Defaults that are computed at each startup. Written to a file, they would wrongly apply to other machines too. */
 const WORKED_OUT = new Set([
   'advertise_host',
   'journal.replication_factor',
@@ -14,9 +14,8 @@ const WORKED_OUT = new Set([
 ]);
 
 /**
- * Returns the settings in force as TOML that can be loaded again, each with where it came from. Secrets are masked
- * comments. For a reader of values `defaults` are settings; in a configuration file they are comments, because a later
- * version may have better ones.
+ * Returns the effective settings as loadable TOML, each with its origin. Secrets are masked and commented out. Use
+ * `defaults: 'comments'` for a configuration file, so that it does not pin defaults that a later version improves.
  */
 export function printConfig(loaded: LoadedConfig, defaults: 'settings' | 'comments' = 'settings'): string {
   const lines = (loaded.warnings ?? []).map((warning) => `# warning: ${warning.replace(/\p{Cc}/gu, ' ')}`);
@@ -40,14 +39,14 @@ function printSetting(setting: Setting, loaded: LoadedConfig, defaults: 'setting
 }
 
 export interface GivenSetting {
-  /** The key with dots: `mqtt.acl.default`. */
+  /** The dotted key, such as `mqtt.acl.default`. */
   readonly key: string;
   /** The value as TOML; secrets are masked. */
   readonly value: string;
   readonly origin: string;
 }
 
-/** The settings that have not their defaults. */
+/** Returns the settings that were set explicitly. */
 export function givenSettings(loaded: LoadedConfig): GivenSetting[] {
   return settingsIn(loaded.config).flatMap((setting) => {
     const { value, origin } = shown(setting, loaded);
@@ -55,7 +54,7 @@ export function givenSettings(loaded: LoadedConfig): GivenSetting[] {
   });
 }
 
-/** The origin is undefined for a default. */
+/** Returns the printable value and its origin. The origin is undefined for a default. */
 function shown(
   setting: Setting,
   loaded: LoadedConfig,
@@ -94,7 +93,7 @@ function valueInForce({ path, default: byDefault }: Setting, { config, given }: 
   }
 }
 
-/** A map may be given key by key. */
+/** Returns the origins of a map whose keys were set individually. */
 function originBelow({ path, kind }: Setting, { origins }: LoadedConfig): string | undefined {
   if (kind !== 'map') return undefined;
   const below = [...origins].filter(([key]) => key.startsWith(`${path.join('.')}.`)).map(([, origin]) => origin);
@@ -107,6 +106,6 @@ export function printToml(value: unknown): string {
     const pairs = Object.entries(value).map(([key, inner]) => `${JSON.stringify(key)} = ${printToml(inner)}`);
     return pairs.length === 0 ? '{}' : `{ ${pairs.join(', ')} }`;
   }
-  // A JSON string is a TOML basic string, but for DEL, which TOML wants escaped.
+  // A JSON string is a valid TOML basic string, except that TOML requires DEL to be escaped.
   return JSON.stringify(value).replaceAll('\x7f', '\\u007f');
 }

@@ -1,7 +1,7 @@
 import { printToml } from './print-config.js';
 import { allSettings, type Setting } from './setting-tree.js';
 
-/** The text of docs/reference/configuration.md, written from the schema. */
+/** Generates docs/reference/configuration.md from the schema. */
 export function configurationReference(): string {
   const lines: string[] = [INTRODUCTION];
   let table: string | undefined;

@@ -1,9 +1,9 @@
-// Every setting, once: its type, default, legal range, and what it means. The types, the reference
-// (docs/reference/configuration.md), the reading of environment and flags, and `config print` all follow
-// from this schema.
+// The configuration schema: the type, default, valid range and description of every setting. The TypeScript types, the
+// reference (docs/reference/configuration.md), the parsing of environment variables and flags, and `config print` are
+// all derived from it.
 //
-// A new setting is one line here, or in the broker's own table (broker-options.ts names it), and
-// `node scripts/reference.mjs` in the root.
+// To add a setting, add it here or to the broker's option tables (see broker-options.ts), then run `node
+// scripts/reference.mjs` in the repository root.
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
@@ -19,7 +19,7 @@ import { tier } from './tier-settings.js';
 export const ROLES = ['meta', 'broker', 'journal'] as const;
 export type Role = (typeof ROLES)[number];
 
-/** Shorter secrets can be guessed by trying. */
+/** Shorter secrets can be brute-forced. */
 const SECRET_LENGTH_MIN = 16;
 
 const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, {
@@ -216,7 +216,7 @@ const settings = z.strictObject({
   shutdown,
 });
 
-/** Every setting of a node, with what one alone cannot decide checked as well. */
+/** The complete schema, including cross-field validation. */
 export const configSchema = settings.superRefine((config, context) => {
   for (const { path, message } of [...contradictions(config), ...bridgeContradictions(config.bridges)])
     context.addIssue({ code: 'custom', path: [...path], message });

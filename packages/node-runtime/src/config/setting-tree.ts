@@ -1,25 +1,25 @@
-// The schema seen as a tree of keys: which names exist where, what kind each leaf is. Taken from zod's JSON
-// Schema, the one documented view of a schema, so that nothing here reaches into zod's insides.
+// A tree view of the schema: which keys exist and what type each has. It is built from zod's JSON Schema output, which
+// is documented, to avoid depending on zod internals.
 
 import { assert } from '@robustmq/stdx/assert';
 import * as z from 'zod';
 import { configSchema } from './schema.js';
 
-/** The JSON Schema of one node, as far as we use it. */
+/** The subset of JSON Schema that this file reads. */
 interface JsonSchema {
   readonly type?: string;
   readonly description?: string;
   readonly default?: unknown;
   readonly enum?: readonly string[];
   readonly const?: string;
-  /** A number, or the word in its place. */
+  /** A number, or a keyword such as `auto`. */
   readonly anyOf?: readonly JsonSchema[];
   readonly minimum?: number;
   readonly maximum?: number;
   readonly items?: JsonSchema;
   readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly additionalProperties?: JsonSchema | false;
-  // Facts of ours (schema.ts), which zod copies along.
+  // Custom metadata from setting(), which zod passes through.
   readonly secret?: boolean;
   readonly defaultText?: string;
 }
@@ -33,17 +33,17 @@ export interface Setting {
   readonly default: unknown;
   readonly defaultText: string | undefined;
   readonly choices: readonly string[] | undefined;
-  /** A word that may stand in the place of a number. */
+  /** A keyword that is accepted instead of a number, such as `auto`. */
   readonly word: string | undefined;
   readonly minimum: number | undefined;
   readonly maximum: number | undefined;
   readonly secret: boolean;
 }
 
-/** Stands in the path of a setting for a name that the operator chooses: `bridges.NAME.url`. */
+/** The path placeholder for an operator-chosen name, as in `bridges.NAME.url`. */
 const ANY_NAME = 'NAME';
 
-/** All settings, in the order of the schema. */
+/** Returns all settings, in schema order. */
 export function allSettings(): readonly Setting[] {
   // only fields we set are read
   known ??= [...settingsBelow(z.toJSONSchema(configSchema, { io: 'input' }) as JsonSchema, [])];
@@ -52,7 +52,7 @@ export function allSettings(): readonly Setting[] {
 
 let known: readonly Setting[] | undefined;
 
-/** The setting that a path means: itself, or the map that one of its keys belongs to. */
+/** Returns the setting at a path. For a key of a map, returns the map setting. */
 export function settingAt(path: readonly string[]): Setting | undefined {
   return allSettings().find(({ path: own, kind }) => {
     const covers = own.every((part, depth) => isCalled(part, path[depth]));
@@ -60,7 +60,7 @@ export function settingAt(path: readonly string[]): Setting | undefined {
   });
 }
 
-/** True for the name of a table: `mqtt.listeners`. */
+/** Whether the path names a table, such as `mqtt.listeners`. */
 export function isTable(path: readonly string[]): boolean {
   return allSettings().some(
     ({ path: own }) => own.length > path.length && path.every((part, depth) => isCalled(own[depth], part)),
@@ -71,12 +71,12 @@ function isCalled(own: string | undefined, written: string | undefined): boolean
   return own === written || (own === ANY_NAME && written !== undefined);
 }
 
-/** The path of a setting with the names in the place of ANY_NAME that `written` has there. */
+/** Returns the path with each ANY_NAME replaced by the corresponding segment of `written`. */
 export function namedAs(own: readonly string[], written: readonly string[]): readonly string[] {
   return own.map((part, depth) => (part === ANY_NAME ? (written[depth] ?? part) : part));
 }
 
-/** All settings, and those with a chosen name once for each name in one of the configurations. */
+/** Returns all settings, with ANY_NAME expanded to each name that occurs in the configurations. */
 export function settingsIn(...configurations: readonly object[]): readonly Setting[] {
   const named = new Map<string, readonly Setting[]>();
   return allSettings().flatMap((setting) => {
@@ -85,7 +85,7 @@ export function settingsIn(...configurations: readonly object[]): readonly Setti
     const above = setting.path.slice(0, depth);
     const table = above.join('.');
     const known = named.get(table);
-    if (known !== undefined) return []; // all settings of the table are there, name by name
+    if (known !== undefined) return []; // this table has already been expanded
     const below = allSettings().filter(({ path }) => path[depth] === ANY_NAME && isBelow(path, above));
     const names = new Set(configurations.flatMap((one) => Object.keys(valueAt(one, above) ?? {})));
     const all = [...names].flatMap((name) =>
@@ -98,9 +98,9 @@ export function settingsIn(...configurations: readonly object[]): readonly Setti
 
 const isBelow = (path: readonly string[], above: readonly string[]) => above.every((part, at) => path[at] === part);
 
-/** The value at a path of nested tables; undefined where a table of the path is missing. */
+/** Returns the value at a path of nested tables, or undefined if a table on the path is missing. */
 export function valueAt(configuration: object, path: readonly string[]): unknown {
-  const inside = (at: unknown, part: string) => (Object(at) as Record<string, unknown>)[part]; // settings lie in tables
+  const inside = (at: unknown, part: string) => (Object(at) as Record<string, unknown>)[part]; // tables are objects
   return path.reduce<unknown>(inside, configuration);
 }
 
@@ -131,7 +131,7 @@ function* settingsBelow(schema: JsonSchema, path: readonly string[]): Iterable<S
     choices: schema.enum ?? schema.items?.enum,
     word: undefined,
     minimum: schema.minimum,
-    // zod bounds every integer by what a number holds exactly; that says nothing to a reader.
+    // zod bounds every integer by MAX_SAFE_INTEGER, which is not worth documenting.
     maximum: schema.maximum === Number.MAX_SAFE_INTEGER ? undefined : schema.maximum,
     secret: schema.secret === true,
   };

@@ -1,4 +1,4 @@
-// How settings are described, and the kinds of value that several tables share.
+// Functions for declaring settings, and value schemas that several tables share.
 
 import * as z from 'zod';
 import { type Address, parseAddress } from './address.js';
@@ -6,21 +6,21 @@ import { type Address, parseAddress } from './address.js';
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 
-/** Extra facts a setting carries into the reference and into printing. */
+/** Metadata for the configuration reference and for `config print`. */
 interface SettingFacts {
   readonly description: string;
   /** Masked wherever settings are shown. */
   readonly secret?: boolean;
-  /** Said in the reference when the default is worked out at start. */
+  /** Shown in the reference if the default is computed at startup. */
   readonly defaultText?: string;
 }
 
-/** A setting with its facts; the one way settings are described. */
+/** Attaches the description and other metadata to a schema. Every setting is declared this way. */
 export function setting<Schema extends z.ZodType>(schema: Schema, facts: SettingFacts | string): Schema {
   return schema.meta(typeof facts === 'string' ? { description: facts } : { ...facts });
 }
 
-/** A setting that is a whole number within a range, or one of a few words. */
+/** A broker option: an integer within a range, or one of several keywords. */
 type OptionFacts = { readonly sentence: string } & (
   | { readonly standard: number; readonly low: number; readonly high: number }
   | { readonly standard: string; readonly choices: readonly string[] }
@@ -32,10 +32,10 @@ type SchemaOf<Facts> = z.ZodPrefault<
     : z.ZodInt
 >;
 
-/** Makes a setting for each entry of a table. */
+/** Creates a setting for each entry of an option table. */
 export function settingsOf<Table extends Readonly<Record<string, OptionFacts>>>(table: Table) {
   const settings = Object.entries(table).map(([name, facts]) => [name, setting(schemaOf(facts), facts.sentence)]);
-  return Object.fromEntries(settings) as { [Name in keyof Table]: SchemaOf<Table[Name]> }; // as schemaOf() makes them
+  return Object.fromEntries(settings) as { [Name in keyof Table]: SchemaOf<Table[Name]> }; // see schemaOf()
 }
 
 function schemaOf(facts: OptionFacts): z.ZodType {
@@ -58,7 +58,7 @@ export const listenerAddress = z.string().transform((text, context): Address | '
   return z.NEVER;
 });
 
-/** A name of a bucket that every object store accepts. */
+/** A bucket name that every object store accepts. */
 export const bucketName = z
   .string()
   .regex(
@@ -66,7 +66,7 @@ export const bucketName = z
     'must be 3 to 63 of a-z 0-9 . - and begin and end with a letter or digit',
   );
 
-/** Settings that every object store has. */
+/** Settings common to all object stores. */
 export const objectStore = {
   region: setting(
     z.string().min(1).prefault('us-east-1'),

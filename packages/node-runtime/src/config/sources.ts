@@ -1,4 +1,4 @@
-// The places a setting can be written in, each turned into assignments.
+// Converts each configuration source (file, environment, flags, application) to a list of assignments.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTextFileSync, TextError } from '@robustmq/stdx/text-file';
@@ -12,10 +12,10 @@ import { settingAt } from './setting-tree.js';
 import { findTomlLines, lineOf } from './toml-lines.js';
 import { explainTomlMistake } from './toml-mistakes.js';
 
-/** Settings that are part of the keys in a storage: without its line end, a value would name other data. */
+/** Settings that are part of storage keys. Stripping a trailing newline from them would select different data. */
 const NAMES_DATA = new Set(['prefix', 'namespace']);
 
-/** Throws CONFIG_UNREADABLE when the file cannot be read or is not TOML. */
+/** Throws CONFIG_UNREADABLE if the file cannot be read or is not valid TOML. */
 export function fileAssignments(file: string, warn: Warn): readonly Assignment[] {
   const text = readConfigFile(file);
   let tables: Record<string, unknown>;
@@ -33,7 +33,7 @@ export function fileAssignments(file: string, warn: Warn): readonly Assignment[]
   return [...leaves(tables, [])].map(({ path, value }) => {
     const line = lineOf(lines, path);
     const origin = line === undefined ? file : `${file}:${line}`;
-    // TOML reads 10.000 as a float, which passes for the whole number 10.
+    // TOML parses 10.000 as a float, which validates as the integer 10.
     if (Number.isInteger(value) && value !== 0 && hasThousandsPoint(written[(line ?? 0) - 1], path, value))
       warn(
         `${origin}: ${path.join('.')} = ${value}.000 means ${value}. Write ${value}000 or ${value}_000 for thousands`,
@@ -60,7 +60,7 @@ function readConfigFile(file: string): string {
   }
 }
 
-/** Tables are walked down to settings; what is no setting is a leaf too, and found unknown later. */
+/** Flattens tables to settings. Unknown keys are yielded too, and reported later. */
 function* leaves(table: Record<string, unknown>, above: readonly string[]): Iterable<Omit<Assignment, 'origin'>> {
   for (const [key, value] of Object.entries(table)) {
     const path = [...above, key];
@@ -73,7 +73,7 @@ function* leaves(table: Record<string, unknown>, above: readonly string[]): Iter
   }
 }
 
-/** Removes the line end that a variable gets from an env file with CRLF, or from a secret that `echo` wrote. */
+/** Strips the trailing newline that a variable gets from an env file with CRLF, or from a secret written by `echo`. */
 export function environmentAssignments(variables: Readonly<Record<string, string>>, warn: Warn): readonly Assignment[] {
   return Object.entries(variables).map(([name, text]) => {
     const [path, origin] = [settingOfVariable(name), `environment ${name}`];
@@ -86,12 +86,12 @@ export function environmentAssignments(variables: Readonly<Record<string, string
       return textAssignment(path, text, origin);
     }
     const assignment = textAssignment(path, line, origin);
-    // withIntendedPaths() decides about the line end of a path
+    // withIntendedPaths() handles the trailing newline of a path.
     return isPathSetting(path) && assignment.value === line ? { ...assignment, value: text } : assignment;
   });
 }
 
-/** Throws USAGE when a `--set` is not `key.path=value`. */
+/** Throws USAGE if a `--set` argument is not `key.path=value`. */
 export function flagAssignments(set: readonly string[], dataPath: string | undefined): readonly Assignment[] {
   const assignments = set.map((flag) => {
     const equals = flag.indexOf('=');

@@ -1,4 +1,4 @@
-// The table `storage`: where messages are kept, and how the external engines are reached.
+// The `storage` settings: the message storage backends and how to connect to them.
 
 import * as z from 'zod';
 import { address, bucketName, objectStore, setting } from './setting.js';
@@ -75,10 +75,10 @@ const s3 = z
 const TYPES = ['journal', 'memory', 'level', 'postgres', 's3', 'redis'] as const;
 type StorageType = (typeof TYPES)[number];
 
-/** `redis telemetry/#`, `default telemetry/alarms/#`, `redis`, `-redis`. */
+/** Matches `redis telemetry/#`, `default telemetry/alarms/#`, `redis` and `-redis`. */
 const RULE = new RegExp(`^(?:(?:default|${TYPES.join('|')}) +\\S.*|-?(?:${TYPES.join('|')}))$`);
 
-/** Storages that several brokers write to side by side: their drivers have `capabilities.manyWriters`. */
+/** Backends that support concurrent writers (`capabilities.manyWriters` in their drivers). */
 const MANY_WRITERS: readonly StorageType[] = ['journal', 'postgres', 'redis'];
 
 interface StoragePlaces {
@@ -86,30 +86,30 @@ interface StoragePlaces {
   readonly mqtt: { readonly topics: { readonly streams: readonly string[] } };
 }
 
-/** The storages that rules and streams name beside `storage.type`. */
+/** Returns the backends other than `storage.type` that storage rules and streams refer to. */
 export function otherStorages({ storage: { type, rules }, mqtt }: StoragePlaces): ReadonlySet<StorageType> {
   const inRules = rules.flatMap((rule) => /^-?(\w+)/.exec(rule)?.[1] ?? []);
   const inStreams = mqtt.topics.streams.flatMap((line) => / store=(\S+) /.exec(line)?.[1] ?? []);
-  const named = [...inRules, ...inStreams.filter((store) => store !== 'memory')]; // of a stream it is no other storage
+  const named = [...inRules, ...inStreams.filter((store) => store !== 'memory')]; // not a separate backend
   return new Set(TYPES.filter((one) => one !== type && named.includes(one)));
 }
 
-/** Why several brokers cannot serve a cluster with these settings; undefined when they can. */
+/** Returns the reason why these settings rule out several active brokers, or undefined if they do not. */
 export function takesOneWriter(places: StoragePlaces): string | undefined {
   const { type, rules } = places.storage;
   if (!MANY_WRITERS.includes(type)) return `the storage ${type} (storage.type) takes one writer`;
   const others = [...otherStorages(places)];
   const single = others.filter((one) => !MANY_WRITERS.includes(one));
   if (single.length > 0) return `the storage ${single.join(', ')} takes one writer, and some topics are kept there`;
-  const givenUp = others.filter((one) => rules.includes(`-${one}`)); // each node has an empty storage in its place
+  const givenUp = others.filter((one) => rules.includes(`-${one}`)); // each node substitutes an empty one
   if (givenUp.length > 0) return `what lies in the storage ${givenUp.join(', ')} is given up (storage.rules)`;
   const isFleeting = places.mqtt.topics.streams.some((line) => / store=memory /.test(line));
   return isFleeting ? 'a stream is kept in the memory of one node (mqtt.topics.streams, store=memory)' : undefined;
 }
 
 /**
- * Why one broker at a time serves a cluster with these settings where none says how many do. When a failover has lost
- * messages, several brokers begin anew one after the other, and sessions may miss what is published meanwhile.
+ * Returns the reason why these settings default to a single active broker. If a backend failover loses messages,
+ * several brokers restart one after another, and sessions may miss messages published in the meantime.
  */
 export function oneBrokerBecause(places: StoragePlaces): string | undefined {
   const external = [places.storage.type, ...otherStorages(places)].filter((one) => one !== 'journal');

@@ -1,4 +1,4 @@
-// The table `journal.tier`: where old segments of the journal go.
+// The `journal.tier` settings: offloading of closed segments to tiered storage.
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';

@@ -1,8 +1,8 @@
-// Finds the line of each key in a TOML text. The parser keeps no positions, and an error message needs them; so this
-// reads the text once more, line by line, and knows only what is needed to find keys in a text the parser has already
-// accepted. A key inside an inline table counts as written where that table begins.
+// Finds the line number of each key in a TOML file, for error messages, because the parser does not record positions.
+// This is a minimal line scanner for text that the parser has already accepted. A key in an inline table is attributed
+// to the line on which that table starts.
 
-/** Line numbers from 1 by key path, its parts joined with a NUL, which no key of ours holds. */
+/** 1-based line numbers by key path. Path segments are joined with NUL, which no setting name contains. */
 export type TomlLines = ReadonlyMap<string, number>;
 
 const KEY = String.raw`(?:[A-Za-z0-9_-]+|"(?:[^"\\]|\\.)*"|'[^']*')`;
@@ -13,7 +13,7 @@ const KEY_LINE = new RegExp(String.raw`^\s*(${DOTTED})\s*=\s*(.*)$`);
 export function findTomlLines(text: string): TomlLines {
   const lines = new Map<string, number>();
   let table: readonly string[] = [];
-  let closing: string | undefined; // the delimiter of the multi-line string we are in
+  let closing: string | undefined; // the delimiter of the current multi-line string
   for (const [zeroBased, line] of text.split(/\r?\n/).entries()) {
     if (closing !== undefined) {
       if (line.includes(closing)) closing = undefined;
@@ -29,7 +29,7 @@ export function findTomlLines(text: string): TomlLines {
   return lines;
 }
 
-/** The key or the table that a line names, also in a text that is no TOML; empty where it names none. */
+/** Returns the path of the key or table on a line, or an empty path if there is none. Works on invalid TOML too. */
 export function pathAtLine(text: string, line: number): readonly string[] {
   const lines = text.split(/\r?\n/).slice(0, line);
   const own = lines.pop() ?? '';
@@ -40,7 +40,7 @@ export function pathAtLine(text: string, line: number): readonly string[] {
   return key === undefined ? [] : [...keyParts(TABLE_LINE.exec(table)?.[1] ?? ''), ...keyParts(key)];
 }
 
-/** The line of the key, or of the nearest table above it that is written out. */
+/** Returns the line of the key, or of its nearest enclosing table that appears in the file. */
 export function lineOf(lines: TomlLines, path: readonly string[]): number | undefined {
   for (let depth = path.length; depth > 0; depth--) {
     const line = lines.get(path.slice(0, depth).join('\0'));

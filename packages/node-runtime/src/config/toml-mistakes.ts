@@ -1,6 +1,5 @@
-// Says what is wrong with a file that is not TOML, and what to write instead. The parser finds the place; what people
-// meant there is seen in the line, better than in the parser's words about it. Each mistake takes one line, because a
-// log has it as well.
+// Explains TOML syntax errors and suggests a correction. The parser supplies the position, and the intended value is
+// guessed from the offending line. Each explanation is a single line, because it is also logged.
 
 import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
 import { plainNumber } from './plain-number.js';
@@ -8,14 +7,14 @@ import { settingAt } from './setting-tree.js';
 import { findTomlLines, pathAtLine, type TomlLines } from './toml-lines.js';
 
 export interface TomlMistake {
-  /** The number of the line, from 1. */
+  /** The 1-based line number. */
   readonly line: number;
   readonly column: number;
-  /** The reason in the parser's words. */
+  /** The parser's error message. */
   readonly reason: string;
 }
 
-/** A secret under a misspelled key, in an inline table, or in a URL. */
+/** Matches a secret under a misspelled key, in an inline table, or in a URL. */
 const MAY_HOLD_SECRET = /(?:pas+(?!s?word_file)|pwd?|secret|token|authorization)\w*"?\s*=|:[^=]*@/i;
 
 export function explainTomlMistake(text: string, mistake: TomlMistake): string {
@@ -34,7 +33,7 @@ export function explainTomlMistake(text: string, mistake: TomlMistake): string {
   return valueMistake(value, { name, meant }) ?? `${mistake.reason}${isSecret ? '' : ` in ${written.trim()}`}`;
 }
 
-/** A table, or a key, that is written in two places. */
+/** Explains a table or key that is defined twice. */
 function twice(path: readonly string[], before: TomlLines): string | undefined {
   const own = path.join('\0');
   const isRelated = (known: string) => known.startsWith(`${own}\0`) || own.startsWith(`${known}\0`);
@@ -59,14 +58,14 @@ function noAssignment(written: string): string | undefined {
 }
 
 interface Written {
-  /** The last name of the setting. */
+  /** The last segment of the setting's key. */
   readonly name: string;
-  /** The line with another value, which it leaves out where that is a secret. */
+  /** Formats the suggested line with a corrected value. Omits the value if it is a secret. */
   readonly meant: (better: string) => string;
 }
 
 const NO_VALUE = /^(#.*)?$/;
-/** Quotes that word processors make of straight ones. */
+/** Matches a value in typographic quotes, as inserted by word processors. */
 const CURLY = /^[\u2018-\u201e\u00ab\u00bb]\s*(.*?)\s*[\u2018-\u201e\u00ab\u00bb]?$/;
 
 function valueMistake(value: string, { name, meant }: Written): string | undefined {
@@ -95,5 +94,5 @@ function textMistake(value: string, meant: Written['meant']): string {
   return 'something follows the closing quote: a comment begins with #, and text that holds quotes stands in the other kind';
 }
 
-/** The text in quotes, without escapes where that is possible. */
+/** Quotes the text, avoiding escapes where possible. */
 const quoted = (text: string): string => (/["\\]/.test(text) ? `'${text}'` : `"${text}"`);

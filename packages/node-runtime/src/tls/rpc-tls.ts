@@ -1,5 +1,4 @@
-// TLS between nodes, with certificates on both sides: who shows none that the cluster's authority has signed is refused
-// in the handshake, before a byte of a call is read.
+// Mutual TLS between nodes. A peer without a certificate from the cluster's CA is rejected in the handshake.
 
 import { type ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { tlsCredentials } from '@robustmq/meta-raft/client';
@@ -15,13 +14,13 @@ export interface RpcTlsFiles {
 }
 
 export interface RpcTls {
-  /** Demands a certificate of the caller. */
+  /** Requires a client certificate. */
   readonly server: ServerCredentials;
-  /** Shows this node's certificate, and demands one of the server, for the host that is called. */
+  /** Presents this node's certificate, and verifies the server's certificate and host name. */
   readonly client: ChannelCredentials;
-  /** The files themselves, for connections without gRPC that show and demand certificates as well. */
+  /** The PEM contents, for mutual TLS on connections other than gRPC. */
   readonly pem?: AddedMember;
-  /** The certificates in force, which end one day. */
+  /** The certificates in use, for expiry monitoring. */
   readonly files?: AddedMember;
 }
 
@@ -31,11 +30,11 @@ export interface LoadedRpcTls extends RpcTls {
   readonly files: readonly FileInForce[];
 }
 
-/** Undefined without files: plain text. Rejects with CONFIG_UNREADABLE or CONFIG_INVALID. */
+/** Returns undefined if no files are configured (plaintext). Throws CONFIG_UNREADABLE or CONFIG_INVALID. */
 export async function loadRpcTls(files: RpcTlsFiles): Promise<LoadedRpcTls | undefined> {
   const { cert, key, ca } = await loadTlsFiles(files, 'grpc.tls');
   if (!cert || !key || !ca) return undefined;
-  // A boolean of grpc-js: the client must show a certificate.
+  // The last argument requires a client certificate.
   const server = ServerCredentials.createSsl(ca, [{ cert_chain: cert, private_key: key }], true);
   const inForce = [
     { file: files.cert ?? '', pem: cert },

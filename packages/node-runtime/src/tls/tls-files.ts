@@ -1,7 +1,7 @@
 import { readTlsFiles, TlsFileError, type TlsFiles, type TlsPem } from '@robustmq/stdx/tls-files';
 import { RuntimeError } from '../errors.js';
 
-/** Reads the TLS files of a table of the configuration. Rejects with CONFIG_UNREADABLE or CONFIG_INVALID. */
+/** Reads the TLS files of a configuration table. Throws CONFIG_UNREADABLE or CONFIG_INVALID. */
 export async function loadTlsFiles(files: TlsFiles, table: string): Promise<TlsPem> {
   try {
     return await readTlsFiles(files, table);
