@@ -1,4 +1,4 @@
-// The life of a bridge: it connects while this node is its owner, and again when a connection has ended.
+// The connection loop of a bridge. It connects while this node owns the bridge, and reconnects with backoff.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -9,13 +9,13 @@ import { type BridgeNumbers, newBridgeNumbers } from './contract/bridge-numbers.
 import { BridgeError } from './errors.js';
 import type { Resend, ResendCount } from './link/resend.js';
 
-/** An open connection to the other side, whatever that is. */
+/** An open connection to the target of a bridge. */
 export interface OpenSession {
-  /** Resolves with the reason when it has ended. */
+  /** Resolves with the reason when the connection closes. */
   readonly ended: Promise<BridgeError>;
-  /** Whether something was sent that the other side has not answered. */
+  /** Whether any message is still unacknowledged by the target. */
   readonly isWaiting: boolean;
-  /** Why some messages are being retried, and when next. */
+  /** The reason why some messages are being retried, and the time of the next retry. */
   readonly stalled?: { readonly why: string; readonly untilMs: number } | undefined;
   retryNow?(): void;
   close(why: string): void;
@@ -25,29 +25,29 @@ export interface BridgeDeps {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
-  /** Whether this node is the one that has the bridge now. */
+  /** Whether this node currently owns the bridge. */
   readonly isOwner: () => boolean;
   readonly open: (bridge: Bridge, signal: AbortSignal) => Promise<OpenSession>;
-  /** Whether the session that was opened last is to be replaced: it has sent a backlog, or another one is due. */
+  /** Whether the current session must be replaced, because its backlog is drained or another queue is due. */
   readonly isOutdated: () => Promise<boolean>;
   readonly resend: Pick<Resend, 'request'>;
 }
 
 export type BridgeState =
   | { readonly kind: 'elsewhere' | 'connecting' | 'connected' }
-  /** `held`: the configuration is wrong, here or there. */
+  /** `held`: waiting with a long delay, because of a local or remote configuration error. */
   | { readonly kind: 'waiting' | 'held'; readonly untilMs: number; readonly why: string };
 
 const LOOK_MS = 1000;
-/** An outdated session ends when nothing is in flight, which would be sent again, or after this many polls. */
+/** An outdated session closes when nothing is in flight (to avoid duplicates), or after this many polls. */
 const BUSY_POLLS_MAX = 10;
 const WAIT_MS = { first: 1000, longest: 60_000 } as const;
-/** A connection that has lasted so long was a good one: the next wait is short. */
+/** A connection that lasts this long counts as healthy and resets the backoff. */
 const GOOD_MS = 30_000;
 const HELD_MS = 600_000;
-/** Another client that takes the client id so often within a minute has it in its configuration. */
+/** This many takeovers within a minute indicate that another client is configured with the same client id. */
 const TAKEN_OVER = { times: 3, withinMs: 60_000 } as const;
-/** Failures that go on have a line in the log for each reason, so many in this time. */
+/** During an outage, each distinct reason is logged once per window, up to LOGGED_REASONS_MAX reasons. */
 const SAY_AGAIN_MS = 600_000;
 const REASONS_MAX = 3;
 
@@ -62,9 +62,9 @@ export class Bridge {
   #retried = new AbortController();
   #waitMs: number = WAIT_MS.first;
   #failedSinceMs: number | undefined;
-  /** When the log last had each reason of the failures that go on. */
+  /** When each failure reason of the current outage was last logged. */
   #saidMs: ReadonlyMap<string, number> = new Map();
-  /** When other clients last took over the client id. */
+  /** The times of recent takeovers of the client id. */
   #takenOverMs: readonly number[] = [];
 
   constructor(name: string, deps: BridgeDeps) {
@@ -78,18 +78,18 @@ export class Bridge {
     return stalled === undefined ? this.#state : { kind: 'waiting', ...stalled };
   }
 
-  /** Ends the wait for the next attempt. */
+  /** Skips the current backoff delay. */
   retryNow(): void {
     this.#session?.retryNow?.();
     this.#retried.abort();
   }
 
-  /** Requests that the next session sends the dead letters not yet resent. Errors: MetaError, StorageError. */
+  /** Makes the next session resend the dead letters that have not been resent yet. Errors: MetaError, StorageError. */
   resendDeadLetters(): Promise<ResendCount> {
     return this.#deps.resend.request();
   }
 
-  /** Messages that were not acknowledged stay with the broker. */
+  /** Stops the bridge. Unacknowledged messages stay queued in the broker. */
   async close(): Promise<void> {
     this.#ended.abort();
     await this.#running;
@@ -147,7 +147,7 @@ export class Bridge {
     return isOutdated ? 'outdated' : why;
   }
 
-  /** Runs concurrently with #untilEnd(), which must not block on the metadata. */
+  /** Runs concurrently with #untilEnd(), which must not block on the metadata service. */
   async #untilOutdated(session: OpenSession, outdated: AbortController, signal: AbortSignal): Promise<void> {
     const { clock, isOutdated } = this.#deps;
     for (let polls = 0; ; ) {
@@ -180,7 +180,7 @@ export class Bridge {
     return this.#takenOverMs.length >= TAKEN_OVER.times;
   }
 
-  /** The connection is of use: one that ends at once, again and again, is no end of the failures. */
+  /** Ends the outage once the connection has proved healthy. A connection that drops immediately does not count. */
   #onGood(sinceMs: number): void {
     if (this.#failedSinceMs === undefined) return;
     const seconds = Math.round((sinceMs - this.#failedSinceMs) / 1000);

@@ -18,19 +18,19 @@ export const BRIDGE_ERRORS = {
 export type BridgeErrorCode = keyof typeof BRIDGE_ERRORS;
 
 export interface BridgeErrorOptions extends CodedErrorOptions {
-  /** How long the other side asks to be left alone, in milliseconds. */
+  /** The retry delay that the target requested, in milliseconds. */
   readonly afterMs?: number | undefined;
 }
 
-/** Codes of TLS for a certificate whose authority is unknown. */
+/** Matches the TLS error codes for a certificate from an unknown CA. */
 const UNKNOWN_AUTHORITY = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
 
-/** The one error class of this package. */
+/** The error class of this package. */
 export class BridgeError extends CodedError<BridgeErrorCode> {
   readonly afterMs: number | undefined;
 
   constructor(code: BridgeErrorCode, message: string, options: BridgeErrorOptions = {}) {
-    const { code: cause } = Object(options.cause) as { code?: unknown }; // whatever was thrown
+    const { code: cause } = Object(options.cause) as { code?: unknown }; // may be any thrown value
     const advice = UNKNOWN_AUTHORITY.test(String(cause))
       ? ': name the authority of its certificate in the setting ca'
       : '';

@@ -1,13 +1,13 @@
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { Bridge } from './bridge.js';
 
-/** Registers the numbers of bridges, each with the name of its bridge as a label. */
+/** Registers the bridge metrics, labeled by bridge name. */
 export function registerBridgeMetrics(
   metrics: MetricsRegistry,
   bridges: readonly Bridge[],
   behindSecondsOf: (bridge: Bridge) => number,
 ): void {
-  /** A bridge that another node has is counted there. */
+  /** A bridge is reported only by the node that owns it. */
   const each = (read: (bridge: Bridge) => number) => () =>
     bridges
       .filter(({ state }) => state.kind !== 'elsewhere')

@@ -1,4 +1,4 @@
-// The targets that are no brokers, by the scheme of their address.
+// Validates the settings of a sink and creates it, according to the URL scheme.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
@@ -19,11 +19,11 @@ export interface SinkSettings extends TlsFiles {
   readonly out: readonly string[];
   readonly username?: string | undefined;
   readonly password?: string | undefined;
-  /** Of a web server. */
+  /** Webhook settings. */
   readonly batch?: number | undefined;
   readonly concurrency?: number | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** Of a database. */
+  /** PostgreSQL settings. */
   readonly table?: string | undefined;
   readonly columns?: Readonly<Record<string, string>> | undefined;
 }
@@ -76,7 +76,7 @@ function checkKafka(urls: readonly string[], names: readonly string[]): void {
 
 const EXAMPLE = `time = "\${time}", celsius = "\${json.temperature}"`;
 
-/** The settings were checked. `reader` names the bridge, and the log that it reads. */
+/** Creates the sink for validated settings. `reader` identifies the bridge and the cluster whose log it reads. */
 export function sinkOf(
   settings: SinkSettings,
   { reader, clock }: { readonly reader: string; readonly clock: Clock },

@@ -1,4 +1,4 @@
-// The bridges of a node, from their settings.
+// Validates the bridge settings of a node, prepares the queues and starts the bridges.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Duration, milliseconds } from '@robustmq/stdx/duration';
@@ -33,7 +33,7 @@ import type { RetainedHistory } from './mqtt/retained-sync.js';
 import { checkSink, type SinkSettings, sinkOf } from './sink-of.js';
 import { SinkSession } from './sinks/sink-session.js';
 
-/** The table `bridges.NAME`, as node-runtime reads it. */
+/** The `bridges.NAME` settings, as loaded by node-runtime. */
 export interface BridgeSettings extends SinkSettings {
   readonly out: readonly string[];
   readonly in: readonly string[];
@@ -50,13 +50,13 @@ export interface BridgeSettings extends SinkSettings {
 export interface StartBridgesDeps extends QueueDeps {
   readonly prng: Prng;
   readonly logger: Logger;
-  /** What the other side tells bridges of different clusters apart by. */
+  /** The id with which targets distinguish the bridges of different clusters. */
   readonly clusterId: string;
-  /** Whether this node is the one that has the bridge now. */
+  /** Whether this node currently owns the bridge. */
   readonly isOwner: (name: string) => boolean;
-  /** Default: over the network. */
+  /** Default: a network connection. */
   readonly dial?: Dial;
-  /** Default: as the address says. */
+  /** Default: selected by the URL scheme. */
   readonly sinkOf?: typeof sinkOf;
 }
 
@@ -66,23 +66,23 @@ export function checkBridge(settings: BridgeSettings): void {
   if (shared !== undefined)
     throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is for in; write out without it`);
   const all = Routes.of(settings.in).filters;
-  // Filters beyond the limits of Event Grid must not prevent a start. The bridge reports them when it connects.
+  // Filters that exceed the Event Grid limits must not prevent startup. The bridge reports them when it connects.
   const filters = settings.preset === 'azure-event-grid' ? [] : all;
   const never = whyNever(PRESETS[settings.preset], { username: settings.username, filters });
   if (never !== undefined) throw new BridgeError('REFUSED', `preset ${settings.preset}: ${never}`);
-  if (settings.url.map(isBrokerUrl).every(Boolean)) return; // each one is checked
+  if (settings.url.map(isBrokerUrl).every(Boolean)) return; // map() validates every URL
   if (settings.in.length > 0) throw new BridgeError('INVALID_ROUTE', 'in is for brokers: nothing comes from elsewhere');
   checkSink(settings);
 }
 
 type QueueSettings = Pick<BridgeSettings, 'url' | 'out' | 'table' | 'columns'>;
 
-/** Nodes that start together compete for the session: the loser is disconnected or refused. The pause doubles. */
+/** Nodes that start together compete for the session, and the loser is disconnected. The delay doubles per attempt. */
 const PREPARE = { attempts: 5, pauseMs: 200 } as const;
 
 /**
- * Starts queuing for all configured bridges, whichever node runs them, and stops it for those that are `removed`.
- * Failures are logged; a bridge retries when it connects.
+ * Starts queuing for all configured bridges, whichever node owns them, and stops queuing for `removed` bridges.
+ * Failures are logged, and a bridge retries when it connects.
  */
 export async function prepareQueues(
   {
@@ -112,7 +112,7 @@ export async function prepareQueues(
   };
   const all = Object.entries(configured).map(([name, settings]) => queueOptionsOf(name, settings));
   const prepare = async (options: QueueOptions) => {
-    if (await isPrepared(options, deps)) return; // its owner is left alone
+    if (await isPrepared(options, deps)) return; // do not disconnect the owner
     const { target } = (await deps.records.get(options.name)) ?? {};
     const heir = target === options.target ? undefined : all.find((other) => other.target === target);
     if (heir !== undefined)
@@ -140,13 +140,13 @@ function queueOptionsOf(name: string, { url, out, table, columns }: QueueSetting
   return { name, out, target: hash32(JSON.stringify([url, table, columns])), isIdentified: !url.every(isBrokerUrl) };
 }
 
-/** The bridges connect by themselves. Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
+/** Starts the bridges, which connect in the background. Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
 export function startBridges(all: Readonly<Record<string, BridgeSettings>>, deps: StartBridgesDeps): Bridge[] {
   for (const settings of Object.values(all)) checkBridge(settings);
   return Object.entries(all).map(([name, settings]) => startBridge(name, settings, deps));
 }
 
-/** Connects to the other side without sending, and says what it allows. Errors: UNREACHED, REFUSED, INVALID_URL, … */
+/** Connects to the target without sending, and returns the findings. Errors: UNREACHED, REFUSED, INVALID_URL, … */
 export async function connectOnce(
   name: string,
   settings: BridgeSettings,
@@ -185,7 +185,7 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
     preset,
     pathId: settings.path ? clusterId : undefined,
     tellsPublishedAt: settings.published_at,
-    maxAgeMs: maxAge === undefined ? undefined : milliseconds(maxAge as Duration), // as its schema says
+    maxAgeMs: maxAge === undefined ? undefined : milliseconds(maxAge as Duration), // validated by the schema
   };
 }
 

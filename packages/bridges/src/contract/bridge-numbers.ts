@@ -1,18 +1,18 @@
-/** What a bridge has done since the start of the process. */
+/** The counters of a bridge since the process started. */
 export interface BridgeNumbers {
-  /** Messages that the other side has acknowledged. */
+  /** Messages that the target has acknowledged. */
   sent: number;
-  /** Messages that were sent again because an acknowledgement was missing. */
+  /** Messages that were resent because they were not acknowledged. */
   repeated: number;
-  /** Messages of the other side that this broker keeps. */
+  /** Messages that the local broker has accepted from the remote broker. */
   received: number;
-  /** Messages that the other side, or this broker, refused: they are below `$refused/`. */
+  /** Messages that the target or the local broker rejected. They are stored under `$refused/`. */
   refused: number;
-  /** Messages that were older than `max_age`. */
+  /** Messages dropped because they were older than `max_age`. */
   tooOld: number;
-  /** Messages that had been here before. */
+  /** Messages dropped by loop detection. */
   circled: number;
-  /** When the other side last acknowledged a message, by the clock of the bridge; undefined before. */
+  /** The time of the target's last acknowledgement, on the bridge's clock; undefined if there was none. */
   acknowledgedAtMs: number | undefined;
 }
 

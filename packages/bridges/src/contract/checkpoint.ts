@@ -1,5 +1,5 @@
-// A checkpoint names the last message of a stream that a reader has processed. An offset alone cannot do that: offsets
-// restart in a renamed stream, and are reused after storage has lost its tail.
+// A checkpoint identifies the last message of a stream that a reader has processed. An offset alone is not enough,
+// because offsets restart in a renamed stream and are reused after storage has lost its tail.
 
 import type { ReadStream, StreamEntry } from './read-stream.js';
 import type { SinkMessage } from './sink.js';
@@ -7,11 +7,11 @@ import type { SinkMessage } from './sink.js';
 export interface Checkpoint {
   /** The offset after the last committed message. */
   readonly next: number;
-  /** Undefined in a checkpoint of a version that stored only the offset. */
+  /** Undefined if the checkpoint was written by a version that stored only the offset. */
   readonly last?: { readonly shard: number; readonly publishedAtMs: number } | undefined;
 }
 
-/** Storage indexes records by its own clock, which may be behind that of the broker. */
+/** Storage indexes records by its own clock, which may lag the broker's clock. */
 const CLOCK_SKEW_MS = 10_000;
 
 export const checkpointAfter = ({ offset = 0, shard = 0, ...message }: SinkMessage): Checkpoint => ({
@@ -19,7 +19,7 @@ export const checkpointAfter = ({ offset = 0, shard = 0, ...message }: SinkMessa
   last: { shard, publishedAtMs: message.storedAtMs ?? message.publishedAtMs },
 });
 
-/** The checkpoint is that of the message's shard. */
+/** Whether the checkpoint covers the message. The checkpoint must belong to the message's shard. */
 export function isCommitted(
   { offset, publishedAtMs, storedAtMs = publishedAtMs }: SinkMessage,
   { next, last }: Checkpoint,
@@ -29,8 +29,8 @@ export function isCommitted(
 }
 
 /**
- * The offset from which the current stream of a filter has what the reader lacks. Undefined if the checkpoint does
- * not belong to this stream and nothing in the stream is newer: then the cursor of the bridge's session is right.
+ * Returns the offset at which the reader resumes in the filter's current stream. Returns undefined if the checkpoint
+ * belongs to another stream and this stream has nothing newer; the cursor of the bridge's session applies then.
  */
 export async function resumeOffset(
   { next, last }: Checkpoint,

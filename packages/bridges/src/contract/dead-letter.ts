@@ -1,29 +1,32 @@
-// A dead letter is the refused message on `$refused/<bridge>/<topic>`, with these user properties after its own:
+// The dead letter format: the rejected message is published to `$refused/<bridge>/<topic>`, with these user properties
+// appended:
 //
-//   accepted-at   when this broker accepted the message, in milliseconds since 1970; left out where it is unknown
-//   reason        why it was refused
+//   accepted-at   when the local broker accepted the message, in Unix milliseconds; omitted if unknown
+//   reason        why the message was rejected
 
 import type { PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { StreamEntry } from './read-stream.js';
 
 const ACCEPTED_AT = 'accepted-at';
 const REASON = 'reason';
-/** The broker adds it last to what it sends a bridge that asks for it. */
+/** The broker appends this as the last user property if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';
 
-/** Begins the reason of a message that came from the other side: it is never sent there. */
+/**
+ * The reason prefix of inbound dead letters, which are never resent to the remote broker. Stored, so do not change it.
+ */
 export const REFUSED_HERE = 'this broker does not take it';
 
 export interface DeadLetter {
   readonly packet: PublishPacket;
   readonly why: string;
-  /** NaN where it is unknown. */
+  /** NaN if unknown. */
   readonly publishedAtMs: number;
 }
 
-/** A message that was a dead letter. */
+/** A dead letter that is being resent. */
 interface Resent extends PublishPacket {
-  /** When it became one. */
+  /** When the message became a dead letter. */
   readonly refusedAtMs?: number;
 }
 
@@ -42,7 +45,7 @@ export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: Dea
 export const isInbound = ({ properties }: Partial<Pick<StreamEntry, 'properties'>>): boolean =>
   properties?.userProperties?.findLast(([name]) => name === REASON)?.[1].startsWith(REFUSED_HERE) === true;
 
-/** The message of a dead letter, as the link of the bridge would have delivered it. */
+/** Restores the original message from a dead letter, as the local broker would have delivered it. */
 export function fromDeadLetter(bridge: string, letter: PublishPacket): Resent {
   const all = letter.properties?.userProperties ?? [];
   const reasonAt = all.findLastIndex(([name]) => name === REASON);
@@ -58,5 +61,5 @@ export function fromDeadLetter(bridge: string, letter: PublishPacket): Resent {
   };
 }
 
-/** Undefined for a message that is not being resent. */
+/** Returns undefined for a message that is not being resent. */
 export const refusedAtMsOf = (packet: Resent): number | undefined => packet.refusedAtMs;

@@ -1,5 +1,4 @@
-// Limits of cloud services that their CONNACK does not name. They change: compare them with the sources before a
-// release.
+// Limits of cloud services that their CONNACK does not announce. Check them against the sources before each release.
 //
 //   aws-iot            https://docs.aws.amazon.com/general/latest/gr/iot-core.html
 //   azure-event-grid   https://learn.microsoft.com/en-us/azure/event-grid/mqtt-support
@@ -8,21 +7,21 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import { unshared } from './routes.js';
 
 export interface Preset {
-  /** Messages that may be under way. */
+  /** The maximum number of messages in flight. */
   readonly window: number;
-  /** What a connection sends beyond that gets no acknowledgement. */
+  /** The service does not acknowledge messages above this rate. */
   readonly messagesPerSecondMax: number;
-  /** Payload bytes that may be in flight; a larger message goes alone. */
+  /** The maximum payload bytes in flight. A larger message is sent alone. */
   readonly windowBytes: number;
   readonly messageBytesMax: number;
   readonly topicBytesMax: number;
   readonly topicLevelsMax: number;
-  /** Topic filters that a connection may subscribe to. */
+  /** The maximum number of subscriptions per connection. */
   readonly filtersMax: number;
   readonly login: 'a user name' | 'anything';
   /** Whether CONNECT may have user properties. */
   readonly takesConnectProperties: boolean;
-  /** The protocols that the TLS handshake names (ALPN), by the kind of login. */
+  /** The ALPN protocol name for each authentication method. */
   readonly alpn?: { readonly certificate: string; readonly password: string };
 }
 
@@ -52,16 +51,16 @@ export const PRESETS = {
   },
 } as const satisfies Readonly<Record<string, Preset>>;
 
-/** Why the service takes no message of this topic; undefined where it does. */
+/** Returns the reason why the service would reject this topic, or undefined if it is acceptable. */
 export function whyNotTopic({ topicLevelsMax, topicBytesMax }: Preset, topicName: string): string | undefined {
   if (Number.isFinite(topicLevelsMax) && topicName.split('/').length > topicLevelsMax)
     return `the other side takes topics of up to ${topicLevelsMax} levels`;
-  // a character of a JavaScript string has at most three bytes
+  // A UTF-16 code unit needs at most three bytes in UTF-8.
   const isLong = 3 * topicName.length > topicBytesMax && Buffer.byteLength(topicName) > topicBytesMax;
   return isLong ? `the other side takes topics of up to ${topicBytesMax} bytes` : undefined;
 }
 
-/** Says what can never work there; undefined when nothing is known to be wrong. */
+/** Returns the reason why this configuration cannot work with the service, or undefined if none is known. */
 export function whyNever(
   { filtersMax, topicLevelsMax, login }: Preset,
   { username, filters }: { readonly username: string | undefined; readonly filters: readonly string[] },

@@ -1,45 +1,45 @@
-// What the nodes of a cluster store about the queues of bridges, beside their sessions.
+// The metadata that a cluster stores for each bridge queue, in addition to its MQTT session.
 
 import type { Checkpoint } from './checkpoint.js';
 
 export interface QueueRecord {
-  /** The routes of `out` that the session was last subscribed for. */
+  /** The `out` routes that the session was last subscribed for. */
   readonly out: readonly string[];
-  /** A hash of the settings that said where messages go then. */
+  /** A hash of the target settings at that time. */
   readonly target?: number | undefined;
-  /** Routes of earlier configurations, the newest first, while messages are queued for them. */
+  /** Routes of earlier configurations that still have queued messages, newest first. */
   readonly previous: readonly string[];
-  /** The oldest first. */
+  /** Oldest first. */
   readonly filters: readonly QueuedFilter[];
   /** The last dead letter that was resent. */
   readonly resent?: Checkpoint | undefined;
-  /** How many dead letters were not resent when the queue of a removed bridge was closed. */
+  /** The number of dead letters that had not been resent when the queue of a removed bridge was closed. */
   readonly deadLetters?: number | undefined;
 }
 
 export interface QueuedFilter {
   readonly filter: string;
-  /** The message shard of its stream; undefined where no stream has all of its topics. */
+  /** The message shard of the filter's stream; undefined if no stream covers the whole filter. */
   readonly shard?: number | undefined;
-  /** The offset at which it was added: earlier messages are not its own. Undefined if an earlier version added it. */
+  /** The offset at which the filter was added; earlier messages are not sent. Earlier versions do not record it. */
   readonly since?: number | undefined;
 }
 
 export interface RetainedRecord {
-  /** The other side has all changes of retained messages up to this time, in milliseconds since 1970. */
+  /** The remote broker has all changes to retained messages up to this time, in Unix milliseconds. */
   readonly syncedMs: number;
-  /** The filters for which that holds. */
+  /** The filters to which `syncedMs` applies. */
   readonly filters: readonly string[];
 }
 
-/** Errors of all calls: MetaError. */
+/** The store for these records. All methods may throw MetaError. */
 export interface QueueRecords {
   get(name: string): Promise<QueueRecord | undefined>;
   put(name: string, record: QueueRecord): Promise<void>;
-  /** Also removes its assignment to another bridge. */
+  /** Deletes the record and any assignment of the queue to another bridge. */
   delete(name: string): Promise<void>;
   getRetained(name: string): Promise<RetainedRecord | undefined>;
   putRetained(name: string, record: RetainedRecord): Promise<void>;
-  /** The removed bridges whose queues an operator has assigned to this one. */
+  /** Returns the removed bridges whose queues an operator has assigned to this bridge. */
   assignedTo(name: string): Promise<readonly string[]>;
 }

@@ -9,5 +9,5 @@ export interface StreamEntry {
   readonly position: number;
 }
 
-/** Reads the messages that a stream of this broker holds for a filter, up to its current end. */
+/** Reads the messages that match a filter from a local stream, up to the current log end. */
 export type ReadStream = (filter: string, from: Date | { readonly position: number }) => AsyncIterable<StreamEntry>;

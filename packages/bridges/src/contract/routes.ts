@@ -1,12 +1,11 @@
-// Which topics a bridge passes on, and under what names.
+// Topic routes: which topics a bridge forwards, and how it renames them.
 //
-//   sensors/#                       as they are
-//   sensors/+/temp -> plant7/${1}   under another name; `${1}` is what the first wildcard stands for
-//   -sensors/debug/#                not these
-//   $share/plant/orders/#           only in `in`: by a shared subscription at the other side
+//   sensors/#                       forwarded unchanged
+//   sensors/+/temp -> plant7/${1}   renamed; `${1}` is the value of the first wildcard
+//   -sensors/debug/#                excluded
+//   $share/plant/orders/#           only in `in`: a shared subscription on the remote broker
 //   #"living room/temp"             a quoted topic, which may contain spaces and any sign
-//
-// The first line whose filter covers the topic decides. What no line covers stays.
+// The first route whose filter matches the topic applies. A topic that matches no route is not forwarded.
 
 import {
   capturesOf,
@@ -21,34 +20,34 @@ import {
 } from '@robustmq/mqtt-broker/client';
 import { BridgeError } from '../errors.js';
 
-/** A line costs every message a look. */
+/** Routes are matched linearly, so their number is limited. */
 export const ROUTES_MAX = 256;
-/** Topics whose routes are remembered: most messages belong to few topics. */
+/** The size of the route cache. Most messages use a small number of topics. */
 const REMEMBERED_MAX = 1024;
 
 const SHARE = /^\$share\/[^/+#]+\//;
 
-/** The filter without `$share/<group>/`. */
+/** Strips `$share/<group>/` from a filter. */
 export const unshared = (filter: string): string => filter.replace(SHARE, '');
 
 interface Route {
   readonly filter: string;
-  /** The filter with its `$share/<group>/`, where it has one. */
+  /** The filter including its `$share/<group>/` prefix, if it has one. */
   readonly shared?: string | undefined;
-  /** As it was written, with its placeholders. */
+  /** The destination topic as written, with its placeholders. */
   readonly name: string;
-  /** Undefined for topics that are left out. */
+  /** Undefined for an exclusion. */
   readonly template: TopicTemplate | 'as it is' | undefined;
 }
 
 export interface Routed {
-  /** The name of the topic at the other side. */
+  /** The destination topic. */
   readonly topic: string;
-  /** What the wildcards of the filter stand for; undefined for a `#` that stands for no level. */
+  /** The values of the filter's wildcards; undefined for a `#` that matches no level. */
   readonly wildcards: readonly (string | undefined)[];
 }
 
-/** Why a message is refused for which isNameless() holds. */
+/** The rejection reason for a message for which hasInvalidDestination() is true. */
 export const NAMELESS = 'its route makes no valid topic name of it';
 const NO_ROUTE = 'out has no route for its topic';
 
@@ -60,7 +59,7 @@ export class Routes {
     this.#routes = routes;
   }
 
-  /** `warn` receives routes that are ambiguous or never apply. Errors: INVALID_ROUTE, with the line and the cause. */
+  /** Parses routes. `warn` receives routes that are ambiguous or unreachable. Errors: INVALID_ROUTE. */
   static of(lines: readonly string[], warn?: Warn): Routes {
     if (lines.length > ROUTES_MAX)
       throw new BridgeError('INVALID_ROUTE', `${lines.length} routes: a bridge has at most ${ROUTES_MAX}`);
@@ -73,7 +72,7 @@ export class Routes {
     return new Routes(routes);
   }
 
-  /** What to subscribe to. A filter that another one covers is left out: its messages would come twice. */
+  /** The filters to subscribe to. A filter that another one covers is omitted, to avoid duplicate messages. */
   get filters(): readonly string[] {
     const filters = this.#routes.flatMap(({ filter, shared = filter, template }) =>
       template === undefined ? [] : [shared],
@@ -82,18 +81,18 @@ export class Routes {
     return different.filter((one) => !different.some((other) => other !== one && covers(other, unshared(one))));
   }
 
-  /** These routes, then `others`, then the topics of `filters` under their own names. */
+  /** Returns these routes, followed by `others`, followed by identity routes for `filters`. */
   followedBy(others: Routes, filters: readonly string[]): Routes {
     const unchanged = filters.map((filter) => ({ filter, name: filter, template: 'as it is' }) as const);
     return new Routes([...this.#routes, ...others.#routes, ...unchanged]);
   }
 
-  /** What topics are called at the other side, as the lines say it: with placeholders, or as a filter. */
+  /** The destination topics as written, with placeholders or wildcards. */
   get names(): readonly string[] {
     return this.#routes.flatMap(({ name, template }) => (template === undefined ? [] : [name]));
   }
 
-  /** Undefined for a topic that stays. */
+  /** Returns the destination of a topic, or undefined if the topic is not forwarded. */
   find(topic: string): Routed | undefined {
     const known = this.#remembered.get(topic);
     if (known !== undefined || this.#remembered.has(topic)) return known;
@@ -103,14 +102,14 @@ export class Routes {
     return found;
   }
 
-  /** Whether the route of the topic makes no name of it, as `bar/# -> ${1}` of `bar`. */
+  /** Whether the route maps the topic to an invalid name, as `bar/# -> ${1}` does for `bar`. */
   isNameless(topic: string): boolean {
     return this.#routeOf(topic)?.template !== undefined && this.find(topic) === undefined;
   }
 
   /**
-   * Why an outgoing message for which find() has no result becomes a dead letter. Undefined for one that is discarded:
-   * it is excluded, or has QoS 0 and no route.
+   * Returns the reason why an outbound message without a destination becomes a dead letter. Returns undefined if it is
+   * discarded instead, because it is excluded or has QoS 0 and no route.
    */
   whyRefused({ topicName, qos }: { readonly topicName: string; readonly qos: number }): string | undefined {
     if (this.isNameless(topicName)) return NAMELESS;
@@ -140,7 +139,7 @@ const ROUTE: EntrySyntax<Route> = {
     const written = renamed ?? tokens.filter();
     const filter = isExcluded ? written : unshared(written);
     const name = renamed === undefined ? filter : tokens.template();
-    // a filter alone is checked as well
+    // This also validates a filter that has no destination.
     const template = parseTopicTemplate(filter, renamed === undefined ? 'x' : name, []);
     if (typeof template === 'string') return template;
     if (isExcluded) return { filter, name, template: undefined };

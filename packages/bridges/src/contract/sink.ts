@@ -1,85 +1,90 @@
-// What a target other than a broker does: a database, a web server, a log of another kind. A bridge reads messages of
-// its broker, hands them to the sink in batches, and acknowledges them to the broker when the sink has written them.
+// The interface of a sink: a target that is not an MQTT broker, such as PostgreSQL, Kafka or a webhook. The bridge
+// reads messages from the local broker, passes them to the sink in batches, and acknowledges them once they are
+// written.
 
 import type { Properties } from '@robustmq/mqtt-broker/client';
 import type { ReadStream } from './read-stream.js';
 
 export interface SinkMessage {
-  /** A repetition has the id of the message that it repeats, and no other message has it. */
+  /** A unique id that stays the same when the message is resent. */
   readonly id: string;
-  /** The filter whose subscription brought it. */
+  /** The filter of the subscription that delivered the message. */
   readonly filter: string;
-  /** The topic that the route makes of it. */
+  /** The destination topic, after routing. */
   readonly topic: string;
-  /** The topic here. */
+  /** The original topic. */
   readonly source: string;
-  /** What the wildcards of the route's filter stand for, from the left; undefined for a `#` that stands for nothing. */
+  /** The values of the route's wildcards, from left to right; undefined for a `#` that matches no level. */
   readonly wildcards: readonly (string | undefined)[];
   readonly payload: Buffer;
   readonly retain: boolean;
-  /** Content type, user properties and the like, as the publisher gave them. */
+  /** The MQTT properties set by the publisher, such as content type and user properties. */
   readonly properties: Properties;
-  /** Milliseconds since 1970 at which the broker took the message. */
+  /** When the broker accepted the message, in Unix milliseconds. */
   readonly publishedAtMs: number;
-  /** The number of the message in its stream; undefined where no stream keeps the topic. */
+  /** The offset in the stream; undefined if the topic is not in a stream. */
   readonly offset: number | undefined;
-  /** The shard that `offset` counts in: each stream has its own. */
+  /** The shard to which `offset` refers. Each stream has its own shard. */
   readonly shard?: number | undefined;
-  /** When the stream got it, if that is not `publishedAtMs`: a dead letter is being resent. */
+  /** When the message was appended to the stream. Set only for a resent dead letter. */
   readonly storedAtMs?: number | undefined;
-  /** Whether the target may have been sent this message before. */
+  /** Whether the message may have been sent to the target before. */
   readonly isRepeated?: boolean;
 }
 
 export interface SinkWork {
   readonly signal: AbortSignal;
   /**
-   * Keeps as dead letters what the other side refuses, by index and with the reasons. A target that keeps places calls
-   * it before they are committed. What it throws ends the batch: then nothing of it counts as refused.
+   * Stores rejected messages as dead letters, given their batch indexes and reasons. A sink with checkpoints calls this
+   * before it commits them. If it throws, the batch fails and no message counts as rejected.
    */
   readonly keepRefused: (refused: ReadonlyMap<number, string>) => Promise<void>;
 }
 
-/** Why the target has neither accepted nor refused a message. */
+/** A temporary failure: the target has neither accepted nor rejected the message. */
 export interface Deferral {
   readonly why: string;
-  /** The least time until the next attempt, in milliseconds. */
+  /** The minimum delay before the next attempt, in milliseconds. */
   readonly afterMs?: number | undefined;
-  /** The message itself may be the cause. It is refused if it keeps failing while a later one of its topic succeeds. */
+  /**
+   * The message itself may be the cause. It is rejected if it keeps failing while a later one on its topic succeeds.
+   */
   readonly isSuspect?: boolean;
 }
 
-/** By index in the batch. */
+/** Deferrals by batch index. */
 export type Deferrals = ReadonlyMap<number, Deferral>;
 
 export interface Sink {
-  /** The largest batch that it takes. */
+  /** The maximum number of messages per batch. */
   readonly batchMax: number;
   /**
-   * How many batches may be in flight; no two of them have messages of the same topic. With it, a deferred message
-   * delays only its own topic. Without it, the target gets all messages in one order, one batch at a time.
+   * The maximum number of batches in flight. If set, concurrent batches never share a topic, and a deferred message
+   * delays only its own topic. If absent, all messages are sent in a single order, one batch at a time.
    */
   readonly concurrency?: number | undefined;
-  /** How many messages the bridge holds unacknowledged. When all of them are deferred, nothing else is sent. */
+  /** The maximum number of unacknowledged messages. If all of them are deferred, nothing else is sent. */
   readonly window?: number;
-  /** Connects without writing, and says what it finds there. A target without it is first reached by write(). */
+  /** Connects without writing and returns its findings. A sink without this method first connects in write(). */
   check?(): Promise<string[]>;
-  /** Called instead of check() when a session begins, where that would fail for a fault of some messages only. */
+  /**
+   * Replaces check() at the start of a session, if check() would fail for a problem that affects only some messages.
+   */
   connect?(): Promise<void>;
   /**
-   * Resolves when each message is stored, refused or deferred. Deferred messages come again, as the same objects. A
-   * sink that defers a message also defers those of the batch that must follow it. An exception ends the session: the
-   * whole batch comes again in the next one, and not before `afterMs` of a BridgeError have passed.
+   * Resolves when each message is stored, rejected or deferred. Deferred messages are passed again as the same objects.
+   * A sink that defers a message must also defer the later messages of the batch that depend on its order. An exception
+   * ends the session, and the next session resends the whole batch, after `afterMs` if a BridgeError has one.
    */
   // biome-ignore lint/suspicious/noConfusingVoidType: a sink that never defers need not return anything
   write(batch: readonly SinkMessage[], work: SinkWork): Promise<Deferrals | void>;
   /**
-   * Of a target that keeps its place in streams together with what it writes: the number of the first message that it
-   * does not have yet. The bridge reads the stream of `filter` from there, and each message counts once. `since`
-   * is that of QueuedFilter.
+   * For a sink that commits checkpoints atomically with its writes: returns the offset of the first message that the
+   * target does not have. The bridge reads the stream of `filter` from there, which gives exactly-once delivery. For
+   * `since`, see QueuedFilter.
    */
   place?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
-  /** Called now and then while there is nothing to write. An exception ends the session. */
+  /** Called periodically while there is nothing to write. An exception ends the session. */
   probe?(signal: AbortSignal): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,3 +1,3 @@
-// The TLS files of a bridge are read at each connection, so a renewed one is in force at the next.
+// TLS files are read for each connection, so a renewed certificate applies from the next connection.
 
 export { readTlsFiles, type TlsFiles } from '@robustmq/stdx/tls-files';

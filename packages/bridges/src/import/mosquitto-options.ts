@@ -1,22 +1,22 @@
-// What each bridge option of mosquitto.conf becomes. The meaning of an option is that of mosquitto.conf(5).
+// Converts each bridge option of mosquitto.conf, as documented in mosquitto.conf(5).
 
 import { routesOf } from './mosquitto-topic.js';
 
-/** The settings of one bridge while its lines are read. */
+/** The settings of a bridge that is being imported. */
 export interface ImportedBridge {
   readonly name: string;
-  /** `host:port`, in the order of the file. */
+  /** `host:port`, in file order. */
   readonly addresses: string[];
   readonly out: string[];
   readonly in: string[];
   readonly settings: Map<string, string | number | boolean>;
   isEncrypted: boolean;
   isNotifying: boolean;
-  /** With `notifications_local_only`, whatever `notifications` says. */
+  /** Set by `notifications_local_only`, which overrides `notifications`. */
   isSilent: boolean;
 }
 
-/** Writes the value into the bridge, and returns what the operator has to know about it. */
+/** Applies an option's value to the bridge, and returns a remark for the operator if one is needed. */
 type Option = (value: string, bridge: ImportedBridge) => string | undefined;
 
 const DEFAULT_PORT = 1883;
@@ -24,7 +24,7 @@ const VERSIONS = new Set(['mqttv50', 'mqttv311']);
 
 const SYSTEM_AUTHORITIES = /^\/etc\/(ssl|pki\/tls)\/certs\/?$/;
 
-/** Mosquitto reads a number or a word up to a blank, so a comment may follow. A text is the rest of its line. */
+/** Mosquitto reads a number or keyword up to the next space, so a comment may follow. A string takes the whole line. */
 const firstWord = (value: string): string => value.split(/\s/, 1)[0] ?? '';
 
 const setting =
@@ -36,13 +36,13 @@ const setting =
       : undefined;
   };
 
-/** An option with no counterpart, which says nothing new where it has the value that always holds here. */
+/** An unsupported option that needs no remark if its value matches RobustMQ's fixed behavior. */
 const only =
   (always: string, why: string): Option =>
   (value) =>
     wordOf(value) === always ? undefined : `has no counterpart: ${why}`;
 
-/** Mosquitto also takes 1 for true, and 0 for false. */
+/** Mosquitto also accepts 1 for true and 0 for false. */
 const wordOf = (value: string): string => firstWord(value).replace(/^1$/, 'true').replace(/^0$/, 'false');
 
 const without =
@@ -50,7 +50,7 @@ const without =
   () =>
     `has no counterpart: ${why}`;
 
-/** An option that only makes sense with TLS. In doubt the connection fails, rather than send a password unencrypted. */
+/** An option that implies TLS. If that is wrong, the connection fails instead of sending a password in plaintext. */
 const withTls =
   (option: Option): Option =>
   (value, bridge) => {
@@ -95,11 +95,11 @@ const password: Option = (_value, { name }) =>
 const keepAlive: Option = (value, { settings }) => {
   const seconds = firstWord(value);
   if (!/^\d+$/.test(seconds) || Number(seconds) > 65_535) return 'is left out: it is no number of seconds up to 65535';
-  settings.set('keep_alive_seconds', Math.max(Number(seconds), 5)); // Mosquitto takes less than 5 for 5
+  settings.set('keep_alive_seconds', Math.max(Number(seconds), 5)); // Mosquitto also raises values below 5
   return undefined;
 };
 
-/** A bridge speaks MQTT 5, or 3.1.1 where the other side speaks nothing newer. */
+/** A bridge uses MQTT 5, and falls back to 3.1.1. */
 const version: Option = (value) =>
   VERSIONS.has(firstWord(value)) ? undefined : 'has no counterpart: a bridge speaks MQTT 5 or 3.1.1';
 
@@ -161,5 +161,5 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
   ['bridge_outgoing_retain', only('true', 'messages stay marked as retained where the other side takes them')],
 ]);
 
-/** Bridge options that are not in the table above begin with one of these. */
+/** Whether the option configures a bridge. All bridge options that are not in the table start with `bridge_`. */
 export const isBridgeOption = (name: string): boolean => BRIDGE_OPTIONS.has(name) || name.startsWith('bridge_');

@@ -1,5 +1,5 @@
-// A `topic` line of mosquitto.conf as routes. Mosquitto puts a prefix before the pattern on either side; a route has
-// the whole filter here, and with `${1}` the whole topic there.
+// Converts a `topic` line of mosquitto.conf to routes. Mosquitto prepends a local and a remote prefix to the pattern. A
+// route has the complete source filter, and the complete destination topic with placeholders such as `${1}`.
 
 import { quoteTopic } from '@robustmq/mqtt-broker/client';
 
@@ -9,7 +9,7 @@ export interface TopicRoutes {
   readonly qos: number;
 }
 
-/** Returns the routes of what follows the word `topic`, or why there are none. */
+/** Returns the routes for the arguments of a `topic` line, or an error message. */
 export function routesOf(line: string): TopicRoutes | string {
   const [pattern = '', way = 'out', qos = '0', localPrefix = '', remotePrefix = ''] = wordsOf(line);
   const direction = way.toLowerCase();
@@ -25,7 +25,7 @@ export function routesOf(line: string): TopicRoutes | string {
   };
 }
 
-/** Words are separated by blanks. `""` is an empty word, and a pattern with blanks has quotation marks around it. */
+/** Splits on whitespace. `""` is an empty word, and a pattern that contains spaces is quoted. */
 function wordsOf(line: string): string[] {
   const words = [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
   const comment = words.findIndex((word, place) => place > 0 && word.startsWith('#'));

@@ -1,5 +1,5 @@
-// Makes tables `[bridges.NAME]` of the bridges in a mosquitto.conf. Nothing gets lost without a word: a comment names
-// each line that has no counterpart.
+// Converts the bridges in a mosquitto.conf to `[bridges.NAME]` tables. Every line that cannot be converted is reported
+// in a comment.
 
 import { BRIDGE_OPTIONS, type ImportedBridge, isBridgeOption } from './mosquitto-options.js';
 
@@ -7,21 +7,21 @@ const NAME_LENGTH_MAX = 32;
 
 /** mosquitto.conf, or a file that it includes. */
 export interface MosquittoFile {
-  /** Left out for mosquitto.conf. */
+  /** Omitted for mosquitto.conf itself. */
   readonly name?: string;
   readonly text: string;
 }
 
 export interface MosquittoImport {
-  /** Tables and comments, for the configuration of the server. */
+  /** The tables and comments to add to the server configuration. */
   readonly toml: string;
   readonly bridges: number;
-  /** How many lines of bridges have a comment. */
+  /** The number of bridge lines that have a remark. */
   readonly remarks: number;
 }
 
 interface Draft extends ImportedBridge {
-  /** The lines by option and remark, so that each remark is printed once. */
+  /** The source lines, grouped by option and remark, so that each remark is printed once. */
   readonly remarks: Map<string, string[]>;
 }
 
@@ -30,16 +30,16 @@ const PRESETS = [
   ['azure-event-grid', /\.ts\.eventgrid\.azure\.net:\d+$/i],
 ] as const;
 
-/** The directories whose files mosquitto.conf includes. Included files include nothing themselves. */
+/** Returns the `include_dir` directories of mosquitto.conf. Includes are not recursive. */
 export const includedBy = (text: string): string[] =>
   [...text.matchAll(/^[ \t]*include_dir[ \t]+(.*?)\s*$/gm)].flatMap(([, directory]) => directory || []);
 
 export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImport {
   const bridges: Draft[] = [];
-  /** Lines that are not of a bridge. */
+  /** Lines that do not belong to a bridge. */
   const others: string[] = [];
   for (const { name: file, text } of files) {
-    let bridge: Draft | undefined; // a bridge ends with its file
+    let bridge: Draft | undefined; // a bridge does not span files
     for (const [index, line] of text.split(/\r?\n/).entries()) {
       const [, option = '', value = ''] = /^\s*(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
       if (option === '' || option.startsWith('#') || option === 'include_dir') continue;
@@ -83,7 +83,7 @@ function newBridge(connection: string, place: string, others: readonly Draft[]):
   };
 }
 
-/** Names of tables are made of a-z, 0-9 and single `_`. */
+/** Returns a unique table name, which may contain only a-z, 0-9 and single `_`. */
 function nameOf(connection: string, others: readonly Draft[]): string {
   const words = connection.toLowerCase().match(/[a-z0-9]+/g) ?? ['bridge'];
   for (let count = 1; ; count++) {
@@ -106,7 +106,7 @@ function printBridge(bridge: Draft): string[] {
     urls.length === 0
       ? '# url is missing: no line "address" was there'
       : `url = ${toml(urls.length === 1 ? urls[0] : urls)}`,
-    // Event Grid takes no client without a user name, and a server with such a table would not start
+    // The Event Grid preset requires a username; without one the server would not start.
     ...(preset === 'aws-iot' || (preset && settings.has('username')) ? [`preset = ${toml(preset)}`] : []),
     ...[...settings].map(([key, value]) => `${key} = ${toml(value)}`),
     ...(['out', 'in'] as const).flatMap((way) => (bridge[way].length === 0 ? [] : [`${way} = ${toml(bridge[way])}`])),
@@ -118,13 +118,13 @@ function printBridge(bridge: Draft): string[] {
   ];
 }
 
-/** `line 3`, or `line 3, 4, 7`: a bridge is in one file. */
+/** Formats `line 3` or `line 3, 4, 7`. All lines of a bridge are in one file. */
 const linesInWords = (places: readonly string[]): string =>
   places.map((place, index) => (index === 0 ? place : place.replace(/^.* /, ''))).join(', ');
 
 const comment = (text: string): string => `# ${text}`;
 
-/** A JSON string is a TOML basic string, but for DEL, which TOML wants escaped. */
+/** A JSON string is a valid TOML basic string, except that TOML requires DEL to be escaped. */
 function toml(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(toml).join(', ')}]`;
   return JSON.stringify(value).replaceAll('\x7f', '\\u007f');

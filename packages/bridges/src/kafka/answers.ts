@@ -1,17 +1,17 @@
-// What the error codes of Kafka mean for a bridge. https://kafka.apache.org/protocol#protocol_error_codes
+// Classifies Kafka error codes. https://kafka.apache.org/protocol#protocol_error_codes
 
-/** Kafka has the records: they came a second time. */
+/** DUPLICATE_SEQUENCE_NUMBER: Kafka already has these records. */
 export const DUPLICATE = 46;
 
 export const UNKNOWN_TOPIC = 3;
 
-/** The topic does not exist, cannot exist, is internal to Kafka, or is closed to the user. */
+/** Whether the topic is unknown, invalid or internal, or the user is not authorized for it. */
 export const isUnwritable = (errorCode: number): boolean => [UNKNOWN_TOPIC, 17, 29].includes(errorCode);
 
-/** The sequence number is out of order, or the producer id is expired or unknown. */
+/** Whether the sequence number is out of order, or the producer id is expired or unknown. */
 export const needsNewProducer = (errorCode: number): boolean => [45, 47, 49, 59].includes(errorCode);
 
-/** What Kafka says of records, and not of itself. */
+/** Errors caused by the records rather than by the state of the cluster. */
 const REFUSALS: ReadonlyMap<number, string> = new Map([
   [10, 'the message is larger than the topic takes: see max.message.bytes of the topic'],
   [18, 'the message is larger than the topic takes: see segment.bytes of the topic'],
@@ -30,7 +30,7 @@ const FAILURES: ReadonlyMap<number, string> = new Map([
   [29, 'is closed to the user of the bridge: let this user write there'],
 ]);
 
-/** Undefined where the records are not at fault. */
+/** Returns undefined if the error is not caused by the records. */
 export const whyRefused = (errorCode: number): string | undefined => REFUSALS.get(errorCode);
 
 export const whyFailed = (topic: string, errorCode: number): string =>

@@ -1,5 +1,4 @@
-// The servers of a Kafka cluster, as far as somebody needs them who writes: who leads which partition, and a connection
-// to each of these leaders.
+// The producer's view of a Kafka cluster: the broker addresses, and a connection to each partition leader in use.
 
 import type { Duplex } from 'node:stream';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -23,9 +22,9 @@ const MAY_NOT_WRITE =
   'the user of the bridge may write to no topic of Kafka; before Kafka 2.8 this user also needs the right IdempotentWrite';
 
 export interface KafkaClusterOptions {
-  /** Servers that know the others. */
+  /** The bootstrap servers. */
   readonly addresses: readonly Address[];
-  /** Undefined for connections without encryption. */
+  /** Undefined for plaintext connections. */
   readonly tls: TlsFiles | undefined;
   readonly user: User | undefined;
 }
@@ -42,10 +41,10 @@ export class KafkaCluster {
   readonly #deps: KafkaClusterDeps;
   readonly #open = new Map<string, KafkaServer>();
   #servers: ReadonlyMap<number, Address> = new Map();
-  /** That of the last login first. */
+  /** SASL mechanisms, with the last successful one first. */
   #mechanisms: readonly Mechanism[] = MECHANISMS;
   #metadataVersion: 1 | 4 = 1;
-  /** By address, when a server reads requests again after a quota was exceeded. */
+  /** The end of the quota throttling period, by broker address. */
   readonly #throttledUntilMs = new Map<string, number>();
   #closedBecause: string | undefined;
 
@@ -61,7 +60,7 @@ export class KafkaCluster {
       this.#metadataVersion = version;
       return view;
     };
-    // Some implementations of the protocol lack version 4, and Kafka may drop those before it (KAFKA-18648).
+    // Some Kafka-compatible servers lack version 4, and Kafka may remove earlier versions (KAFKA-18648).
     const { servers, topics } = await ask(this.#metadataVersion).catch((error: unknown) => {
       if (!(error instanceof ClosedByServer)) throw error;
       return ask(this.#metadataVersion === 1 ? 4 : 1);
@@ -90,7 +89,7 @@ export class KafkaCluster {
     return codes;
   }
 
-  /** For how long nothing may be sent to a leader, in milliseconds. */
+  /** Returns the remaining throttle time of a leader, in milliseconds. */
   throttleMsOf(leader: number): number {
     const address = this.#servers.get(leader);
     return address === undefined ? 0 : this.#throttleMs(nameOf(address));
@@ -105,13 +104,13 @@ export class KafkaCluster {
     for (const server of this.#open.values()) server.close(why);
   }
 
-  /** A server that is connected, or the first that can be reached. */
+  /** Returns an open connection, or connects to the first reachable broker. */
   async #any(): Promise<KafkaServer> {
     for (const [name, server] of this.#open) if (server.isOpen && this.#throttleMs(name) === 0) return server;
     const failures = new Set<string>();
     for (const address of [...this.#options.addresses, ...this.#servers.values()]) {
       try {
-        // Kafka throttles a connection: a new one is read at once.
+        // Kafka throttles per connection, so a new connection is served immediately.
         if (this.#throttleMs(nameOf(address)) > 0) this.#open.get(nameOf(address))?.close('it is throttled');
         return await this.#connected(address);
       } catch (error) {
@@ -133,8 +132,8 @@ export class KafkaCluster {
   }
 
   /**
-   * With a login: a user may have a password for one mechanism only, so the others are tried as well. But a server that
-   * has refused a proof of the password does not get the password itself, unless the connection is encrypted.
+   * Connects and authenticates. All SASL mechanisms are tried, because a user may have credentials for only one. After
+   * a failed SCRAM attempt, PLAIN is tried only over TLS, because it reveals the password.
    */
   async #connect(address: Address): Promise<KafkaServer> {
     const { tls, user } = this.#options;

@@ -1,4 +1,4 @@
-// A connection to one server of a Kafka cluster. A request waits for the answer to the one before.
+// A connection to one Kafka broker, with one request in flight at a time.
 
 import type { Duplex } from 'node:stream';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
@@ -8,13 +8,13 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { BridgeError } from '../errors.js';
 import { type KafkaRequest, writeText } from './requests.js';
 
-/** How long an answer may take, in milliseconds. */
+/** The request timeout. */
 const ANSWER_MS_MAX = 30_000;
-/** A server that is no Kafka begins with bytes that would be a longer answer. */
+/** Also detects a server that is not Kafka, whose first bytes decode to a larger length. */
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 const CLIENT_ID = 'robustmq';
 
-/** The server has closed the connection, which is how Kafka rejects a request that it cannot read. */
+/** The broker closed the connection, which is how Kafka rejects a request that it cannot parse. */
 export class ClosedByServer extends BridgeError {}
 
 export class KafkaServer {
@@ -46,7 +46,7 @@ export class KafkaServer {
   /** Errors: UNREACHED. */
   ask<Answer>(request: KafkaRequest<Answer>): Promise<Answer> {
     const answer = this.#before.then(() => this.#ask(request));
-    this.#before = answer.catch(() => {}); // its caller hears of it
+    this.#before = answer.catch(() => {}); // the caller receives the error
     return answer;
   }
 
@@ -65,7 +65,7 @@ export class KafkaServer {
     const timer = this.#clock.setTimer(ANSWER_MS_MAX, () => this.close(late));
     try {
       const bytes = await answer;
-      return read(new ByteReader(bytes, 8)); // behind its length and the number of the request
+      return read(new ByteReader(bytes, 8)); // skip the length and the correlation id
     } catch (cause) {
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', NO_KAFKA, { cause });
     } finally {

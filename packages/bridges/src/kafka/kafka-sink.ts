@@ -1,5 +1,5 @@
-// Apache Kafka as a target: a message is a record, whose key is the topic that the message has here. So the messages of
-// a topic are in one partition, in their order.
+// The Kafka sink. Each message becomes a record whose key is its MQTT topic, so the messages of a topic stay in order
+// in one partition.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -13,8 +13,8 @@ import { type KafkaRecord, recordBytesMax } from './record-batch.js';
 
 export interface KafkaOptions extends KafkaClusterOptions {
   /**
-   * The topics that the configuration names. Where one is missing its messages wait for it. Every other name is made of
-   * the topic of a message, and that message is refused.
+   * The Kafka topics named literally in the configuration. If one is missing, its messages are deferred. If a topic
+   * derived from an MQTT topic is missing, the message is rejected.
    */
   readonly topics: readonly string[];
 }
@@ -30,7 +30,7 @@ export class KafkaSink implements Sink {
   readonly #cluster: KafkaCluster;
   readonly #topics: KafkaTopics;
   readonly #writer: KafkaWriter;
-  /** The records of deferred messages: the writer knows a record that comes again by its identity. */
+  /** The records of deferred messages. The producer recognizes a retried record by object identity. */
   readonly #deferred = new Map<SinkMessage, Outgoing>();
 
   constructor({ topics, ...options }: KafkaOptions, deps: KafkaClusterDeps) {
@@ -92,8 +92,8 @@ function outgoingOf(message: SinkMessage): Outgoing {
 }
 
 /**
- * Clients of Kafka take the last header of a name, so the headers of the bridge stand behind those of the publisher. An
- * empty retained message deletes the one before, as a record without a value does in a topic that Kafka compacts.
+ * Builds a record. The bridge's headers follow the publisher's, because Kafka clients use the last header of a name. An
+ * empty retained message, which is a deletion in MQTT, becomes a tombstone.
  */
 function recordOf({ id, source, payload, retain, properties, publishedAtMs }: SinkMessage): KafkaRecord {
   const { userProperties = [], contentType } = properties;

@@ -1,13 +1,13 @@
-// A cache of the partitions of topics, and of their leaders.
+// A cache of topic metadata: the partitions of each topic and their leaders.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { isUnwritable, UNKNOWN_TOPIC } from './answers.js';
 import type { KafkaCluster } from './kafka-cluster.js';
 
-/** Waits for a topic that is unknown, in milliseconds: Kafka may be about to create it. */
+/** Retry delays for an unknown topic, which Kafka may be auto-creating. */
 const CREATED_MS = [100, 250, 500, 1000];
-/** The default of `metadata.max.age.ms` in Kafka's own client: a topic may get more partitions. */
+/** The default `metadata.max.age.ms` of the Java client. A refresh discovers added partitions. */
 const AGE_MS_MAX = 300_000;
 const REMEMBERED_MAX = 1000;
 const NO_LEADER = 5;
@@ -17,7 +17,7 @@ export class KafkaTopics {
   readonly #clock: Clock;
   readonly #configured: ReadonlySet<string>;
   readonly #leaders = new Map<string, readonly number[]>();
-  /** Topics that Kafka did not create while they were waited for. */
+  /** Topics that were still missing after all retries. */
   readonly #awaited = new Set<string>();
   readonly #expired = new Set<string>();
   #clearedAtMs: number;
@@ -32,17 +32,19 @@ export class KafkaTopics {
     this.#clearedAtMs = clock.now();
   }
 
-  /** The leader of each partition; undefined for a topic that find() has not found. */
+  /** Returns the leader of each partition, or undefined if find() has not found the topic. */
   leadersOf(topic: string): readonly number[] | undefined {
     return this.#leaders.get(topic);
   }
 
-  /** Whether the error refuses messages: the name came from their MQTT topic, and cannot be written to. */
+  /**
+   * Whether the error rejects messages permanently: the topic is not writable, and its name came from an MQTT topic.
+   */
   refuses(topic: string, errorCode: number): boolean {
     return isUnwritable(errorCode) && !this.#configured.has(topic);
   }
 
-  /** The next find() fetches the topic again. */
+  /** Makes the next find() fetch the topic again. */
   expire(topic: string): void {
     this.#expired.add(topic);
   }

@@ -1,9 +1,9 @@
-// Writes records to the partitions of a Kafka cluster, each partition in its order.
+// An idempotent Kafka producer that preserves the order within each partition.
 //
-//   - A partition gets its next records when all replicas in sync have those before (acks=all).
-//   - An error defers the records of its partition and no others. They stay queued here: Kafka recognizes a repeated
+//   - A partition's next batch is sent after all in-sync replicas have the previous one (acks=all).
+//   - An error defers only the records of its partition. They stay queued here, because Kafka recognizes a retried
 //     batch only if it has the same producer id, sequence number and length.
-//   - Of records that a partition refuses together halves are sent, until those are found that it does not take.
+//   - A rejected batch is bisected until the offending records are found.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -34,32 +34,32 @@ export interface Outgoing {
 interface Batch {
   readonly records: Outgoing[];
   bytes: number;
-  /** How often it was sent. From the first time on it does not change. */
+  /** The number of send attempts. A batch is immutable after the first attempt. */
   attempts: number;
-  /** How often the server has closed the connection in response. */
+  /** How many times the broker closed the connection in response to this batch. */
   closings: number;
 }
 
 interface Partition {
   readonly topic: string;
   readonly partition: number;
-  /** The number of the next record. */
+  /** The sequence number of the next record. */
   sequence: number;
   readonly batches: Batch[];
 }
 
 const WRITTEN: Outcome = { kind: 'written' };
-/** Unless configured otherwise a topic takes 1 MiB in one batch. */
+/** By default, a topic accepts batches of up to 1 MiB. */
 const BATCH_BYTES_MAX = 900 * 1024;
 /** Azure Event Hubs closes the connection for a request above 1,046,528 bytes. A larger record is sent alone. */
 const REQUEST_BYTES_MAX = 1_000_000;
-/** The headers of a batch and of its partition, and the name of its topic. */
+/** The size of the batch header, the partition header and the topic name. */
 const BATCH_OVERHEAD_BYTES = 384;
-/** A record above the size of a request is refused when the server has closed the connection for it so often. */
+/** A record above REQUEST_BYTES_MAX is rejected after it has caused this many disconnects. */
 const CLOSINGS_MAX = 5;
-/** A longer throttle defers the records, so that other servers get theirs meanwhile. */
+/** A longer throttle time defers the records, so that other brokers are not delayed. */
 const THROTTLE_WAIT_MS_MAX = 1000;
-/** Partitions whose records are numbered. With more of them the numbers begin anew, under another producer id. */
+/** The limit on partitions with sequence state. Above it, sequences restart under a new producer id. */
 const NUMBERED_MAX = 100_000;
 
 export class KafkaWriter {
@@ -67,7 +67,7 @@ export class KafkaWriter {
   readonly #topics: KafkaTopics;
   readonly #clock: Clock;
   readonly #partitions = new Map<string, Partition>();
-  /** The partition of each record that an earlier write() has left in a queue. */
+  /** The partition of each record that an earlier write() left queued. */
   readonly #leftIn = new WeakMap<Outgoing, Partition>();
   #producer: ProducerId | undefined;
 
@@ -88,7 +88,7 @@ export class KafkaWriter {
     return this.#producer;
   }
 
-  /** Gives each record its outcome. A deferred record may be written with a later call. Errors: REFUSED. */
+  /** Sets the outcome of each record. A deferred record may be written by a later call. Errors: REFUSED. */
   async write(records: readonly Outgoing[], signal: AbortSignal): Promise<void> {
     const open = records.filter(isOpen);
     for (const record of open) record.outcome = undefined;
@@ -109,7 +109,7 @@ export class KafkaWriter {
     signal.throwIfAborted();
   }
 
-  /** Returns the partitions that have these records. */
+  /** Queues the records and returns their partitions. */
   #enqueue(records: readonly Outgoing[], missing: ReadonlyMap<string, number>): Set<Partition> {
     const partitions = new Set<Partition>();
     for (const record of records) {
@@ -146,7 +146,7 @@ export class KafkaWriter {
     return { kind: this.#topics.refuses(topic, errorCode) ? 'refused' : 'deferred', why: whyFailed(topic, errorCode) };
   }
 
-  /** Sends requests to one server until each of its partitions is empty or deferred. */
+  /** Sends requests to one broker until each of its partitions is empty or deferred. */
   async #drain(
     leader: number,
     partitions: readonly Partition[],
@@ -200,12 +200,12 @@ export class KafkaWriter {
     return 'go on';
   }
 
-  /** An error that is not about the records. */
+  /** Handles an error that is not caused by the records. */
   #onError(partition: Partition, errorCode: number): void {
     const { topic, batches } = partition;
     const why = whyFailed(topic, errorCode);
     const leaders = this.#topics.leadersOf(topic);
-    // A server also says "unknown" of a partition that has moved: only metadata tells that it is gone.
+    // A broker also reports a moved partition as unknown. Only the metadata shows that it no longer exists.
     const isGone = errorCode === UNKNOWN_TOPIC && leaders !== undefined && partition.partition >= leaders.length;
     const isRefused = this.#topics.refuses(topic, errorCode) && (errorCode !== UNKNOWN_TOPIC || leaders === undefined);
     if (needsNewProducer(errorCode)) this.#forgetProducer();
@@ -226,7 +226,7 @@ export class KafkaWriter {
     settle(batches.splice(0, 1), { kind: 'refused', why });
   }
 
-  /** Also needed when a batch is dropped that Kafka may have: it would take the next batch for a repetition. */
+  /** Also required after dropping a batch that Kafka may have, or Kafka would treat the next batch as a duplicate. */
   #forgetProducer(): void {
     this.#producer = undefined;
   }
@@ -255,7 +255,7 @@ function settle(batches: readonly Batch[], outcome: Outcome): void {
     }
 }
 
-/** The first partitions, as many as one request holds the next batches of. */
+/** Returns the leading partitions whose next batches fit in one request. */
 function inOneRequest(partitions: readonly Partition[]): readonly Partition[] {
   let bytes = 0;
   const count = partitions.findIndex(({ batches }) => {
@@ -272,7 +272,7 @@ function encode({ topic, partition, sequence, batches }: Partition, producer: Pr
   return { topic, partition, records: encodeRecordBatch(records, { producer, sequence }) };
 }
 
-/** Throws every other error on. */
+/** Returns the message of an UNREACHED error, and rethrows any other error. */
 function whyUnreached(error: unknown): string {
   if (error instanceof BridgeError && error.code === 'UNREACHED') return error.message;
   throw error;

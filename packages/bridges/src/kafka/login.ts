@@ -1,4 +1,4 @@
-// Logs in at a server of Kafka.
+// SASL authentication with a Kafka broker.
 
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -7,7 +7,7 @@ import { BridgeError } from '../errors.js';
 import type { KafkaServer } from './kafka-server.js';
 import { beginLogin, sendLogin } from './requests.js';
 
-/** The safest first. */
+/** Strongest first. */
 export const MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const;
 export type Mechanism = (typeof MECHANISMS)[number];
 
@@ -21,10 +21,10 @@ type ScramHash = 'sha256' | 'sha512';
 
 const UNSUPPORTED_MECHANISM = 33;
 const NO_LOGIN_WANTED = 34;
-/** RFC 7677 asks for 4,096 at least. A server that wants this many would keep the processor busy for a second. */
+/** RFC 7677 requires at least 4,096 iterations. This many take about one second of CPU time. */
 const ITERATIONS_MAX = 1_000_000;
 
-/** Resolves with false where the server does not offer the mechanism. Errors: REFUSED, UNREACHED. */
+/** Resolves with false if the broker does not offer the mechanism. Errors: REFUSED, UNREACHED. */
 export async function logIn(server: KafkaServer, user: User, mechanism: Mechanism): Promise<boolean> {
   const { errorCode } = await server.ask(beginLogin(mechanism));
   if (errorCode === UNSUPPORTED_MECHANISM) return false;
@@ -44,7 +44,7 @@ async function logInWithScram(server: KafkaServer, { name, password }: User, has
     throw refused('the server does not know the password either: it is not the Kafka that it claims to be');
 }
 
-/** RFC 5802: both sides prove that they know the password, and neither sends it. Errors: REFUSED. */
+/** Computes the SCRAM client-final message and the expected server signature (RFC 5802). Errors: REFUSED. */
 export async function answerScram(
   { first, challenge, password }: { readonly first: string; readonly challenge: string; readonly password: string },
   hash: ScramHash,
@@ -66,7 +66,7 @@ export async function answerScram(
   };
 }
 
-/** Resolves with what the server says to it. Some servers only close the connection when a password is wrong. */
+/** Sends a SASL message and resolves with the response. Some servers just close the connection on a wrong password. */
 async function say(server: KafkaServer, text: string): Promise<string> {
   const { errorCode, why, words } = await server.ask(sendLogin(text)).catch((cause: unknown) => {
     throw new BridgeError('UNREACHED', `${errorMessage(cause)} at the login: check username and password`, { cause });
@@ -75,7 +75,7 @@ async function say(server: KafkaServer, text: string): Promise<string> {
   return words;
 }
 
-/** `a=1,b=2` */
+/** Parses `a=1,b=2`. */
 const fieldsOf = (text: string): Readonly<Partial<Record<'r' | 's' | 'i' | 'v', string>>> =>
   Object.fromEntries(text.split(',').map((field) => [field.slice(0, 1), field.slice(2)]));
 

@@ -1,6 +1,6 @@
 /**
- * The partition of a key, out of so many. All clients of Kafka choose it in this way, so that records of one key are in
- * one partition, whoever writes them: the hash is MurmurHash2 with the seed of Kafka's own client.
+ * Returns the partition for a key. Uses MurmurHash2 with the seed of the Java client, so that records with the same key
+ * go to the same partition regardless of the producer.
  */
 export function partitionOf(key: Buffer, partitions: number): number {
   return (murmur2(key) & 0x7fff_ffff) % partitions;

@@ -1,37 +1,36 @@
-// How records travel to Kafka and lie on its disks: a batch of the record format 2.
+// Encodes a Kafka record batch (message format 2).
 //
-//   u64 offset, 0 | u32 bytes that follow | u32 leader epoch, -1 | u8 format, 2 | u32 CRC-32C of the rest | u16 attributes, 0
-//   u32 number of the last record, from 0 | u64 time of the first record | u64 latest time | producer: 8 bytes id, u16 epoch
-//   u32 sequence of the first record | u32 number of records | records
+//   u64 offset, 0 | u32 length | u32 leader epoch, -1 | u8 magic, 2 | u32 CRC-32C of the rest | u16 attributes, 0
+//   u32 last offset delta | u64 base timestamp | u64 max timestamp | u64 producer id | u16 producer epoch
+//   u32 base sequence | u32 record count | records
 //
-// A record has fields of one to ten bytes, which Kafka calls varints: its length, 0, its time after the first record's,
-// its number, key, value, and the headers.
-// https://kafka.apache.org/documentation/#recordbatch
+// A record consists of its length, attributes (0), timestamp delta, offset delta, key, value and headers, with numbers
+// encoded as varints. https://kafka.apache.org/documentation/#recordbatch
 
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 
 export interface KafkaRecord {
   readonly key: Buffer;
-  /** Null deletes the key from a topic that Kafka compacts. */
+  /** Null is a tombstone, which deletes the key from a compacted topic. */
   readonly value: Buffer | null;
-  /** A name may be there several times. */
+  /** Header names may repeat. */
   readonly headers: readonly (readonly [name: string, value: string])[];
-  /** Milliseconds since 1970. */
+  /** Unix milliseconds. */
   readonly timeMs: number;
 }
 
-/** By which Kafka tells records that come again from new ones. */
+/** The identity with which Kafka deduplicates retried batches. */
 export interface ProducerId {
   readonly id: Buffer;
   readonly epoch: number;
 }
 
 const HEAD_BYTES = 61;
-/** Where the checksum is, and where that begins what it is made of. */
+/** The position of the checksum, which covers all bytes after it. */
 const CRC_AT = 17;
 const BYTES_BEFORE_LENGTH = 12;
 
-/** An upper bound of the encoded size: a varint has up to 5 bytes, and that of the time up to 10. */
+/** Returns an upper bound on the encoded size. A varint has up to 5 bytes, or 10 for the timestamp. */
 export function recordBytesMax({ key, value, headers }: KafkaRecord): number {
   let bytes = 36 + key.length + (value?.length ?? 0);
   for (const [name, text] of headers) bytes += 10 + Buffer.byteLength(name) + Buffer.byteLength(text);
@@ -91,9 +90,9 @@ function writeBytes(writer: ByteWriter, bytes: Buffer | null): void {
   if (bytes !== null) writer.raw(bytes);
 }
 
-/** Seven bits a byte, the lowest first; numbers below zero take the odd ones. */
+/** Writes a zigzag varint: seven bits per byte, least significant first. */
 function writeVarint(writer: ByteWriter, value: number): void {
-  let left = value < 0 ? -2 * value - 1 : 2 * value; // beyond 32 bits for a time of a month later
+  let left = value < 0 ? -2 * value - 1 : 2 * value; // no bit shifts: timestamp deltas may exceed 32 bits
   while (left >= 0x80) {
     writer.u8((left % 0x80) + 0x80);
     left = Math.floor(left / 0x80);
@@ -101,7 +100,7 @@ function writeVarint(writer: ByteWriter, value: number): void {
   writer.u8(left);
 }
 
-/** Kafka sums with another polynomial than our own files, and Node has no function for it. */
+/** Kafka uses CRC-32C, which neither stdx nor Node.js provides. */
 const CRC32C = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
   for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0x82f63b78 : crc >>> 1;
@@ -111,6 +110,6 @@ const CRC32C = Int32Array.from({ length: 256 }, (_, byte) => {
 function crc32c(bytes: Buffer, from: number): number {
   let crc = -1;
   for (let at = from; at < bytes.length; at++)
-    crc = (crc >>> 8) ^ (CRC32C[(crc ^ (bytes[at] as number)) & 0xff] as number); // a byte indexes a table of 256
+    crc = (crc >>> 8) ^ (CRC32C[(crc ^ (bytes[at] as number)) & 0xff] as number); // a byte is always a valid index
   return ~crc >>> 0;
 }

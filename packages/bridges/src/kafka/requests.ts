@@ -1,8 +1,8 @@
-// The five requests that a bridge sends to Kafka, each in the oldest version that Kafka 4 takes, or the first that is
-// enough: so they work with every server since Kafka 1.0. https://kafka.apache.org/protocol
+// The five Kafka requests that a bridge sends. Each uses the oldest sufficient version that Kafka 4 accepts, and all
+// these versions exist since Kafka 1.0. https://kafka.apache.org/protocol
 //
-// No client library fits: kafkajs has had no release since 2023, kafka-ts writes text only, @platformatic/kafka wants
-// Node 22, and those that wrap librdkafka download or compile a binary when they are installed.
+// No client library fits: kafkajs has had no release since 2023, kafka-ts writes only text, @platformatic/kafka
+// requires Node 22, and the librdkafka wrappers download or compile a binary at install time.
 
 import type { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
@@ -16,9 +16,9 @@ export interface KafkaRequest<Answer> {
 }
 
 const NULL_TEXT = 0xffff;
-/** Kafka answers when all replicas that are in sync have the records: `acks=all`. */
+/** `acks=all`: Kafka responds when all in-sync replicas have the records. */
 const ACKS_ALL = 0xffff;
-/** How long these replicas may take, in milliseconds. */
+/** How long the leader waits for those replicas. */
 const REPLICAS_MS_MAX = 20_000;
 
 export interface Address {
@@ -29,7 +29,7 @@ export interface Address {
 export interface Topic {
   readonly name: string;
   readonly errorCode: number;
-  /** The server that leads each partition; -1 where none does. */
+  /** The leader of each partition, or -1 if it has none. */
   readonly leaders: readonly number[];
 }
 
@@ -38,7 +38,7 @@ export interface ClusterView {
   readonly topics: readonly Topic[];
 }
 
-/** Creates missing topics where the cluster allows it to clients. */
+/** A Metadata request. It auto-creates missing topics if the cluster allows that. */
 export function askForTopics(names: readonly string[], version: 1 | 4): KafkaRequest<ClusterView> {
   const body = new ByteWriter().u32(names.length);
   for (const name of names) writeText(body, name);
@@ -50,12 +50,12 @@ export function askForTopics(names: readonly string[], version: 1 | 4): KafkaReq
       const servers = new Map(
         readList(answer, () => {
           const server = [answer.u32(), { host: readText(answer), port: answer.u32() }] as const;
-          readText(answer); // its rack
+          readText(answer); // rack
           return server;
         }),
       );
-      if (version === 4) readText(answer); // the id of the cluster
-      answer.u32(); // who controls the cluster
+      if (version === 4) readText(answer); // cluster_id
+      answer.u32(); // controller_id
       return { servers, topics: readList(answer, () => readTopic(answer)) };
     },
   };
@@ -64,18 +64,18 @@ export function askForTopics(names: readonly string[], version: 1 | 4): KafkaReq
 function readTopic(answer: ByteReader): Topic {
   const errorCode = answer.u16();
   const name = readText(answer);
-  answer.u8(); // whether it is a topic of Kafka's own
+  answer.u8(); // is_internal
   const leaders: number[] = [];
   for (const [partition, leader] of readList(answer, () => readPartition(answer))) leaders[partition] = leader;
   return { errorCode, name, leaders };
 }
 
 function readPartition(answer: ByteReader): readonly [partition: number, leader: number] {
-  answer.u16(); // an error that shows in its leader
+  answer.u16(); // error_code; an error also shows in the leader id
   const partition = answer.u32();
   const leader = answer.u32() | 0;
-  readList(answer, () => answer.u32()); // its replicas
-  readList(answer, () => answer.u32()); // those in sync
+  readList(answer, () => answer.u32()); // replica_nodes
+  readList(answer, () => answer.u32()); // isr_nodes
   return [partition, leader];
 }
 
@@ -86,14 +86,14 @@ export interface PartitionBatch {
 }
 
 export interface Produced {
-  /** An error code for each batch, in their order. */
+  /** An error code for each batch, in request order. */
   readonly codes: readonly number[];
-  /** For how long the server reads no further request, because the client has exceeded its quota (KIP-219). */
+  /** How long the broker throttles the connection because the client exceeded its quota (KIP-219). */
   readonly throttleMs: number;
 }
 
 export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<Produced> {
-  const topics = new Map<string, PartitionBatch[]>(); // Kafka passes over a topic that is named a second time
+  const topics = new Map<string, PartitionBatch[]>(); // Kafka ignores a topic that is listed twice
   for (const batch of batches) topics.set(batch.topic, [...(topics.get(batch.topic) ?? []), batch]);
   const bytes = batches.reduce((sum, { records }) => sum + records.length + 256, 64);
   const body = new ByteWriter(bytes).u16(NULL_TEXT).u16(ACKS_ALL).u32(REPLICAS_MS_MAX).u32(topics.size);
@@ -109,7 +109,7 @@ export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<Pr
         const topic = readText(answer);
         readList(answer, () => {
           codes.set(`${topic} ${answer.u32()}`, answer.u16());
-          answer.raw(16); // the offset of the first record, and when it was written
+          answer.raw(16); // base_offset, log_append_time_ms
         });
       });
       return {
@@ -125,7 +125,7 @@ const UNKNOWN_ERROR = 0xffff;
 export const askForProducerId = (): KafkaRequest<{ readonly errorCode: number; readonly producer: ProducerId }> => ({
   ...{ api: 22, version: 0, body: new ByteWriter().u16(NULL_TEXT).u32(0).finish() },
   read: (answer) => {
-    answer.u32(); // how long the server has held its answer back
+    answer.u32(); // throttle_time_ms
     return { errorCode: answer.u16(), producer: { id: Buffer.from(answer.raw(8)), epoch: answer.u16() } };
   },
 });
@@ -147,7 +147,7 @@ export function writeText(writer: ByteWriter, text: string): ByteWriter {
   return writer.u16(bytes.length).raw(bytes);
 }
 
-/** Empty where the server says nothing. */
+/** Reads a nullable string. Null becomes the empty string. */
 function readText(reader: ByteReader): string {
   const bytes = reader.u16();
   return bytes === NULL_TEXT ? '' : String(reader.raw(bytes));

@@ -1,12 +1,12 @@
-// Topics of Kafka have names without levels: letters, digits, and the characters . _ -
+// Validates Kafka topic names, which may contain only letters, digits, `.`, `_` and `-`.
 
 const NAME = /^(?!\.{1,2}$)[\w.-]{1,249}$/;
 const PLACEHOLDER = /\$\{\d+\}/g;
 
 export const isTopicName = (name: string): boolean => NAME.test(name);
 
-/** Whether a name of a route can be one, with whatever its placeholders stand for. */
+/** Whether a route destination is a valid topic name once its placeholders are filled. */
 export const mayBeTopicName = (name: string): boolean => isTopicName(name.replace(PLACEHOLDER, 'x'));
 
-/** The names without placeholders: they are known before a message comes. */
+/** Returns the names without placeholders, which are known before any message arrives. */
 export const fixedNames = (names: readonly string[]): string[] => names.filter(isTopicName);

@@ -1,4 +1,5 @@
-// The queue that a bridge reads: its own, or first that of a removed bridge which an operator has assigned to it.
+// Prepares and selects the queue that a bridge reads. Queues of removed bridges that an operator has assigned to it are
+// drained before its own.
 
 import { isDeepStrictEqual } from 'node:util';
 import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
@@ -9,36 +10,38 @@ import { activeFor, applyChanges, changesOf } from './queue-changes.js';
 import { countDeadLetters, queueDeadLetters, type ResendDeps } from './resend.js';
 
 export interface QueueDeps extends ResendDeps {
-  /** Whether other nodes serve too, whose configuration may be newer. */
+  /** Whether other nodes are active too. Their configuration may be newer. */
   readonly isShared?: boolean;
 }
 
 export interface QueueOptions {
   readonly name: string;
-  /** The routes that messages are queued for from now on. */
+  /** The routes for which messages are queued from now on. */
   readonly out: readonly string[];
-  /** A hash of the settings that say where messages go. */
+  /** A hash of the target settings. */
   readonly target?: number;
   /** Whether messages carry subscription identifiers. */
   readonly isIdentified: boolean;
 }
 
-/** A session whose subscriptions are those of the configuration. */
+/** A local session whose subscriptions match the configuration. */
 export interface Queue {
-  /** The name of the bridge that it was made for. */
+  /** The name of the bridge for which the queue was created. */
   readonly name: string;
-  /** The oldest first. */
+  /** Oldest first. */
   readonly active: readonly (QueuedFilter & { readonly topicFilter: string })[];
-  /** Subscriptions of earlier configurations that have a backlog. */
+  /** Subscriptions of earlier configurations that still have a backlog. */
   readonly retired: readonly BridgeSubscription[];
-  /** Routes for messages that those of this node do not cover. */
+  /** Fallback routes for messages that this node's routes do not match. */
   readonly previous: readonly string[];
 }
 
-/** One round retires subscriptions, one removes those that are drained, and one those that drain meanwhile. */
+/**
+ * The first round retires subscriptions, the second removes drained ones, and the third those that drained meanwhile.
+ */
 const ROUNDS_MAX = 3;
 
-/** Whether a node has prepared the queue for these routes and the present streams. Errors: MetaError. */
+/** Whether some node has prepared the queue for these routes and the current streams. Errors: MetaError. */
 export async function isPrepared(
   { name, out, target }: QueueOptions,
   { broker, records }: QueueDeps,
@@ -53,13 +56,13 @@ export async function isPrepared(
   );
 }
 
-/** Moves the session to this broker, and subscribes it to `out`. Errors: UNREACHED, MetaError, StorageError. */
+/** Migrates the session to this broker and subscribes it to `out`. Errors: UNREACHED, MetaError, StorageError. */
 export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
   const { name, out, target } = options;
   const { broker, records } = deps;
   let before = await records.get(name);
   const wanted = Routes.of(out).filters.map((filter) => ({ filter, shard: broker.insight.bridges.shardOf(filter) }));
-  // The session of an earlier version has no record. Its filters must rank before those that are added now.
+  // A session created by an earlier version has no record. Its filters must sort before the ones added now.
   const beforeChanges = async (found: readonly BridgeSubscription[]) => {
     if (before !== undefined || found.length === 0) return;
     before = await records.get(name); // another node may have created both meanwhile
@@ -70,7 +73,7 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const all = await subscribeTo(wanted, options, { ...deps, beforeChanges });
   const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>
     one.filter === other.filter && one.shard === other.shard;
-  // The cursor is below `since` only if the stream has gone back, as when storage has lost its tail.
+  // The cursor is below `since` only if the stream was truncated, for example because storage lost its tail.
   const older = (before?.filters ?? [])
     .filter((one) => wanted.some(isAlike(one)))
     .map((one) => ({
@@ -111,7 +114,7 @@ async function subscribeTo(
   try {
     for (let round = 0; ; round++) {
       const all = await look();
-      link.assertOpen(); // or another node has the session, and nothing was found
+      link.assertOpen(); // if another node took the session, the result is empty and invalid
       if (round === 0) await beforeChanges(all);
       const changes = round < ROUNDS_MAX ? changesOf(all, wanted) : undefined;
       if (changes === undefined) return all;
@@ -123,8 +126,8 @@ async function subscribeTo(
 }
 
 /**
- * Stops the queue of a removed bridge from growing, and returns it if it has a backlog. Deletes it if there are no dead
- * letters either. Errors: those of prepareQueue().
+ * Stops the queue of a removed bridge from growing, and returns it if it has a backlog. Deletes the queue if it has
+ * neither a backlog nor dead letters. Errors: those of prepareQueue().
  */
 export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue | undefined> {
   const queue = await prepareQueue({ name, out: [], isIdentified: true }, deps);
@@ -139,8 +142,9 @@ export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue |
 }
 
 /**
- * In a rolling restart the owner may still have the old routes. It follows those of the node that started last, as long
- * as they are for the same target: or it would end a filter whose messages that node acknowledges.
+ * Prepares the bridge's own queue. During a rolling restart the owner may still have the old routes, so it uses the
+ * routes of the most recently started node, provided that the target is the same. Otherwise it would unsubscribe from a
+ * filter whose messages that node acknowledges.
  */
 async function prepareOwn(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
   const record = deps.isShared ? await deps.records.get(options.name) : undefined;
@@ -150,7 +154,7 @@ async function prepareOwn(options: QueueOptions, deps: QueueDeps): Promise<Queue
   return { ...queue, previous: [...record.out, ...queue.previous].slice(0, ROUTES_MAX) };
 }
 
-/** The queue that the bridge reads next. Errors: those of prepareQueue(). */
+/** Returns the queue that the bridge reads next. Errors: those of prepareQueue(). */
 export async function nextQueue(options: QueueOptions, deps: QueueDeps): Promise<Queue> {
   const own = await prepareOwn(options, deps);
   for (const name of await deps.records.assignedTo(options.name)) {
@@ -170,7 +174,7 @@ export async function isOutdated(bridge: string, queue: Queue, { broker, records
   return all.every(({ state }) => state !== 'draining');
 }
 
-/** A backlog leaves under the route that it was queued for, unless a present route covers its topic. */
+/** Returns the routes for a queue. A backlog uses the routes it was queued under, unless a current route matches. */
 export function routesOf(out: Routes, { retired, previous }: Queue): Routes {
   if (retired.length + previous.length === 0) return out;
   return out.followedBy(
@@ -179,13 +183,13 @@ export function routesOf(out: Routes, { retired, previous }: Queue): Routes {
   );
 }
 
-/** The retired filters whose routes are unknown, because an earlier version did not record them. */
+/** Returns the retired filters whose routes are unknown, because an earlier version did not record them. */
 export function filtersWithoutRoute(out: readonly string[], { retired, previous }: Queue): string[] {
   const known = [...Routes.of(out).filters, ...Routes.of(previous).filters, '$refused/#'];
   return retired.map(({ filter }) => filter).filter((filter) => !known.some((one) => covers(one, filter)));
 }
 
-/** Whether the message has come only because a retired subscription still matches new messages, at QoS 0. */
+/** Whether the message was delivered only because a retired subscription still matches new messages at QoS 0. */
 export function isStray({ active, retired }: Queue, { qos, topicName }: PublishPacket): boolean {
   if (qos > 0 || retired.length === 0) return false;
   return !active.some(({ filter, shard }) => shard === undefined && covers(filter, topicName));

@@ -1,4 +1,4 @@
-// One connection to a broker, as a client: packets in, packets out, and the answers to what was asked.
+// A minimal MQTT client connection, used for both the local and the remote broker.
 
 import type { Duplex } from 'node:stream';
 import {
@@ -29,21 +29,21 @@ import { GatheredPackets } from './gathered-packets.js';
 
 export interface ConnectionEvents {
   onPublish(packet: PublishPacket): void;
-  /** Without it, such a message ends the connection. */
+  /** Called with a PUBLISH that cannot be decoded. If absent, such a packet closes the connection. */
   onUnreadable?(packet: UnreadablePublish): void;
   onPuback(packetId: number, reasonCode: ReasonCode): void;
-  /** Called once, also after close(). */
+  /** Called exactly once, including after close(). */
   onClosed(why: BridgeError): void;
 }
 
-/** An answer to CONNECT, SUBSCRIBE or UNSUBSCRIBE comes within this, or the connection counts as dead. */
+/** The timeout for a response to CONNECT, SUBSCRIBE or UNSUBSCRIBE. The connection is closed when it expires. */
 const ANSWER_MS = 30_000;
-/** The packet id of SUBSCRIBE and UNSUBSCRIBE. Those of messages stay far below it. */
+/** The packet id of SUBSCRIBE and UNSUBSCRIBE. PUBLISH packets never use it. */
 const REQUEST_ID = 65_535;
-/** CONNACK of a broker that speaks only MQTT 3.1.1 and earlier: return code 1, without properties. */
+/** The CONNACK of a broker that does not support MQTT 5: return code 1, without properties. */
 const NO_MQTT_5 = Buffer.from([0x20, 2, 0, 1]);
 
-/** A reason code in words, such as `quota exceeded (0x97)`. */
+/** Formats a reason code, such as `quota exceeded (0x97)`. */
 export function reasonInWords(code: ReasonCode): string {
   const [name = 'reason code'] = Object.entries(ReasonCode).find(([, value]) => value === code) ?? [];
   return `${name.replace('QoS', 'Qos').replace(/[A-Z]/g, ' $&').toLowerCase()} (0x${code.toString(16)})`;
@@ -52,7 +52,7 @@ export function reasonInWords(code: ReasonCode): string {
 interface ConnectionDeps {
   readonly clock: Clock;
   readonly events: ConnectionEvents;
-  /** What messages call the broker. Default: the other side. */
+  /** The name of the broker in error messages. Default: `the remote broker`. */
   readonly peer?: string;
 }
 
@@ -67,17 +67,17 @@ export class ClientConnection implements ClientPacketHandler {
   #willFlush = false;
   #waiting: { readonly resolve: (packet: unknown) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: BridgeError | undefined;
-  /** What DISCONNECT of the other side has said. */
+  /** The error from the broker's DISCONNECT packet. */
   #said: BridgeError | undefined;
   #keepAlive: Timer | undefined;
   #isHeard = true;
-  /** Called with each PINGRESP, the oldest first. */
+  /** One callback per outstanding PINGREQ, oldest first. */
   readonly #pings: (() => void)[] = [];
-  /** Whether a request has got no response in time. */
+  /** Whether a request has timed out. */
   hasTimedOut = false;
-  /** The largest packet that the broker takes, as its CONNACK says. */
+  /** The Maximum Packet Size from the broker's CONNACK. */
   packetBytesMax = Number.POSITIVE_INFINITY;
-  /** Called when the stream takes more again. */
+  /** Called when the stream has drained. */
   onDrain: (() => void) | undefined;
 
   constructor(stream: Duplex, version: ProtocolVersion, { clock, events, peer = 'the other side' }: ConnectionDeps) {
@@ -101,12 +101,12 @@ export class ClientConnection implements ClientPacketHandler {
     return this.#closedBecause === undefined;
   }
 
-  /** Errors: why the connection has ended. */
+  /** Throws the close reason if the connection is closed. */
   assertOpen(): void {
     if (this.#closedBecause !== undefined) throw this.#closedBecause;
   }
 
-  /** Whether more is written than the stream has taken. */
+  /** Whether the stream signals backpressure. */
   get isFull(): boolean {
     return this.#stream.writableNeedDrain;
   }
@@ -145,7 +145,7 @@ export class ClientConnection implements ClientPacketHandler {
     this.#flushSoon();
   }
 
-  /** Sends PINGREQ often enough, and ends the connection when nothing comes for one and a half intervals. */
+  /** Sends PINGREQ periodically, and closes the connection if nothing is received for 1.5 keep-alive intervals. */
   keepAlive(seconds: number): void {
     if (seconds === 0 || !this.isOpen) return;
     this.#keepAlive = this.#clock.setTimer((seconds * 1000 * 3) / 4, () => {
@@ -159,7 +159,7 @@ export class ClientConnection implements ClientPacketHandler {
     });
   }
 
-  /** Calls back when the broker has read all that was written before; never, if the connection ends first. */
+  /** Calls back when the broker has read everything written so far. Never calls back if the connection closes first. */
   ping(onResponse: () => void): void {
     this.#pings.push(onResponse);
     this.#write(PINGREQ);
@@ -173,7 +173,7 @@ export class ClientConnection implements ClientPacketHandler {
     this.#stream.resume();
   }
 
-  /** Says DISCONNECT and closes. `why` is for the log. */
+  /** Sends DISCONNECT and closes the connection. `why` is logged. */
   close(why: string): void {
     if (!this.isOpen) return;
     const goodbye = encodeDisconnect(
@@ -201,7 +201,7 @@ export class ClientConnection implements ClientPacketHandler {
       this.#waiting = {
         resolve: (packet) => {
           late.cancel();
-          resolve(packet as Answer); // the packet that answers is the one that was asked for
+          resolve(packet as Answer); // only one request is outstanding
         },
         reject: (error) => {
           late.cancel();
@@ -223,7 +223,7 @@ export class ClientConnection implements ClientPacketHandler {
     this.#flushSoon();
   }
 
-  /** Sends at the end of this turn all that is written in it. */
+  /** Coalesces the writes of the current task into one flush. */
   #flushSoon(): void {
     if (this.#willFlush) return;
     this.#willFlush = true;

@@ -1,4 +1,4 @@
-// Packets that leave together: they lie one behind the other in memory, so that a turn needs one write.
+// Packs outgoing packets into contiguous memory, so that a flush usually needs a single write.
 
 import { ACK_BYTES, DUP, PacketType, type PublishFrame, writeAck } from '@robustmq/mqtt-broker/client';
 
@@ -6,19 +6,19 @@ const SLAB_BYTES = 64 * 1024;
 
 export class GatheredPackets {
   #slab: Buffer = Buffer.alloc(0);
-  /** Where the bytes begin that have not left. */
+  /** The start of the bytes in the slab that have not been taken yet. */
   #from = 0;
   #at = 0;
-  /** Bytes in front of those in the slab. */
+  /** Completed chunks that precede the bytes in the slab. */
   #before: Buffer[] = [];
 
-  /** A packet that is encoded already. */
+  /** Adds an encoded packet. */
   add(bytes: Buffer): void {
     const at = this.#reserve(bytes.length);
     this.#slab.set(bytes, at);
   }
 
-  /** PUBACK with reason code 0. */
+  /** Adds a PUBACK with reason code 0. */
   addPuback(packetId: number): void {
     const at = this.#reserve(ACK_BYTES);
     writeAck(this.#slab, at, { type: PacketType.puback, packetId });
@@ -33,7 +33,7 @@ export class GatheredPackets {
     this.#before.push(frame.payload);
   }
 
-  /** The bytes in their order; nothing of them is written to again. */
+  /** Returns the buffered bytes in order. The returned memory is never overwritten. */
   take(): readonly Buffer[] {
     this.#close();
     const all = this.#before;

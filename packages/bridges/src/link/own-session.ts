@@ -1,10 +1,10 @@
-// The session of a bridge at its own broker, which is its queue. Its subscriptions:
+// The persistent session of a bridge on the local broker, which serves as its queue. It has these subscriptions:
 //
-//   $replay/latest,acknowledged/<filter>    a filter of `out` whose topics are all in one stream: QoS 0 is queued too
-//   <filter>                                any other filter of `out`
-//   $replay/range-…,acknowledged/<filter>   the backlog of a replay that has left the configuration
-//   <filter> at QoS 0                       the backlog of any other filter that has left it [MQTT-3.8.4-4]
-//   $bridge/in/<filter>                     was subscribed to at the other side: matches nothing here
+//   $replay/latest,acknowledged/<filter>    an `out` filter within one stream; QoS 0 messages are queued too
+//   <filter>                                any other `out` filter
+//   $replay/range-…,acknowledged/<filter>   the backlog of a stream filter that was removed from the configuration
+//   <filter> at QoS 0                       the backlog of any other removed filter [MQTT-3.8.4-4]
+//   $bridge/in/<filter>                     a marker for a subscription on the remote broker; matches nothing
 
 import type { Duplex } from 'node:stream';
 import { type BridgeSessions, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
@@ -15,11 +15,11 @@ import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
 import { BridgeError } from '../errors.js';
 import { ClientConnection, type ConnectionEvents, reasonInWords } from './client-connection.js';
 
-/** The broker, as its bridges see it. */
+/** The part of the local broker's API that bridges use. */
 export interface OwnBroker {
   /**
-   * Undefined while the broker takes no clients. With `publishedAt` each message names in a user property when it was
-   * published.
+   * Opens an in-process connection, or returns undefined while the broker accepts no clients. With `publishedAt`, each
+   * message carries its publish time in a user property.
    */
   openLink(options: { readonly publishedAt: boolean }): Duplex | undefined;
   consume(
@@ -34,9 +34,9 @@ export interface OwnBroker {
 
 export interface OwnSessionOptions {
   readonly name: string;
-  /** Messages under way at one time. */
+  /** The maximum number of messages in flight. */
   readonly window: number;
-  /** Whether messages are to say when they were published. */
+  /** Whether messages carry their publish time. */
   readonly publishedAt: boolean;
 }
 
@@ -49,7 +49,7 @@ export interface OwnSessionDeps {
 export interface OwnSubscription {
   readonly topicFilter: string;
   readonly qos?: 0 | 1;
-  /** Whether its messages carry identifierOf() the topic filter. */
+  /** Whether its messages carry a subscription identifier, computed by identifierOf(). */
   readonly isIdentified?: boolean;
   readonly noLocal?: boolean;
 }
@@ -70,7 +70,7 @@ export const streamsOf =
   (filter, from) =>
     broker.consume(filter, { from, until: 'now' });
 
-/** Connects to the session, whose messages come from then on. Errors: UNREACHED. */
+/** Connects to the session, which starts the delivery of its messages. Errors: UNREACHED. */
 export async function connectToOwnSession(
   { name, window, publishedAt }: OwnSessionOptions,
   deps: OwnSessionDeps,
@@ -78,7 +78,7 @@ export async function connectToOwnSession(
   const stream = deps.broker.openLink({ publishedAt });
   if (stream === undefined) throw new BridgeError('UNREACHED', 'this broker takes no clients now');
   const { clock, events } = deps;
-  // The subscriptions have No Local, so the bridge's own dead letters come only when they are resent.
+  // The subscriptions use No Local, so the bridge receives its own dead letters only during a resend.
   const prefix = deadLetterPrefix(name);
   const onPublish = (packet: PublishPacket): void => {
     if (!packet.topicName.startsWith(prefix)) events.onPublish(packet);
@@ -102,7 +102,7 @@ export async function connectToOwnSession(
   return connection;
 }
 
-/** An existing subscription resumes at its cursor. Errors: UNREACHED. */
+/** Subscribes on the local broker. An existing subscription resumes at its cursor. Errors: UNREACHED. */
 export async function subscribeHere(
   link: ClientConnection,
   { topicFilter, qos = 1, isIdentified = false, noLocal = true }: OwnSubscription,

@@ -1,6 +1,6 @@
-// Acknowledges messages to this broker, a few in each turn of the event loop. The broker sends a bridge as many new
-// messages as it has acknowledged, so a backlog leaves with what other clients leave of the processor: while they are
-// busy a turn is long, and otherwise one follows the other.
+// Limits how many messages are acknowledged to the local broker per event-loop iteration. The broker sends one new
+// message per acknowledgement, and iterations take longer when other clients are busy. A backlog therefore drains with
+// the CPU time that other clients leave unused.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientConnection } from './client-connection.js';
@@ -10,9 +10,9 @@ const IN_TURN = 64;
 export class PacedAcks {
   readonly #link: ClientConnection;
   readonly #clock: Clock;
-  /** Packet ids; no more than may be under way. */
+  /** Packet ids to acknowledge, bounded by the in-flight window. */
   #waiting: number[] = [];
-  /** The first of `waiting` that is not acknowledged. */
+  /** The index of the first unacknowledged entry in `#waiting`. */
   #next = 0;
   #leftInTurn = IN_TURN;
 
@@ -29,7 +29,7 @@ export class PacedAcks {
     } else this.#waiting.push(packetId);
   }
 
-  /** Acknowledges all at once: the link is about to close. */
+  /** Sends all pending acknowledgements. Called before the connection closes. */
   finish(): void {
     for (const packetId of this.#waiting.slice(this.#next)) this.#link.acknowledge(packetId);
     this.#waiting = [];

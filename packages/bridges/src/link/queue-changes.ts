@@ -1,8 +1,8 @@
-// Brings the subscriptions of a bridge's session in line with its configuration, without discarding a message.
+// Reconciles the subscriptions of a bridge's session with its configuration, without losing messages.
 //
-//   - A subscription that is not wanted any more is retired: it queues nothing new, and ends when it is drained.
-//   - Its successor begins before it is retired, so no message falls between the two.
-//   - Each step is durable and can be repeated: after a crash in between, messages may come twice, and none is lost.
+//   - A subscription that is no longer configured is retired: it queues nothing new, and is removed once it is drained.
+//   - Its successor is created before it is retired, so that no message falls into a gap between the two.
+//   - Each step is durable and idempotent. A crash between steps may cause duplicates, but no loss.
 
 import type { BridgeSubscription } from '@robustmq/mqtt-broker/client';
 import type { QueuedFilter } from '../contract/queue-records.js';
@@ -11,17 +11,17 @@ import { ASKED_FOR, replayFrom, subscribeHere } from './own-session.js';
 
 export interface QueueChanges {
   readonly added: readonly QueuedFilter[];
-  /** Replays of an earlier version, which would not stay with their stream. */
+  /** Replay subscriptions created by an earlier version, which are not pinned to their stream. */
   readonly unpinned: readonly BridgeSubscription[];
   readonly retired: readonly BridgeSubscription[];
   readonly drained: readonly BridgeSubscription[];
 }
 
-/** The subscription that queues new messages for the filter. */
+/** Returns the subscription that queues new messages for the filter. */
 export const activeFor = (all: readonly BridgeSubscription[], { filter, shard }: QueuedFilter) =>
   all.find((one) => one.state === 'active' && one.filter === filter && one.replay?.shard === shard);
 
-/** Undefined where the session has what is wanted, and nothing else but backlogs. */
+/** Returns the required changes, or undefined if the session has only the configured subscriptions and backlogs. */
 export function changesOf(
   all: readonly BridgeSubscription[],
   wanted: readonly QueuedFilter[],
@@ -44,7 +44,7 @@ interface ChangeDeps {
   readonly isIdentified: boolean;
 }
 
-/** What it retires without a backlog is left for the next call to end. Errors: UNREACHED, StorageError. */
+/** A subscription that is retired without a backlog is removed by the next call. Errors: UNREACHED, StorageError. */
 export async function applyChanges(
   { added, unpinned, retired, drained }: QueueChanges,
   deps: ChangeDeps,
@@ -52,7 +52,7 @@ export async function applyChanges(
   const { link, look, isIdentified } = deps;
   if (drained.length > 0) await link.unsubscribe(drained.map(({ topicFilter }) => topicFilter));
   for (const { topicFilter } of unpinned) await subscribeHere(link, { topicFilter, isIdentified });
-  // plain ones first: a backlog ends where a new replay begins, and they have to cover what follows it
+  // Add plain subscriptions first. A backlog ends where a new replay starts, and they must cover everything after it.
   const plain = added.filter(({ shard }) => shard === undefined);
   for (const { filter } of plain) await subscribeHere(link, { topicFilter: filter, isIdentified });
   const left = new Set(retired);

@@ -1,6 +1,6 @@
-// Resends the dead letters of a bridge. They are not published again: the session of the bridge subscribes to their
-// range of the stream, which it then drains like the backlog of a retired filter. So no other subscriber gets them, and
-// a resend survives a restart. The queue record says up to where they were resent, so that each is resent once.
+// Resends the dead letters of a bridge. They are not republished. Instead, the bridge's session subscribes to their
+// offset range and drains it like the backlog of a retired filter. No other subscriber receives them, and a resend
+// survives a restart. The queue record stores the last resent offset, so that each dead letter is resent once.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { resumeOffset } from '../contract/checkpoint.js';
@@ -18,17 +18,17 @@ export interface ResendDeps {
 
 export interface ResendCount {
   readonly letters: number;
-  /** Letters whose topic `out` has no route for. */
+  /** Dead letters whose topic matches no `out` route. */
   readonly unrouted: number;
-  /** Whether counting stopped before the last letter. */
+  /** Whether counting stopped at the limit. */
   readonly hasMore: boolean;
 }
 
-/** An operator waits for the count. */
+/** Counting is limited because an operator is waiting for the result. */
 const COUNTED_MAX = 10_000;
 
 export class Resend {
-  /** Whether the next session is to begin with begin(). */
+  /** Whether begin() must be called before the next session opens. */
   isRequested = false;
   readonly #name: string;
   readonly #out: Routes;
@@ -59,7 +59,7 @@ export class Resend {
   }
 }
 
-/** Counts the outgoing dead letters that were not resent. Errors: MetaError, StorageError. */
+/** Counts the outbound dead letters that have not been resent. Errors: MetaError, StorageError. */
 export async function countDeadLetters(name: string, deps: ResendDeps, out?: Routes): Promise<ResendCount> {
   const count = { letters: 0, unrouted: 0, hasMore: false };
   for await (const letter of pending(name, deps)) {
@@ -72,7 +72,7 @@ export async function countDeadLetters(name: string, deps: ResendDeps, out?: Rou
   return count;
 }
 
-/** Adds the letters to the queue, which nobody may be reading. Errors: UNREACHED, MetaError, StorageError. */
+/** Adds the dead letters to the queue, which must have no reader. Errors: UNREACHED, MetaError, StorageError. */
 export async function queueDeadLetters(name: string, deps: ResendDeps): Promise<void> {
   const { broker, records } = deps;
   let first: StreamEntry | undefined;
@@ -84,7 +84,7 @@ export async function queueDeadLetters(name: string, deps: ResendDeps): Promise<
   const topicFilter = replayFrom(`range-${shard}-${first.position}-${next}`, filterOf(name));
   const link = await connectToOwnSession({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
   try {
-    // without No Local: the bridge has published them itself
+    // No Local must be off, because the bridge published these messages itself.
     await subscribeHere(link, { topicFilter, isIdentified: true, noLocal: false });
   } finally {
     link.close('the dead letters are queued');

@@ -1,4 +1,4 @@
-// Says what another broker allows a bridge, without sending a message.
+// Tests the connection to a remote broker and reports its limits and permissions, without publishing.
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -10,9 +10,8 @@ import { type LineOptions, openLine } from './open-line.js';
 import { requestFor } from './remote-subscriptions.js';
 
 /**
- * Connects under a client id of its own, so that a bridge that runs is left alone, and leaves no session. Returns a
- * line for each finding.
- * Errors: UNREACHED, REFUSED, INVALID_URL.
+ * Connects with a clean session and a separate client id, so that a running bridge is not disturbed. Returns one line
+ * per finding. Errors: UNREACHED, REFUSED, INVALID_URL.
  */
 export async function checkLine(
   options: LineOptions & { readonly in: Routes },
@@ -33,7 +32,7 @@ export async function checkLine(
   if (maximumQoS === 0) found.push('it takes QoS 0 only: messages that are under way when the line breaks are lost');
   if (retainAvailable === 0) found.push('it keeps no retained messages: they arrive, and are not kept there');
   for (const filter of options.in.filters) {
-    // as a member of the group it would take messages from the bridges
+    // Do not join the share group, which would take messages away from running bridges.
     const topicFilter = unshared(filter);
     const [code = ReasonCode.unspecifiedError] = await connection.subscribe([requestFor(topicFilter, 'none')]);
     const isAllowed = code < ReasonCode.unspecifiedError;

@@ -1,21 +1,23 @@
-// Finds messages for which the other side closes the connection. A broker of MQTT 3.1.1 has no other way to refuse a
-// message, and the bridge would send it for ever, and nothing behind it. A bad network looks the same for a while.
+// Detects poison messages: messages that make the remote broker close the connection. An MQTT 3.1.1 broker has no other
+// way to reject a message, and the bridge would retry it forever, blocking all later messages. An unreliable network
+// causes the same symptom temporarily, so detection has several stages:
 //
-//   - When several connections have ended with one message as the first of those under way, messages go one at a time.
-//   - When several more have ended with that message alone under way, it is left out, and the next one is tried.
-//   - A message that is left out is tried again, alone, whenever the other side has answered one, and when nothing else
-//     is to be sent. It is refused when several of these connections end as well, after a later message was answered.
-//   - When the other side takes none of many, it is at fault: no message is refused, and all are sent again.
+//   - After several disconnects with the same oldest in-flight message, messages are sent one at a time.
+//   - After several more disconnects with only that message in flight, it is skipped and the next one is tried.
+//   - A skipped message is retried alone after each acknowledgement, and when the bridge is idle. It is rejected if it
+//     causes several more disconnects after a later message was acknowledged.
+//   - If many messages are skipped and none is accepted, the remote broker is at fault. All are retried and none is
+//     rejected.
 
-/** Connections that end with the message first among others, then as many with it alone, and as many in retries. */
+/** The number of disconnects that each stage requires. */
 const ENDINGS_MAX = 3;
 const LEFT_OUT_MAX = 20;
 
 interface LeftOut {
   readonly topicName: string;
-  /** Connections that it has ended since a later message was acknowledged; undefined before. */
+  /** The disconnects it has caused since a later message was acknowledged; undefined until one is. */
   endings: number | undefined;
-  /** Whether a later retained message of its topic has arrived. */
+  /** Whether a later retained message on the same topic has been acknowledged. */
   isSuperseded: boolean;
 }
 
@@ -28,15 +30,15 @@ interface Message {
 export class ClosingMessages {
   #packetId: number | undefined;
   #endings = 0;
-  /** By packet id, the oldest first. */
+  /** By packet id, oldest first. */
   readonly #leftOut = new Map<number, LeftOut>();
 
-  /** Whether messages are to go one at a time, to find out which of them it is. */
+  /** Whether messages must be sent one at a time, to isolate the poison message. */
   get isSuspected(): boolean {
     return this.#endings >= ENDINGS_MAX || this.#leftOut.size > 0;
   }
 
-  /** Whether the other side has closed the connection for many messages, and has taken none between them. */
+  /** Whether the remote broker has disconnected on many messages without accepting any. */
   get isEvery(): boolean {
     return this.#leftOut.size > LEFT_OUT_MAX;
   }
@@ -47,19 +49,19 @@ export class ClosingMessages {
     return (leftOut.endings ?? 0) < ENDINGS_MAX ? 'left out' : 'refused';
   }
 
-  /** Whether the message would replace a newer retained one. */
+  /** Whether the message would overwrite a newer retained message. */
   isSuperseded(packetId: number): boolean {
     return this.#leftOut.get(packetId)?.isSuperseded === true;
   }
 
-  /** The other side has closed the connection; this message had waited longest for its acknowledgement. */
+  /** Records a disconnect by the remote broker, given the oldest in-flight message. */
   closedWith({ packetId, topicName }: Message): void {
     const leftOut = this.#leftOut.get(packetId);
     if (leftOut !== undefined) {
       if (leftOut.endings !== undefined) leftOut.endings++;
       return;
     }
-    // behind one that is left out a message goes alone from the beginning
+    // After a skipped message, messages are already sent one at a time, so the first stage does not apply.
     if (packetId !== this.#packetId) this.#endings = this.#leftOut.size > 0 ? ENDINGS_MAX : 0;
     this.#packetId = packetId;
     this.#endings++;
@@ -68,7 +70,7 @@ export class ClosingMessages {
     this.#endings = 0;
   }
 
-  /** The other side has acknowledged the message. */
+  /** Records an acknowledgement from the remote broker. */
   answered({ packetId, topicName, retain }: Message): void {
     for (const [id, earlier] of this.#leftOut) {
       if (id === packetId) break;
@@ -78,7 +80,7 @@ export class ClosingMessages {
     this.settled(packetId);
   }
 
-  /** The bridge sends the message no more. */
+  /** Forgets a message that the bridge will not send again. */
   settled(packetId: number): void {
     this.#leftOut.delete(packetId);
     if (packetId === this.#packetId) this.#endings = 0;

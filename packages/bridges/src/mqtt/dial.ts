@@ -1,5 +1,5 @@
-// Opens the stream to a broker: mqtt://, mqtts://, ws:// or wss://. Files of certificates are read each time, so that a
-// new one is in force at the next connection.
+// Opens the transport to a broker: mqtt://, mqtts://, ws:// or wss://. Certificate files are read for each connection,
+// so that a renewed certificate applies from the next one.
 
 import { connect, isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -10,7 +10,7 @@ import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 
 export interface TlsOptions extends TlsFiles {
-  /** The protocol that the handshake of mqtts names. */
+  /** The ALPN protocol name for mqtts. */
   readonly alpn?: string | undefined;
 }
 
@@ -20,7 +20,7 @@ const PORTS: Readonly<Record<string, number>> = { 'mqtt:': 1883, 'mqtts:': 8883,
 const CONNECT_MS = 10_000;
 const TCP_KEEP_ALIVE_MS = 60_000;
 
-/** Whether a broker is behind the address. Errors: INVALID_URL for one that cannot be read. */
+/** Whether the URL has an MQTT scheme. Throws INVALID_URL if it cannot be parsed. */
 export function isBrokerUrl(url: string): boolean {
   return parse(url).protocol in PORTS;
 }
@@ -28,7 +28,7 @@ export function isBrokerUrl(url: string): boolean {
 function parse(url: string): URL {
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
   const shown = JSON.stringify(maskUrl(url));
-  // With `#`, `/` or `?` in a password the URL is unparsable, or its user name is taken for the host.
+  // If a password contains `#`, `/` or `?`, the URL is unparsable or its username is parsed as the host.
   const isCutShort = parsed === undefined || parsed.hostname === '' || hasStrayAt(parsed);
   if (parsed?.password || (isCutShort && /:(?!\/\/).*@/s.test(url)))
     throw new BridgeError('INVALID_URL', `${shown} has a password in it: use the settings username and password`);
@@ -37,7 +37,9 @@ function parse(url: string): URL {
   return parsed;
 }
 
-/** The path and query of a web address may have an `@`, and so may the parameters of a database. */
+/**
+ * Whether the URL has an unexpected `@`. It is legal in the path and query of a web URL, and in database parameters.
+ */
 function hasStrayAt({ protocol, pathname, search, hash }: URL): boolean {
   if (/^(http|ws)s?:$/.test(protocol)) return hash.includes('@');
   return `${pathname}${search.replace(/=[^&]*/g, '')}${hash}`.includes('@');
@@ -46,7 +48,7 @@ function hasStrayAt({ protocol, pathname, search, hash }: URL): boolean {
 /** Errors: UNREACHED, INVALID_URL. */
 export const dial: Dial = async (url, files) => {
   const { protocol, hostname, port: written, href } = parse(url);
-  const port = written === '' ? (PORTS[protocol] ?? 0) : Number(written); // isBrokerUrl() knows the others
+  const port = written === '' ? (PORTS[protocol] ?? 0) : Number(written); // isBrokerUrl() excludes other schemes
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
   const tls = protocol === 'mqtts:' || protocol === 'wss:' ? files : undefined;
   if (protocol !== 'ws:' && protocol !== 'wss:') return await dialSocket({ host, port }, tls);
@@ -57,7 +59,7 @@ export const dial: Dial = async (url, files) => {
   }
 };
 
-/** Without `tls` the connection is not encrypted. Errors: UNREACHED. */
+/** Opens a TCP connection, with TLS if `tls` is set. Errors: UNREACHED. */
 export async function dialSocket(
   { host, port }: { readonly host: string; readonly port: number },
   tls: TlsOptions | undefined,

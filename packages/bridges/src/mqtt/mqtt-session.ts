@@ -1,5 +1,5 @@
-// One connection to another broker, from its first byte to its end: the other side lets the bridge in, then this broker
-// does, then both have the subscriptions of the configuration, and messages pass until one of the two connections ends.
+// One session between the local and a remote MQTT broker. It connects to the remote broker, then to the local broker,
+// sets up the configured subscriptions on both, and relays messages until either connection closes.
 
 import { clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -25,7 +25,7 @@ export interface MqttSessionDeps extends Omit<RelayDeps, 'onHeld'> {
   readonly dial: Dial;
 }
 
-/** Where messages are under way and none was acknowledged for so long, the connection is made again. */
+/** The session reconnects if messages are in flight and none is acknowledged for this long. */
 const STUCK_MS = 60_000;
 
 export class MqttSession {
@@ -36,7 +36,7 @@ export class MqttSession {
   #relay: Relay | undefined;
   #remote: RemoteSubscriptions | undefined;
   #sync: RetainedSync | undefined;
-  /** What comes before both sides have their subscriptions: no more than may be under way. */
+  /** Events that arrive before both sides are subscribed, bounded by the in-flight windows. */
   #early: ((relay: Relay) => void)[] = [];
   #closedBecause: BridgeError | undefined;
   #beforeEnd: () => void = () => {};
@@ -47,7 +47,7 @@ export class MqttSession {
     this.#deps = deps;
   }
 
-  /** Messages pass when it resolves. Errors: UNREACHED, REFUSED, INVALID_URL. */
+  /** Resolves when messages are being relayed. Errors: UNREACHED, REFUSED, INVALID_URL. */
   static async open(options: MqttSessionOptions, deps: MqttSessionDeps, signal: AbortSignal): Promise<MqttSession> {
     const session = new MqttSession(options, deps);
     const onAbort = () => session.close('the bridge ends');
@@ -114,13 +114,13 @@ export class MqttSession {
     this.#begin(relay, line);
   }
 
-  /** Retained messages of this side go first: those that the other side then sends are up to date. */
+  /** Sends local retained messages before resubscribing, so that the retained messages sent back are up to date. */
   async #followUp(relay: Relay, remote: RemoteSubscriptions, { connection: line, connack }: Line): Promise<void> {
     const { name, queue } = this.#options;
     const { clock, broker, records, history } = this.#deps;
     const { signal } = this.#stop;
     if (queue.name !== name)
-      history.retained.record = NOTHING_SYNCED; // an assigned queue has older states
+      history.retained.record = NOTHING_SYNCED; // an assigned queue has stale states
     else if (queue.active.length > 0) {
       const deps = { clock, records, line, signal, sessions: broker.insight.bridges, history: history.retained };
       this.#sync = new RetainedSync(

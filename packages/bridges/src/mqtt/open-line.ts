@@ -1,4 +1,4 @@
-// Has another broker let a bridge in: with MQTT 5, or 3.1.1 where it speaks nothing newer.
+// Connects to a remote broker with MQTT 5, falling back to MQTT 3.1.1.
 
 import {
   BRIDGE_PATH,
@@ -18,20 +18,20 @@ import type { Dial, TlsOptions } from './dial.js';
 import { stateWill } from './state-topic.js';
 
 export interface LineOptions {
-  /** The first that answers is taken. */
+  /** Tried in order until one responds. */
   readonly urls: readonly string[];
-  /** At the other side. */
+  /** The client id on the remote broker. */
   readonly clientId: string;
   readonly username: string | undefined;
   readonly password: string | undefined;
   readonly tls: TlsOptions;
   readonly preset: Preset;
-  /** Whether the session there ends with the connection. */
+  /** Whether to use a clean session. */
   readonly isTransient?: boolean;
   readonly keepAliveSeconds: number;
-  /** Whether the other side is to show that the bridge is connected: state-topic.ts. */
+  /** Whether to publish the connection state on the remote broker; see state-topic.ts. */
   readonly notify: boolean;
-  /** The id of this cluster, for brokers that have one as well. */
+  /** The id of this cluster, exchanged with RobustMQ brokers for loop detection. */
   readonly clusterId: string;
 }
 
@@ -46,27 +46,25 @@ interface LineDeps {
   readonly events: ConnectionEvents;
 }
 
-/** Messages of the other side that are under way at one time. */
+/** The maximum number of inbound messages in flight. */
 const RECEIVE_MAXIMUM = 1024;
-/** The other side keeps what it has for this bridge so long. */
+/** The session expiry interval on the remote broker. */
 const SESSION_SECONDS = 7 * 24 * 3600;
 
 interface Spoken {
   readonly version: ProtocolVersion;
-  /**
-   * Says that it is a bridge: the other side then sends nothing back that came from here, as No Local does in MQTT 5.
-   */
+  /** Sets the bridge flag, which stops the remote broker from echoing messages, like No Local in MQTT 5. */
   readonly bridge: boolean;
 }
 
 const MQTT_5: Spoken = { version: 5, bridge: false };
-/** Tried in this order: NATS, for one, does not know the sign of a bridge. */
+/** Tried in order, because some brokers, such as NATS, do not support the bridge flag. */
 const MQTT_311: readonly Spoken[] = [
   { version: 4, bridge: true },
   { version: 4, bridge: false },
 ];
 
-/** Refusals that another attempt does not change. Mosquitto says "not authorized" of a wrong password. */
+/** Permanent refusals. Mosquitto reports a wrong password as "not authorized". */
 const FINAL: ReadonlyMap<ReasonCode, string> = new Map([
   [ReasonCode.badUserNameOrPassword, 'the user name or password is wrong'],
   [ReasonCode.notAuthorized, 'the user name or password is wrong, or this client may not connect'],
@@ -74,7 +72,7 @@ const FINAL: ReadonlyMap<ReasonCode, string> = new Map([
   [ReasonCode.banned, 'this client is banned'],
 ]);
 
-/** The other side does not speak that version and says so, or the connection has ended without a CONNACK. */
+/** The remote broker rejected the protocol version, or closed the connection without a CONNACK. */
 type NotLetIn = 'unsupported' | BridgeError;
 
 /** Errors: UNREACHED, REFUSED, INVALID_URL. */
@@ -95,8 +93,8 @@ async function negotiate(url: string, options: LineOptions, deps: LineDeps): Pro
   const first = await letIn(url, MQTT_5, { options, deps });
   if (isLine(first)) return first;
   if (first !== 'unsupported') {
-    // RabbitMQ 3 closes the connection when it reads MQTT 5, and so does a network that breaks. MQTT 3.1.1 has neither
-    // properties nor refusals, so MQTT 5 gets a second chance once the other side is known to be reachable.
+    // RabbitMQ 3 closes the connection on an MQTT 5 CONNECT, but so does a network failure. MQTT 3.1.1 has neither
+    // properties nor negative acknowledgements, so retry MQTT 5 once the remote broker is known to be reachable.
     const probe = await letInOld(url, { options, deps: { ...deps, events: IGNORED } });
     probe.connection.close('the other side is reachable');
     const second = await letIn(url, MQTT_5, { options, deps });

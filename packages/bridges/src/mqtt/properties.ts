@@ -2,17 +2,17 @@
 
 import { BRIDGE_PATH, type PublishPacket } from '@robustmq/mqtt-broker/client';
 
-/** The broker adds it to what it sends a bridge that asks for it: milliseconds since 1970. */
+/** The publish time in Unix milliseconds. The broker appends it if the bridge requests it. */
 const PUBLISHED_AT = 'published-at';
 
-/** The broker adds it in front of the time to a message that its log has. */
+/** The log position of a stored message. The broker inserts it before the publish time. */
 const STORED_AT = 'stored-at';
 
-/** A message without what the broker has added to it. */
+/** A message with the properties that the broker added split off. */
 export interface TakenMessage {
   readonly message: PublishPacket;
   readonly publishedAtMs: number;
-  /** Where the log has the message; undefined for one that is not there. */
+  /** The position of the message in the log; undefined if it is not stored. */
   readonly place: string | undefined;
 }
 
@@ -32,13 +32,13 @@ export function hasPassed({ properties }: PublishPacket, clusterId: string): boo
   return properties?.userProperties?.some(([name, value]) => name === BRIDGE_PATH && value === clusterId) === true;
 }
 
-/** Says when the message was published first: a bridge may have brought it here. */
+/** Adds the publish time, unless an upstream bridge has already added the original one. */
 export function withPublishedAt(packet: PublishPacket, publishedAtMs: number): PublishPacket {
   const isSaid = packet.properties?.userProperties?.some(([name]) => name === PUBLISHED_AT) === true;
   return isSaid ? packet : withAddedTime(packet, publishedAtMs);
 }
 
-/** As the broker adds it. */
+/** Appends the publish time in the same way as the broker. */
 export const withAddedTime = (packet: PublishPacket, publishedAtMs: number): PublishPacket =>
   withProperty(packet, PUBLISHED_AT, String(publishedAtMs));
 

@@ -1,11 +1,10 @@
-// Passes messages between two connections: the link to this broker, and the line to another one.
+// Relays messages between the connections to the local broker and the remote broker.
 //
-//   - A message is acknowledged where it came from when the side it went to has acknowledged it, or has refused it and
-//     this broker keeps it as a dead letter.
-//   - What leaves has the packet id that it has on the link. So no acknowledgement can be taken for that of another
-//     message, and after a break each message goes out again with its id, before anything new: the session on the link
-//     sends it in that order.
-//   - An error is no refusal: the connections end, and the messages are sent again on the next ones.
+//   - A message is acknowledged to its source after the destination has acknowledged it, or after the destination has
+//     rejected it and the local broker has stored it as a dead letter.
+//   - An outbound message keeps the packet id that the local broker assigned, so acknowledgements cannot be confused.
+//     After a reconnect, the local session redelivers in-flight messages with the same ids, before any new message.
+//   - An error is not a rejection. Both connections close, and the messages are resent after the reconnect.
 
 import {
   BRIDGE_PATH,
@@ -40,56 +39,56 @@ export interface RelayOptions {
   readonly name: string;
   readonly out: Routes;
   readonly in: Routes;
-  /** The id of this cluster, for messages that come back in a circle; undefined where that is left out. */
+  /** The id of this cluster for loop detection; undefined if loop detection is disabled. */
   readonly pathId: string | undefined;
   readonly maxAgeMs: number | undefined;
-  /** Whether messages tell the other side when they were published. */
+  /** Whether outbound messages carry their publish time. */
   readonly tellsPublishedAt: boolean;
   readonly preset: Preset;
 }
 
-/** Whether this broker has to say when messages were published. */
+/** Whether the local broker must add the publish time to messages. */
 export const needsPublishedAt = ({ maxAgeMs, tellsPublishedAt }: RelayOptions): boolean =>
   maxAgeMs !== undefined || tellsPublishedAt;
 
-/** What the other side takes. */
+/** The limits that the remote broker announced. */
 export interface LineTerms {
   readonly maximumPacketSize: number;
   readonly maximumQoS: 0 | 1 | 2;
   readonly takesRetained: boolean;
-  /** The id of the other cluster; undefined where it has told none. */
+  /** The id of the remote cluster; undefined if it did not send one. */
   readonly clusterId: string | undefined;
 }
 
 export interface RelayHistory {
-  /** How often an error has answered each message, by packet id. */
+  /** The number of error responses to each message, by packet id. */
   readonly errors: Map<number, number>;
   readonly closing: ClosingMessages;
-  /** Messages that the other side has refused since it last took one. */
+  /** The number of consecutive messages that the remote broker has rejected. */
   refusedInARow: number;
 }
 
 export interface RelayDeps {
   readonly clock: Clock;
   readonly numbers: BridgeNumbers;
-  /** Kept over all connections of the bridge. */
+  /** State that persists across reconnects. */
   readonly history: RelayHistory;
-  /** Called with each message that is refused. */
+  /** Called for each rejected message. */
   readonly onRefused: (topicName: string, why: string) => void;
-  /** Called when the other side refuses everything: it is the configuration, and messages are kept. */
+  /** Called if the remote broker rejects everything. This indicates a configuration error, so messages stay queued. */
   readonly onHeld: (why: string) => void;
 }
 
-/** Errors that answer one message before it counts as refused. */
+/** The number of error responses after which a message counts as rejected. */
 const ERRORS_MAX = 5;
-/** Messages that are refused one after the other before the configuration counts as wrong. */
+/** The number of consecutive rejections after which the configuration is assumed to be wrong. */
 const REFUSED_MAX = 20;
-/** The last packet id is that of SUBSCRIBE. */
+/** The highest packet id is reserved for SUBSCRIBE. */
 const PACKET_IDS = 65_534;
-/** A message that is left out is tried again when nothing else was to be sent for so long. */
+/** A skipped message is retried after this much idle time. */
 const RETRY_MS = 10_000;
 const TOPIC_BYTES_MAX = 65_535;
-/** What a bridge adds to a message, of the room that its link has for that (bridge-link.ts of the broker). */
+/** The size that a bridge may add to a message, within the allowance of the broker's bridge-link.ts. */
 const ADDED_BYTES_MAX = 1024;
 const ADDED_PROPERTIES_MAX = 4;
 
@@ -102,7 +101,7 @@ const REFUSALS = new Map<ReasonCode, string>([
 ]);
 const ERRORS: ReadonlySet<ReasonCode> = new Set([ReasonCode.unspecifiedError, ReasonCode.implementationSpecificError]);
 
-/** A message with its topic name at the other side. */
+/** An outbound message with its destination topic. */
 interface Leaving {
   readonly packet: PublishPacket;
   readonly topicName: string;
@@ -115,20 +114,20 @@ export class Relay {
   readonly #acks: PacedAcks;
   readonly #line: ClientConnection;
   readonly #terms: LineTerms;
-  /** By packet id, messages that the other side has not acknowledged. */
+  /** Messages that the remote broker has not acknowledged, by packet id. */
   readonly #underWay = new ChurnMap<number, PublishPacket>();
-  /** Messages to send when those under way were answered, while the bridge looks for the one that ends connections. */
+  /** Messages that wait for a preset's rate or window limit, or for poison message detection. */
   readonly #held: Leaving[] = [];
-  /** Messages that have left in this second, where the other side takes only so many. */
+  /** The number of messages sent in the current second, if the preset has a rate limit. */
   #inSecond = 0;
-  /** Messages that are not sent, because the connections before have ended with them. */
+  /** Messages that are skipped because they caused earlier disconnects. */
   readonly #leftOut: Leaving[] = [];
   #bytesUnderWay = 0;
-  /** Messages that have ended connections, and are about to become dead letters. */
+  /** The number of poison messages that are being stored as dead letters. */
   #refusing = 0;
-  /** The properties of most messages: their publishers gave them none. */
+  /** The shared properties object for the common case of a message without properties. */
   readonly #pathAlone: PublishPacket['properties'];
-  /** By packet id on the link, what to do when this broker keeps the message. */
+  /** Callbacks for acknowledgements from the local broker, by packet id. */
   readonly #toKeep = new ChurnMap<number, (reasonCode: ReasonCode) => void>();
   #lastId = 0;
   #hasClosed = false;
@@ -150,13 +149,13 @@ export class Relay {
     sides.line.onDrain = () => sides.link.resume();
   }
 
-  /** The message that has waited longest for the other side. */
+  /** The oldest message that the remote broker has not acknowledged. */
   get oldest(): PublishPacket | undefined {
     const [first] = this.#underWay.values();
     return first;
   }
 
-  /** A message of this broker. */
+  /** Handles a message from the local broker. */
   send(packet: PublishPacket): void {
     const { maxAgeMs, out } = this.#options;
     const { clock, numbers } = this.#deps;
@@ -181,23 +180,24 @@ export class Relay {
     }
   }
 
-  /** Whether another message would leave at once. */
+  /** Whether another message would be sent immediately. */
   get hasRoom(): boolean {
     return this.#held.length === 0 && !this.#line.isFull;
   }
 
-  /** A retained message that the other side has missed. It has no packet id on the link, and so leaves at QoS 0. */
+  /** Sends a retained message that the remote broker has missed. It has no local packet id, so it is sent at QoS 0. */
   sendRetained({ topicName, payload, properties, publishedAtMs }: RetainedState): void {
     const packet = { topicName, payload, properties, qos: 0, retain: true, dup: false, packetId: 0 } as const;
     this.send(needsPublishedAt(this.#options) ? withAddedTime(packet, publishedAtMs) : packet);
   }
 
-  /** Whether the message was here before, or at the other side. */
+  /** Whether the message has already passed through this cluster or the remote cluster. */
   #hasCircled(packet: PublishPacket): boolean {
     const { pathId } = this.#options;
     const { clusterId } = this.#terms;
     if (pathId === undefined || packet.properties === undefined) return false;
-    // what came in while the bridge read the queue of a removed one was published under that one's client id
+    // Inbound messages that arrived while the bridge drained an assigned queue were published with that queue's client
+    // id.
     if (hasPassed(packet, `${pathId}-${this.#options.name}`)) return true;
     return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
   }
@@ -209,7 +209,7 @@ export class Relay {
     return this.#underWay.size + this.#refusing === 0 || !this.#deps.history.closing.isSuspected;
   }
 
-  /** Where the other side takes only so many in a second, the first message begins it. */
+  /** Counts a message against the preset's rate limit. The first message starts the one-second window. */
   #count(): void {
     if (this.#options.preset.messagesPerSecondMax === Number.POSITIVE_INFINITY || this.#inSecond++ > 0) return;
     this.#deps.clock.setTimer(1000, () => {
@@ -270,7 +270,7 @@ export class Relay {
     if (this.#line.isFull) this.#link.pause();
   }
 
-  /** The properties of a message as the other side gets them. */
+  /** Returns the properties with which a message is sent to the remote broker. */
   #propertiesThere(packet: PublishPacket): PublishPacket['properties'] {
     const { pathId, tellsPublishedAt } = this.#options;
     if (packet.properties === undefined) return this.#pathAlone;
@@ -280,12 +280,12 @@ export class Relay {
     return (pathId === undefined ? dated : withProperty(dated, BRIDGE_PATH, pathId)).properties;
   }
 
-  /** Takes off what this broker has added. */
+  /** Removes the properties that the local broker added. */
   #withoutTime(packet: PublishPacket): Pick<TakenMessage, 'message' | 'publishedAtMs'> {
     return needsPublishedAt(this.#options) ? takePublishedAt(packet) : { message: packet, publishedAtMs: Number.NaN };
   }
 
-  /** The other side has answered a message. */
+  /** Handles a PUBACK from the remote broker. */
   onAnswer(packetId: number, reasonCode: ReasonCode): void {
     const packet = this.#underWay.get(packetId);
     if (packet === undefined) {
@@ -321,12 +321,12 @@ export class Relay {
     });
   }
 
-  /** The link is about to close: what the other side has is acknowledged. */
+  /** Flushes pending acknowledgements. Called before the local connection closes. */
   finish(): void {
     this.#acks.finish();
   }
 
-  /** The line has ended. */
+  /** Handles the loss of the remote connection. */
   onLineClosed(): void {
     const { oldest } = this;
     if (oldest !== undefined && !this.#hasClosed) this.#deps.history.closing.closedWith(oldest);
@@ -341,19 +341,19 @@ export class Relay {
     if (reasonCode < ReasonCode.unspecifiedError) return 'taken';
     const refusal = REFUSALS.get(reasonCode);
     if (refusal !== undefined) return { refusal };
-    if (!ERRORS.has(reasonCode)) return 'failed'; // there is no room, or the code says nothing of the message
+    if (!ERRORS.has(reasonCode)) return 'failed'; // a quota, or a code unrelated to the message
     const { errors } = this.#deps.history;
     const count = (errors.get(packetId) ?? 0) + 1;
     errors.set(packetId, count);
     return count < ERRORS_MAX ? 'failed' : { refusal: `the other side answered ${count} times that it failed` };
   }
 
-  /** A message of the other side. `isBacklog`: it was queued there for a filter that has left the configuration. */
+  /** Handles a message from the remote broker. `isBacklog` means that it was queued there for a removed filter. */
   receive(packet: PublishPacket, { isBacklog }: { readonly isBacklog: boolean }): void {
     const routed = this.#options.in.find(packet.topicName);
     const { pathId, name } = this.#options;
     const { numbers } = this.#deps;
-    // Other bridges of this cluster pass on what came in, so what comes in has a mark that none but this bridge heeds.
+    // Other bridges of this cluster must forward inbound messages, so the loop marker is specific to this bridge.
     const mark = `${pathId}-${name}`;
     const answer = () => {
       if (packet.qos > 0) this.#line.acknowledge(packet.packetId);
@@ -381,14 +381,14 @@ export class Relay {
     if (this.#link.isFull) this.#line.pause();
   }
 
-  /** A message of the other side that no client of this broker could be sent, not even as a dead letter. */
+  /** Discards an inbound message that is too malformed to be delivered, even as a dead letter. */
   skip({ topicName, qos, packetId, why }: UnreadablePublish): void {
     this.#deps.numbers.refused++;
     this.#deps.onRefused(topicName, `${why}: it is left out`);
     if (qos > 0) this.#line.acknowledge(packetId);
   }
 
-  /** This broker has answered a message that came in, or a dead letter. */
+  /** Handles a PUBACK from the local broker for an inbound message or a dead letter. */
   onKept(packetId: number, reasonCode: ReasonCode): void {
     const toKeep = this.#toKeep.get(packetId);
     assert(toKeep !== undefined, 'this broker acknowledges what it was sent', packetId);
@@ -396,7 +396,7 @@ export class Relay {
     toKeep(reasonCode);
   }
 
-  /** Publishes here; `then` hears why the message was refused, or undefined. */
+  /** Publishes to the local broker. `then` receives the rejection reason, or undefined on success. */
   #keep(packet: PublishPacket, then: (refusal: string | undefined) => void): void {
     const packetId = packet.qos === 0 ? 0 : this.#newId();
     const message = { ...withoutIdentifiers(packet), dup: false, qos: packetId === 0 ? 0 : 1, packetId } as const;
@@ -408,14 +408,14 @@ export class Relay {
     this.#toKeep.set(packetId, (reasonCode) => {
       if (reasonCode < ReasonCode.unspecifiedError) return then(undefined);
       const reason = reasonInWords(reasonCode);
-      // A quota is the limit on retained messages. If it is the disk that is full, the dead letter fails as well.
+      // For a retained message, a quota error means the retained limit. If the disk is full, the dead letter fails too.
       const isOfMessage = REFUSALS.has(reasonCode) || (packet.retain && reasonCode === ReasonCode.quotaExceeded);
       if (isOfMessage) then(reason);
       else this.#link.close(`this broker could not keep a message: ${reason}; it comes again`);
     });
   }
 
-  /** Returns why not, for a message that would have this broker end the link. */
+  /** Publishes the message, or returns the reason why the local broker would close the connection on it. */
   #publishHere(message: PublishPacket): string | undefined {
     const { packetBytesMax } = this.#link;
     if (3 * message.topicName.length > TOPIC_BYTES_MAX && Buffer.byteLength(message.topicName) > TOPIC_BYTES_MAX)
@@ -434,7 +434,7 @@ export class Relay {
     return this.#lastId;
   }
 
-  /** Calls `then` when the message is kept as a dead letter. */
+  /** Rejects an outbound message. Calls `then` when it is stored as a dead letter. */
   #refuse(packet: PublishPacket, why: string, then: () => void = () => {}): void {
     const { history, onHeld } = this.#deps;
     if (refusedAtMsOf(packet) === undefined && ++history.refusedInARow > REFUSED_MAX) {
@@ -448,7 +448,7 @@ export class Relay {
     });
   }
 
-  /** Keeps the message as a dead letter, and only then calls `done`. */
+  /** Stores a dead letter, and then calls `done`. */
   #keepRefused(letter: DeadLetter, done: () => void): void {
     const { numbers, onRefused } = this.#deps;
     const { packet, why } = letter;

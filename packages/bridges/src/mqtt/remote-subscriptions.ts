@@ -1,5 +1,5 @@
-// The subscriptions of `in` at the other side. The session here has a marker for each, so that one which has left the
-// configuration is known, and ended there.
+// Maintains the `in` subscriptions on the remote broker. The local session has a marker subscription for each, so that
+// a filter removed from the configuration can be detected and unsubscribed remotely.
 
 import { covers, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -10,7 +10,7 @@ import { type ClientConnection, reasonInWords } from '../link/client-connection.
 import { ASKED_FOR, subscribeHere } from '../link/own-session.js';
 
 const RETAIN_HANDLING = { all: 0, none: 2 } as const;
-/** A backlog has arrived when nothing has come for `quietMs`, or at the latest after `longestMs`. */
+/** A backlog counts as drained after `quietMs` without a message, or after `longestMs` in total. */
 const BACKLOG = { quietMs: 10_000, longestMs: 3_600_000 } as const;
 
 /** No Local is not allowed on a shared subscription. [MQTT-3.8.3-4] */
@@ -30,11 +30,11 @@ export class RemoteSubscriptions {
   readonly #wanted: readonly string[];
   readonly #marked: readonly string[];
   readonly #removed: readonly string[];
-  /** Filters that the other side had before this connection. */
+  /** Filters to which the remote session was already subscribed. */
   #resumed: readonly string[] = [];
   #isQuiet = true;
 
-  /** `subscribed`: the filters of the session here. */
+  /** `subscribed` has the filters of the local session. */
   constructor(sides: Sides, wanted: readonly string[], subscribed: readonly string[]) {
     this.#sides = sides;
     this.#wanted = wanted;
@@ -42,7 +42,7 @@ export class RemoteSubscriptions {
     this.#removed = this.#marked.filter((filter) => !wanted.includes(filter));
   }
 
-  /** Subscribes to what the other side does not have yet. */
+  /** Subscribes to the filters that the remote session does not have yet. */
   async open({ sessionPresent }: { readonly sessionPresent: boolean }): Promise<void> {
     this.#resumed = sessionPresent ? this.#wanted.filter((filter) => this.#marked.includes(filter)) : [];
     for (const filter of this.#wanted.filter((one) => !this.#resumed.includes(one))) {
@@ -52,12 +52,12 @@ export class RemoteSubscriptions {
     }
   }
 
-  /** Subscribes again to the others, for retained messages that have changed while the bridge was offline. */
+  /** Resubscribes to the existing filters, to receive retained messages that changed while the bridge was offline. */
   async refresh(): Promise<void> {
     for (const filter of this.#resumed) await this.#subscribe(filter);
   }
 
-  /** Called with each message. Returns whether it was queued for a filter that has left the configuration. */
+  /** Must be called for each inbound message. Returns whether it was queued for a removed filter. */
   isBacklog({ qos, topicName }: PublishPacket): boolean {
     if (qos === 0 || this.#removed.length === 0) return false;
     this.#isQuiet = false;
@@ -66,8 +66,8 @@ export class RemoteSubscriptions {
   }
 
   /**
-   * Has filters that have left the configuration queue nothing new. For a broker like this one, which would discard
-   * their backlog with them; end() follows once that has arrived.
+   * Downgrades removed filters to QoS 0, so that they queue nothing new. Used with a remote RobustMQ, which would
+   * discard their backlog on UNSUBSCRIBE. end() follows when the backlog is drained.
    */
   async retire(): Promise<void> {
     const plain = this.#removed.filter((filter) => unshared(filter) === filter);
@@ -83,7 +83,7 @@ export class RemoteSubscriptions {
     }
   }
 
-  /** Ends removed filters at the other side. Markers stay until end(), to recognize a backlog after a reconnect. */
+  /** Unsubscribes from removed filters. Their markers stay until end(), to recognize a backlog after a reconnect. */
   async unsubscribe(): Promise<void> {
     if (this.#removed.length > 0) await this.#sides.line.unsubscribe(this.#removed);
   }

@@ -1,9 +1,9 @@
-// Sends the retained messages that the other side has missed: those of QoS 0 are not queued while it is offline.
+// Sends the retained messages that the remote broker has missed, because QoS 0 is not queued while it is offline.
 //
-//   - It sends what has changed since the other side was last known to be up to date; everything, where that has lost
-//     its session or a filter is new.
-//   - It sends after the backlog, which may hold older states, and leaves out what the backlog has brought.
-//   - PINGRESP confirms that the other side has read what was sent before.
+//   - It sends the changes since the last confirmed sync, or everything if the remote session was lost or a filter is
+//     new.
+//   - It runs after the backlog, which may contain older states, and skips the states that the backlog delivered.
+//   - A PINGRESP confirms that the remote broker has read everything sent before the PINGREQ.
 
 import { hash } from 'node:crypto';
 import type { BridgeSessions, PublishPacket, RetainedState } from '@robustmq/mqtt-broker/client';
@@ -13,11 +13,11 @@ import type { QueueRecords, RetainedRecord } from '../contract/queue-records.js'
 import type { ClientConnection } from '../link/client-connection.js';
 import { clientIdOf } from '../link/own-session.js';
 
-/** Outlasts the connections of a bridge. */
+/** State that persists across reconnects. */
 export interface RetainedHistory {
-  /** Newer than the stored one. */
+  /** The in-memory record, which is usually newer than the stored one. */
   record: RetainedRecord | undefined;
-  /** Connections in a row that have ended after something was sent again, and before it was confirmed. */
+  /** The number of consecutive connections that closed before a sync was confirmed. */
   failures: number;
 }
 
@@ -30,7 +30,7 @@ export interface RetainedSyncDeps {
   readonly signal: AbortSignal;
 }
 
-/** Where messages go. */
+/** The destination of the retained messages. */
 export interface RetainedSink {
   readonly hasRoom: boolean;
   sendRetained(state: RetainedState): void;
@@ -40,17 +40,17 @@ export const NOTHING_SYNCED: RetainedRecord = { syncedMs: 0, filters: [] };
 
 const LOOK_MS = 1000;
 const ROOM_MS = 20;
-/** A message that was published so long ago has reached the bridge. */
+/** A message is assumed to reach the bridge within this time after it is published. */
 const ARRIVED_MS = 250;
 const STORE_MS = 60_000;
-/** Beyond this many topics of a backlog, a state may be sent twice. */
+/** The limit on tracked backlog topics. Beyond it, a state may be sent twice. */
 const SENT_MAX = 100_000;
-/** The other side may close the connection because of one of the messages: that must not stop the bridge. */
+/** The sync is skipped after this many failures, so that a poison message cannot block the bridge. */
 const FAILURES_MAX = 3;
 
 const digestOf = ({ payload }: Pick<PublishPacket, 'payload'>): string => hash('sha1', payload, 'base64');
 
-/** A record without filters says that the other side has lost all, whatever is stored. */
+/** A record without filters means that the remote broker lost its state, and overrides the stored record. */
 const isNewer = (stored: RetainedRecord | undefined, { syncedMs, filters }: RetainedRecord): boolean =>
   filters.length > 0 && stored !== undefined && stored.syncedMs > syncedMs;
 
@@ -58,7 +58,7 @@ export class RetainedSync {
   readonly #name: string;
   readonly #filters: readonly string[];
   readonly #deps: RetainedSyncDeps;
-  /** By topic, the last retained payload of the backlog; undefined once the other side is up to date. */
+  /** A digest of the last retained payload in the backlog, by topic; undefined once the sync is complete. */
   #sent: Map<string, string> | undefined = new Map();
   #hasPassed = false;
 
@@ -68,14 +68,14 @@ export class RetainedSync {
     this.#deps = deps;
   }
 
-  /** Called with each retained message that passes, in either direction. */
+  /** Records a retained message that is relayed in either direction. */
   note(packet: PublishPacket, way: 'out' | 'in'): void {
     this.#hasPassed = true;
     if (way === 'out' && this.#sent !== undefined && this.#sent.size < SENT_MAX)
       this.#sent.set(packet.topicName, digestOf(packet));
   }
 
-  /** Resolves when the other side is up to date, or the connection has ended. Errors: MetaError, StorageError. */
+  /** Resolves when the remote broker is up to date or the connection has closed. Errors: MetaError, StorageError. */
   async catchUp(sink: RetainedSink, { sessionPresent }: { readonly sessionPresent: boolean }): Promise<void> {
     const { clock, sessions, records, history, signal } = this.#deps;
     if (!sessionPresent) history.record = NOTHING_SYNCED;
@@ -84,7 +84,7 @@ export class RetainedSync {
     while (!signal.aborted && ((await sessions.oldestQueuedMs(clientIdOf(this.#name))) ?? connectedMs) < connectedMs);
     if (signal.aborted) return;
     const stored = await records.getRetained(this.#name);
-    // another node may have had the bridge meanwhile
+    // Another node may have owned the bridge in the meantime.
     const known = history.record === undefined || isNewer(stored, history.record) ? stored : history.record;
     const beganMs = clock.wallTime();
     if (history.failures < FAILURES_MAX && (await this.#sendAll(sink, known)) > 0) {
@@ -98,7 +98,7 @@ export class RetainedSync {
     await this.#store();
   }
 
-  /** Follows how far the other side has come, until the connection ends. After catchUp(). */
+  /** Advances the sync time until the connection closes. Must be called after catchUp(). */
   async follow(): Promise<void> {
     const { clock, history, signal } = this.#deps;
     let storedMs = clock.now();
@@ -117,7 +117,7 @@ export class RetainedSync {
     }
   }
 
-  /** Returns how many messages it has sent. */
+  /** Returns the number of messages sent. */
   async #sendAll(sink: RetainedSink, known: RetainedRecord | undefined): Promise<number> {
     const { clock, sessions, signal } = this.#deps;
     let count = 0;
@@ -137,8 +137,8 @@ export class RetainedSync {
   }
 
   #isMissed(state: RetainedState, sinceMs: number): boolean {
-    if (state.publisherId === clientIdOf(this.#name)) return false; // it came from there
-    if (sinceMs === 0 && state.payload.length === 0) return false; // it never had what was removed
+    if (state.publisherId === clientIdOf(this.#name)) return false; // it came from the remote broker
+    if (sinceMs === 0 && state.payload.length === 0) return false; // a full sync needs no deletions
     return this.#sent?.get(state.topicName) !== digestOf(state);
   }
 
@@ -155,7 +155,7 @@ export class RetainedSync {
     });
   }
 
-  /** A record that is out of date costs repetitions after a restart, and nothing else. */
+  /** Failures are ignored, because a stale record only causes duplicates after a restart. */
   async #store(): Promise<void> {
     const { records, history } = this.#deps;
     if (history.record !== undefined) await records.putRetained(this.#name, history.record).catch(() => {});

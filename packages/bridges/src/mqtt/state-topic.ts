@@ -1,10 +1,10 @@
-// Shows at the other side whether a bridge is connected, as Mosquitto's bridges do: a retained 1 or 0.
+// Publishes the connection state of a bridge on the remote broker as a retained 1 or 0, like Mosquitto.
 
 import type { ConnectPacket, PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientConnection } from '../link/client-connection.js';
 
-/** The will of a connection before may come behind the first message of this one. */
+/** The state is published again after this delay, because the will of the previous connection may overwrite it. */
 const AGAIN_MS = 5_000;
 
 const messageOf = (clientId: string, state: '0' | '1') => ({
@@ -14,7 +14,7 @@ const messageOf = (clientId: string, state: '0' | '1') => ({
   properties: undefined,
 });
 
-/** Published by the other side when the connection breaks. */
+/** The will that the remote broker publishes if the connection is lost. */
 export const stateWill = (clientId: string): ConnectPacket['will'] => ({ ...messageOf(clientId, '0'), qos: 1 });
 
 export function sayConnected(line: ClientConnection, clientId: string, clock: Clock): void {
@@ -22,7 +22,7 @@ export function sayConnected(line: ClientConnection, clientId: string, clock: Cl
   clock.setTimer(AGAIN_MS, () => say(line, clientId, '1'));
 }
 
-/** To be called before the connection is closed. */
+/** Must be called before the connection is closed. */
 export const sayLeaving = (line: ClientConnection, clientId: string): void => say(line, clientId, '0');
 
 function say(line: ClientConnection, clientId: string, state: '0' | '1'): void {

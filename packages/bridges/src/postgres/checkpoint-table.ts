@@ -1,12 +1,12 @@
-// The table `robustmq_places`, which holds the checkpoints beside the user's table.
+// The table `robustmq_places`, which stores checkpoints in the same schema as the target table.
 //
-// The bridge's user may lack the right to alter the table, and nodes of earlier versions write to it during an upgrade.
-// So a checkpoint takes four rows of the same filter, told apart by a suffix of `reader`:
+// The bridge's user may not be allowed to alter the table, and nodes of earlier versions write to it during an upgrade.
+// A checkpoint is therefore stored as four rows per filter, distinguished by a suffix of `reader`:
 //
-//   <reader>           the next offset; the only row that earlier versions know
-//   <reader>:offset    the next offset when the two rows below were written: they are void if it differs
+//   <reader>           the next offset; the only row that earlier versions use
+//   <reader>:offset    the next offset when the two rows below were written; they are invalid if it differs
 //   <reader>:shard     the shard of the last message
-//   <reader>:time      when the last message was published
+//   <reader>:time      the publish time of the last message
 
 import type { Client } from 'pg';
 import type { Checkpoint } from '../contract/checkpoint.js';
@@ -28,7 +28,7 @@ export class CheckpointTable {
     this.#reader = reader;
   }
 
-  /** Whether the table exists. Errors: UNREACHED, with the statement to run, if the user may not use or create it. */
+  /** Whether the table exists. If privileges are missing, throws UNREACHED with the SQL that grants them. */
   async exists(client: Client): Promise<boolean> {
     const { rows } = await client.query(
       `SELECT quote_ident(current_user) AS name, to_regclass($1) IS NOT NULL AS exists, CASE WHEN to_regclass($1) IS NULL
@@ -49,7 +49,7 @@ export class CheckpointTable {
     if (!(await this.exists(client))) await client.query(`CREATE TABLE IF NOT EXISTS ${this.#name} ${COLUMNS}`);
   }
 
-  /** The checkpoints by filter. */
+  /** Returns the checkpoints by filter. */
   async read(client: Client): Promise<Map<string, Checkpoint>> {
     const readers = SUFFIXES.map((suffix) => `${this.#reader}${suffix}`);
     const { rows } = await client.query(`SELECT reader, filter, next FROM ${this.#name} WHERE reader = ANY($1)`, [
@@ -63,19 +63,19 @@ export class CheckpointTable {
     }
     const checkpoints = new Map<string, Checkpoint>();
     for (const [filter, [next = 0, offset, shard = 0, publishedAtMs = 0]] of values) {
-      if (next === 0 && offset === undefined) continue; // only created to be locked
+      if (next === 0 && offset === undefined) continue; // a row created only as a lock
       checkpoints.set(filter, offset === next ? { next, last: { shard, publishedAtMs } } : { next });
     }
     return checkpoints;
   }
 
-  /** A statement that locks the checkpoints of these filters: another node may write as well. */
+  /** Returns SQL that locks the checkpoints of these filters against a concurrent writer on another node. */
   lock(client: Client, filters: Iterable<string>): string {
     const rows = [...filters].sort().map((filter) => this.#row(client, { suffix: '', filter, value: 0 }));
     return this.#upsert(rows, 'place.next');
   }
 
-  /** A statement that stores checkpoints. */
+  /** Returns SQL that stores the checkpoints. */
   store(client: Client, checkpoints: ReadonlyMap<string, Checkpoint>): string {
     const rows = [...checkpoints].flatMap(([filter, { next, last }]) => {
       const values = [next, last && next, last?.shard, last?.publishedAtMs];

@@ -1,37 +1,37 @@
-// What stands in the columns of a row. A column has a text with placeholders:
+// Maps a message to a row. Each column has a template with these placeholders:
 //
-//   ${time}               when the broker took the message
-//   ${topic}              the topic, as the route names it
-//   ${1}                  what the first wildcard of the route's filter stands for
+//   ${time}               when the broker accepted the message
+//   ${topic}              the destination topic of the route
+//   ${1}                  the value of the first wildcard in the route's filter
 //   ${json}               the whole payload, which must be JSON
-//   ${json.room.celsius}  a field of it; NULL where it is missing
-//   ${json.values[0]}     an element of an array, also written ${json.values.0}
-//   ${json["a.b"]}        a field with any name
+//   ${json.room.celsius}  a field of the payload; NULL if it is missing
+//   ${json.values[0]}     an array element, also written ${json.values.0}
+//   ${json["a.b"]}        a field with an arbitrary name
 //   ${payload}            the payload as text
-//   ${bytes}              the payload for a column of the type bytea
+//   ${bytes}              the payload, for a bytea column
 //
-// A placeholder alone keeps its type; with other text around it is text. The values of a row are written as JSON, and
-// the server converts them to the types of its columns.
+// A template that is a single placeholder keeps the value's type; any other template yields text. Rows are sent as
+// JSON, and PostgreSQL converts the values to the column types.
 
 import { isUtf8 } from 'node:buffer';
 import type { SinkMessage } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
 
-/** JSON, or undefined for NULL. */
+/** Returns a column value as JSON, or undefined for NULL. */
 type Value = (message: MessageFields) => string | undefined;
 
 const PLACEHOLDER = /\$\{([^}]*)\}/;
-/** A number with so many digits, or such an exponent, may not fit into a number of JavaScript. */
+/** Matches a number whose digits or exponent may not fit in a double. */
 const LONG_NUMBER = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-/** Long numbers are parsed as strings that begin with U+0000, which PostgreSQL takes in no string. */
+/** Long numbers are parsed as strings with a U+0000 prefix, which cannot occur in a PostgreSQL string. */
 const MARKED_NUMBER = /"\\u0000(-?\d[\d.eE+-]*)"/g;
-/** A step of a path: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of a name. */
+/** A path step: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of the name. */
 const STEP = /\[(\d+)\]|\["([^"]*)"\]|\['([^']*)'\]|\.?((?:(?!\[(?:\d+|"[^"]*"|'[^']*')\])[^.])+)|\.(?!\[)/g;
 const MISSPELLED = /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|topic|payload|bytes|json[\w.]*)\b(?![":])[ )}]*/;
 const NO_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
 
-/** Why a message is no row. */
+/** The message cannot be converted to a row. */
 export class NoRow extends Error {}
 
 export class Columns {
@@ -44,7 +44,7 @@ export class Columns {
     this.#values = Object.entries(columns).map(([name, text]) => [JSON.stringify(name), fillingOf(name, text)]);
   }
 
-  /** The row as a JSON object. Throws NoRow for a payload that the columns cannot be made of. */
+  /** Returns the row as a JSON object. Throws RowConversionError if the payload does not fit the templates. */
   rowOf(message: SinkMessage): string {
     const fields = new MessageFields(message);
     try {
@@ -56,7 +56,7 @@ export class Columns {
   }
 }
 
-/** Names what looks like a placeholder or an index, and is read as text. */
+/** Returns warnings about text that looks like a placeholder or an index but is treated literally. */
 export function columnWarnings(columns: Readonly<Record<string, string>>): string[] {
   return Object.entries(columns).flatMap(([column, text]) =>
     text.split(PLACEHOLDER).flatMap((part, place) => {
@@ -70,7 +70,7 @@ export function columnWarnings(columns: Readonly<Record<string, string>>): strin
 }
 
 function fillingOf(column: string, text: string): Value {
-  // text and placeholders take turns
+  // Text and placeholders alternate.
   const parts = text.split(PLACEHOLDER).map((part, place) => (place % 2 === 0 ? part : placeholder(column, part)));
   const [before, only, after] = parts;
   if (parts.length === 3 && typeof only === 'function' && before === '' && after === '') return only;
@@ -101,7 +101,7 @@ function placeholder(column: string, name: string): Value {
 
 function fieldAt(path: string): Value {
   const steps = Array.from(path.matchAll(STEP), (step) => step.slice(1).find((part) => part !== undefined) ?? '');
-  const names = path.split('.').slice(1); // a field may have brackets in its name
+  const names = path.split('.').slice(1); // a field name may contain brackets
   const mayBeNames = path.startsWith('.') && path.includes('[');
   return ({ json }) => {
     const named = mayBeNames ? names.reduce(inside, json) : undefined;
@@ -113,7 +113,7 @@ function fieldAt(path: string): Value {
 const inside = (value: unknown, field: string): unknown =>
   typeof value === 'object' && value !== null && Object.hasOwn(value, field) ? Reflect.get(value, field) : undefined;
 
-/** The payload is read once, however many columns come from it. */
+/** Decodes the payload lazily and at most once for all columns. */
 class MessageFields {
   readonly message: SinkMessage;
   #text: string | undefined;
@@ -135,11 +135,11 @@ class MessageFields {
   }
 }
 
-/** Numbers that JavaScript would round are marked, and keep every digit. */
+/** Parses JSON. Numbers that a double would round become marked strings, so that no digit is lost. */
 function parseJson(text: string): unknown {
   try {
     if (!LONG_NUMBER.test(text)) return JSON.parse(text);
-    JSON.parse(text); // what follows would accept more
+    JSON.parse(text); // validate first: the replacement below makes some invalid JSON valid
     return JSON.parse(
       text.replace(STRING_OR_NUMBER, (token) =>
         LONG_NUMBER.test(token) && !token.startsWith('"') ? `"\\u0000${token}"` : token,

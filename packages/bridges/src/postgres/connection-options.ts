@@ -1,5 +1,6 @@
-// `pg` discards the option `ssl` when the URL has a TLS parameter. So these parameters are taken out of the URL, and
-// merged with the files of the bridge. They keep the meaning that `pg` 8 gives them.
+// Builds the connection options for `pg`, which ignores its `ssl` option if the URL has a TLS parameter. These
+// parameters are therefore removed from the URL and merged with the bridge's TLS files. They mean the same as in `pg`
+// 8.
 
 import type { ClientConfig } from 'pg';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
@@ -24,7 +25,7 @@ export async function connectionOptions(address: string, settings: TlsFiles): Pr
   const hasCa = files.ca !== undefined;
   const checksNothing = mode === 'no-verify' || (asLibpq && (mode === 'prefer' || (mode === 'require' && !hasCa)));
   const checksNoHost = asLibpq && hasCa && (mode === 'require' || mode === 'verify-ca');
-  // With a direct negotiation in the URL, `pg` would replace `ssl` as well.
+  // With `sslnegotiation=direct` in the URL, `pg` would also override `ssl`.
   const negotiation = given.get('sslnegotiation');
   url.searchParams.delete('sslnegotiation');
   return {
@@ -35,5 +36,5 @@ export async function connectionOptions(address: string, settings: TlsFiles): Pr
       ...(checksNothing ? { rejectUnauthorized: false } : {}),
       ...(checksNoHost ? { checkServerIdentity: () => undefined } : {}),
     },
-  } as ClientConfig; // the types of `pg` may not know sslnegotiation
+  } as ClientConfig; // the `pg` types may lack sslnegotiation
 }

@@ -5,28 +5,30 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Client, DatabaseError } from 'pg';
 
 export interface Row {
-  /** The index of its message in the batch. */
+  /** The index of the message in the batch. */
   readonly index: number;
   readonly json: string;
 }
 
 export interface Rejection {
   readonly why: string;
-  /** False if the table may be at fault as well, as with a missing partition or a bug in a trigger. */
+  /** False if the cause may be the table instead, such as a missing partition or a bug in a trigger. */
   readonly isAboutRow: boolean;
 }
 
-/** Connection, transaction state, rollback, resources, locks, operator intervention, system and internal errors. */
+/**
+ * SQLSTATE classes for connection, transaction state, rollback, resource, lock, operator, system and internal errors.
+ */
 const OF_THE_SERVER = /^(08|25|40|53|55|57|58|F0|XX)/;
-/** Values that do not fit a type, a constraint or a view's check, or are too large; RAISE and ASSERT. */
+/** SQLSTATEs for values that violate a type, a constraint, a view check or a size limit, and for RAISE and ASSERT. */
 const OF_THE_ROW = /^(22|23|44|54|P0001|P0004)/;
-/** The functions of PostgreSQL that report an error: unlike its message, they do not depend on the language. */
+/** Names of the PostgreSQL routines that raise an error. Unlike messages, they do not depend on the locale. */
 const RAISE = 'exec_stmt_raise';
 const ROW_SECURITY = 'ExecWithCheckOptions';
 const NO_PARTITION = 'ExecFindPartition';
 
 export class RowInserter {
-  /** By index. */
+  /** Rejected rows by batch index. */
   readonly rejected = new Map<number, Rejection>();
   /** The highest index of an inserted row. */
   lastInserted = -1;
@@ -39,7 +41,7 @@ export class RowInserter {
     this.#table = table;
   }
 
-  /** Throws errors that concern all rows. */
+  /** Inserts the rows and records the rejected ones. Throws errors that affect all rows. */
   async insert(statement: string, rows: readonly Row[]): Promise<void> {
     const [first] = rows;
     if (first === undefined) return;
@@ -48,7 +50,7 @@ export class RowInserter {
       this.lastInserted = Math.max(this.lastInserted, rows.at(-1)?.index ?? -1);
       return;
     }
-    // A missing column or privilege fails without any row.
+    // A missing column or privilege also fails with an empty batch.
     if (this.rejected.size === 0 && !isAboutRow(error)) await this.#client.query(statement, ['[]']);
     if (rows.length === 1) {
       this.rejected.set(first.index, { why: await this.#describe(error), isAboutRow: isAboutRow(error) });
@@ -73,7 +75,7 @@ export class RowInserter {
     }
   }
 
-  /** The error's context names the functions that were running, but not the trigger that called them. */
+  /** Describes an error. Looks up the trigger, because the error context names only the functions that were running. */
   async #describe(error: DatabaseError): Promise<string> {
     const { where = '', code } = error;
     if (!where.includes('()')) return errorMessage(error);

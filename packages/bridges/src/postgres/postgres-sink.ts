@@ -1,12 +1,13 @@
-// PostgreSQL or TimescaleDB as a target: a message is a row, and a batch is a transaction.
+// The PostgreSQL and TimescaleDB sink. Each message becomes a row, and each batch is one transaction.
 //
-//   - Messages of a stream count once. The transaction that inserts their rows also stores a checkpoint. If the database
-//     has another checkpoint than this sink last saw, the session ends, and the next one resumes from there.
-//   - All other messages may come again, and make another row, unless a unique key of the table keeps it out.
-//   - A rejected row is refused if the error is about its values, or if a later row is accepted. Otherwise the table may
-//     be at fault, and the row is deferred. Dead letters are stored before the transaction is committed.
+//   - Stream messages are written exactly once, because the transaction also stores a checkpoint. If the stored
+//     checkpoint differs from the one that this sink last saw, the session ends and the next one resumes from the
+//     stored checkpoint.
+//   - Other messages are written at least once. A unique key on the table prevents duplicate rows.
+//   - A failed row is rejected if the error concerns its values, or if a later row is accepted. Otherwise the table may
+//     be at fault, and the row is deferred. Dead letters are stored before the transaction commits.
 //
-// The connection is made when a batch is written, and made anew after each error.
+// The sink connects on first use and reconnects after every error.
 
 import { isDeepStrictEqual } from 'node:util';
 import { at } from '@robustmq/stdx/at';
@@ -23,34 +24,34 @@ import { Columns, NoRow } from './columns.js';
 import { connectionOptions } from './connection-options.js';
 import { type Row, RowInserter } from './insert-rows.js';
 
-/** How long a connection or an answer may take, in milliseconds. */
+/** The connect and query timeouts. */
 const CONNECT_MS_MAX = 10_000;
 const ANSWER_MS_MAX = 60_000;
-/** A machine that is gone keeps its locks for so long, in milliseconds. */
+/** How long PostgreSQL keeps the locks of a node that has failed in the middle of a transaction. */
 const IDLE_MS_MAX = 5_000;
 const BATCH = 1000;
-/** A deferred constraint would fail at COMMIT, where its row cannot be found. */
+/** Constraints are checked immediately, because a failure at COMMIT cannot be attributed to a row. */
 const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; SET CONSTRAINTS ALL IMMEDIATE;
   SET LOCAL lock_timeout = ${ANSWER_MS_MAX / 2}; SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX};`;
 const PACKAGE = { name: 'pg', range: '^8.11', neededBy: 'this bridge' };
 
 export interface PostgresOptions extends TlsFiles {
   readonly url: string;
-  /** With its schema, where it is not on the search path: `plant.readings`. */
+  /** The table name, qualified if its schema is not on the search path: `plant.readings`. */
   readonly table: string;
-  /** What stands in each column: columns.ts. */
+  /** The template of each column; see columns.ts. */
   readonly columns: Readonly<Record<string, string>>;
-  /** Names the bridge and its cluster. */
+  /** Identifies the bridge and its cluster in the checkpoint table. */
   readonly reader: string;
 }
 
-/** What this sink knows of the stream of a filter. */
+/** This sink's progress in the stream of a filter. */
 interface Progress {
-  /** What the database had when it was last asked or written to. */
+  /** The checkpoint that was last read from or written to the database. */
   readonly checkpoint: Checkpoint | undefined;
   /** The offset to resume from if the checkpoint disappears. */
   readonly origin: number;
-  /** The checkpoint is a bare offset that belongs to another stream. */
+  /** Whether the checkpoint is a bare offset that belongs to another stream. */
   readonly isObsolete?: boolean;
 }
 
@@ -63,7 +64,7 @@ export class PostgresSink implements Sink {
   readonly #checkpoints: CheckpointTable;
   readonly #progress = new Map<string, Progress>();
   readonly #insert: string;
-  /** All checkpoints, as the present transaction has read them. */
+  /** All checkpoints, as read by the current transaction. */
   #stored: ReadonlyMap<string, Checkpoint> = new Map();
   #client: Client | undefined;
 
@@ -83,7 +84,7 @@ export class PostgresSink implements Sink {
       SELECT ${columns} FROM json_populate_recordset(NULL::${this.#table}, $1::json)`;
   }
 
-  /** Looks whether the tables take rows of this user, without a change there. Errors: UNREACHED. */
+  /** Checks the tables and privileges without changing anything. Errors: UNREACHED. */
   async check(): Promise<string[]> {
     const client = await this.#connect();
     try {
@@ -126,14 +127,14 @@ export class PostgresSink implements Sink {
   async place(filter: string, read?: ReadStream, since?: number): Promise<number | undefined> {
     const checkpoints = await this.#ask(new AbortController().signal, (client) => this.#checkpoints.read(client));
     const checkpoint = checkpoints.get(filter);
-    // A bare offset was written by an earlier version, and so not for a stream that the filter has got since then.
+    // A bare offset comes from an earlier version, so it cannot refer to a stream that the filter was given later.
     const usable = since === undefined || checkpoint?.last ? checkpoint : undefined;
     const offset = usable && read ? await resumeOffset(usable, { filter, read }) : usable?.next;
     this.#progress.set(filter, { checkpoint, origin: 0, isObsolete: offset === undefined && !checkpoint?.last });
     return offset;
   }
 
-  /** Notices a restored backup while no messages arrive. Errors: UNREACHED. */
+  /** Detects a restored backup while the bridge is idle. Errors: UNREACHED. */
   async probe(signal: AbortSignal): Promise<void> {
     const written = [...this.#progress].flatMap(([filter, { checkpoint }]) => (checkpoint ? [filter] : []));
     if (written.length > 0) await this.#ask(signal, (client) => this.#verify(client, written));
@@ -168,7 +169,7 @@ export class PostgresSink implements Sink {
     return ofStream !== undefined && isCommitted(message, ofStream);
   }
 
-  /** Errors: UNREACHED, if a checkpoint is not the one that this sink last saw. */
+  /** Throws UNREACHED if a stored checkpoint differs from the one that this sink last saw. */
   async #verify(client: Client, filters: Iterable<string>): Promise<void> {
     const stored = await this.#checkpoints.read(client);
     this.#stored = stored;
@@ -178,7 +179,7 @@ export class PostgresSink implements Sink {
       return !isDeepStrictEqual(known.checkpoint, stored.get(filter));
     });
     if (changed === undefined) return;
-    // A backup from before the first row has no checkpoint, and only this sink knows that there was one.
+    // A backup taken before the first row has no checkpoint, so write the starting offset from memory.
     const lost = [...this.#progress].filter(([filter, { checkpoint }]) => checkpoint && !stored.has(filter));
     const origins = new Map(lost.map(([filter, { origin }]) => [filter, { next: origin }]));
     await client.query(`ROLLBACK; ${this.#checkpoints.store(client, origins)}`);
@@ -214,7 +215,7 @@ export class PostgresSink implements Sink {
       signal.addEventListener('abort', end, { once: true });
       return await act(client);
     } catch (cause) {
-      // The end of its connection rolls back what was not committed.
+      // Closing the connection rolls back the open transaction.
       const client = this.#client;
       this.#client = undefined;
       this.#progress.clear(); // a COMMIT may have succeeded without a response
@@ -229,7 +230,7 @@ export class PostgresSink implements Sink {
     if (this.#client !== undefined) return this.#client;
     const client = await this.#connect();
     client.on('error', () => {
-      if (this.#client === client) this.#client = undefined; // the next batch connects again
+      if (this.#client === client) this.#client = undefined; // the next batch reconnects
     });
     this.#client = client;
     await this.#checkpoints.createIfMissing(client);
@@ -247,7 +248,7 @@ export class PostgresSink implements Sink {
       keepAlive: true,
       application_name: 'robustmq',
     });
-    client.on('error', () => {}); // whoever asks it next hears of it
+    client.on('error', () => {}); // the next query reports the error
     await client.connect().catch((cause: unknown) => {
       throw new BridgeError('UNREACHED', errorMessage(cause), { cause });
     });
@@ -255,7 +256,7 @@ export class PostgresSink implements Sink {
   }
 }
 
-/** Names the checkpoint of a stream that the filter has left: its backlog may come again after a crash. */
+/** The checkpoint key for a filter's former stream, whose backlog may be redelivered after a crash. */
 const formerKey = (filter: string, shard: number): string => `$shard/${shard}/${filter}`;
 
 const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;

@@ -8,12 +8,12 @@ interface Answer {
   readonly reject: (error: BridgeError) => void;
 }
 
-/** Refusals of this broker that say nothing of the message: it has no room now. */
+/** Temporary failures of the local broker, which are not caused by the message. */
 const LATER: ReadonlySet<ReasonCode> = new Set([ReasonCode.quotaExceeded, ReasonCode.serverBusy]);
-/** More than the batches in flight have messages. */
+/** Exceeds the number of messages in all in-flight batches. */
 const PACKET_IDS = 65_535;
 
-/** Publishes refused messages to `$refused/<bridge>/<topic>` at this broker. */
+/** Publishes rejected messages to `$refused/<bridge>/<topic>` on the local broker. */
 export class DeadLetters {
   readonly #bridge: string;
   readonly #link: ClientConnection;
@@ -26,15 +26,12 @@ export class DeadLetters {
     this.#link = link;
   }
 
-  /** Whether responses of this broker are outstanding. */
+  /** Whether acknowledgements from the local broker are outstanding. */
   get isWaiting(): boolean {
     return this.#underWay.size > 0;
   }
 
-  /**
-   * Resolves when this broker has acknowledged all of them, with those that it rejected.
-   * Errors: UNREACHED.
-   */
+  /** Publishes dead letters and resolves with those that the local broker rejected. Errors: UNREACHED. */
   async keep(letters: readonly DeadLetter[]): Promise<ReadonlySet<DeadLetter>> {
     const codes = await Promise.all(letters.map((letter) => this.#publish(letter)));
     const failed = codes.find((code) => LATER.has(code));
@@ -49,7 +46,7 @@ export class DeadLetters {
     answer?.resolve(reasonCode);
   }
 
-  /** The connection has ended. */
+  /** Fails all pending publishes when the connection closes. */
   end(why: BridgeError): void {
     this.#closedBecause = why;
     for (const { reject } of this.#underWay.values()) reject(why);

@@ -1,16 +1,17 @@
-// The messages that wait for a sink, and which of them may be sent now.
+// The queue of messages for a sink. It decides which messages may be sent next.
 //
-//   - Messages of one lane are sent in order, and a lane is in at most one batch in flight.
+//   - A lane is an ordering unit. Its messages are sent in order, and it is in at most one in-flight batch.
 //   - A deferred message delays only its lane, with exponential backoff.
-//   - A suspect is retried alone. If it keeps failing, a later message of its lane is sent first. If that succeeds and
-//     the suspect then fails again, the suspect is refused: an outage of the target would have failed both.
+//   - A suspect message is retried alone. If it keeps failing, a later message of its lane is sent first. If that
+//     succeeds and the suspect fails again, the suspect is rejected, because an outage of the target would have failed
+//     both.
 
 import { at } from '@robustmq/stdx/at';
 import type { Deferral, Deferrals } from '../contract/sink.js';
 
 export interface Queued {
   readonly lane: string;
-  /** Rises in the order of arrival. */
+  /** Increases in arrival order. */
   readonly sequence: number;
   readonly bytes: number;
 }
@@ -24,11 +25,11 @@ export interface Retry<Item> {
 }
 
 const BACKOFF_MS = { first: 100, longest: 10_000 } as const;
-/** Failed attempts of a suspect before a later message overtakes it: half a minute. */
+/** The failed attempts (about 30 seconds) after which a later message overtakes a suspect. */
 const OVERTAKE_AFTER = 10;
-/** After so many failed batches in a row the target is likely down, and all lanes together retry at this interval. */
+/** After this many consecutive failed batches the target is probably down, and all lanes share one retry interval. */
 const OUTAGE = { batches: 20, intervalMs: 250 } as const;
-/** A batch with more bytes has one message. */
+/** A single larger message is sent in a batch of its own. */
 const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 
 export class SendQueue<Item extends Queued> {
@@ -48,14 +49,14 @@ export class SendQueue<Item extends Queued> {
     return this.#items.length;
   }
 
-  /** The retry of the lane that has failed most often. */
+  /** The retry state of the lane with the most failed attempts. */
   get worst(): Retry<Item> | undefined {
     let worst: Retry<Item> | undefined;
     for (const retry of this.#retries.values()) if (retry.attempts > (worst?.attempts ?? 0)) worst = retry;
     return worst;
   }
 
-  /** When the next retry is due; infinite if there is none. */
+  /** The time of the next retry, or Infinity if there is none. */
   get nextRetryMs(): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const [lane, { untilMs }] of this.#retries) if (!this.#inFlight.has(lane)) nextMs = Math.min(nextMs, untilMs);
@@ -72,7 +73,7 @@ export class SendQueue<Item extends Queued> {
     this.#noRetryBeforeMs = 0;
   }
 
-  /** The next batch, which is in flight until settle(); empty if nothing may be sent now. */
+  /** Returns the next batch, which is in flight until settle(). The batch is empty if nothing may be sent now. */
   take(nowMs: number): readonly Item[] {
     const batch = this.#choose(nowMs);
     if (batch.length === 0) return batch;
@@ -85,12 +86,12 @@ export class SendQueue<Item extends Queued> {
     return batch;
   }
 
-  /** Whether a deferral of this message in flight means that it is refused. */
+  /** Whether deferring this in-flight message would reject it. */
   isFinal({ lane }: Item, { isSuspect }: Deferral): boolean {
     return isSuspect === true && this.#retries.get(lane)?.step === 'last attempt';
   }
 
-  /** Ends a batch. Its deferred messages are queued again. */
+  /** Completes a batch and requeues its deferred messages. */
   settle(batch: readonly Item[], deferrals: Deferrals, nowMs: number): void {
     this.#failedInARow = deferrals.size === batch.length ? this.#failedInARow + 1 : 0;
     if (this.#failedInARow === 0) this.#noRetryBeforeMs = 0;
@@ -110,7 +111,7 @@ export class SendQueue<Item extends Queued> {
     if (failed.size > 0) this.#items.sort((a, b) => a.sequence - b.sequence);
   }
 
-  /** The batch is in the order of the queue, and mostly at its head. */
+  /** Removes a batch, which is in queue order and usually at the head of the queue. */
   #remove(batch: readonly Item[]): void {
     const head = this.#items.splice(0, this.#items.indexOf(at(batch, batch.length - 1)) + 1);
     if (head.length === batch.length) return;
@@ -137,7 +138,7 @@ export class SendQueue<Item extends Queued> {
     return batch;
   }
 
-  /** Another later message at each attempt, because the next one may be as bad. */
+  /** Picks a different later message for each attempt, because the next message may be bad too. */
   #overtaking(suspect: Item, { attempts }: Retry<Item>): Item {
     const later = this.#items.filter((item) => item.lane === suspect.lane && item !== suspect);
     return later[(attempts - OVERTAKE_AFTER) % later.length] ?? suspect;

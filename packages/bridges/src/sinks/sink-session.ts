@@ -1,9 +1,9 @@
-// Passes messages of this broker to a target that is no broker: a database, a web server.
+// Delivers messages from the local broker to a sink.
 //
-//   - Messages are acknowledged here when the target has stored them, and those that it refuses when this broker has
-//     stored them as dead letters. Deferred messages are sent again within the session: send-queue.ts.
-//   - An exception is no refusal: the session ends, and its messages are sent again in the next one.
-//   - A target that refuses one message after the other shows a wrong configuration: then nothing counts as refused.
+//   - A message is acknowledged to the local broker after the target has stored it or, if it is rejected, after it is
+//     stored as a dead letter. Deferred messages are retried within the session; see send-queue.ts.
+//   - An exception is not a rejection. It ends the session, and the next session resends the messages.
+//   - Many consecutive rejections indicate a configuration error, so further messages stay queued.
 
 import { hash } from 'node:crypto';
 import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
@@ -32,7 +32,7 @@ export interface SinkSessionOptions {
 export interface SinkSessionDeps {
   readonly clock: Clock;
   readonly numbers: BridgeNumbers;
-  /** Called with each message that is refused. */
+  /** Called for each rejected message. */
   readonly onRefused: (topicName: string, why: string) => void;
   /** Called when a message has been deferred several times. */
   readonly onStalled: (why: string) => void;
@@ -40,19 +40,19 @@ export interface SinkSessionDeps {
   readonly sink: Sink;
 }
 
-/** What waits beside the batch that is written. Messages of QoS 0 know no other bound. */
+/** The limit on queued messages, excluding in-flight batches. It is the only bound on QoS 0 messages. */
 const WAITING_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
-/** Messages in flight from this broker, unless the sink has a window of its own. */
+/** The minimum in-flight window for the local broker, unless the sink specifies its own. */
 const WINDOW_MIN = 1024;
-/** A message that was deferred so often is reported. */
+/** A message is reported as stalled after this many deferrals. */
 const STALLED_AFTER = 3;
 const PROBE_MS = 10_000;
-/** So many refusals without a message between that is kept show a wrong configuration. */
+/** This many consecutive rejections indicate a configuration error. */
 const REFUSED_MAX = 20;
-/** How long the batch that is written may take when the bridge ends, in milliseconds. */
+/** The grace period for in-flight batches when the session closes. */
 const LAST_BATCH_MS = 5_000;
 
-/** A message on its way, with the packet that brought it. */
+/** A queued message and the packet that delivered it. */
 interface Passing extends Queued {
   readonly packet: PublishPacket;
   readonly source: SourceMessage;
@@ -67,7 +67,7 @@ export class SinkSession {
   readonly #stop = new AbortController();
   #source: StreamSource | undefined;
   #letters: DeadLetters | undefined;
-  /** What comes before the subscriptions are there. */
+  /** Messages that arrive before the subscriptions are set up. */
   #early: PublishPacket[] = [];
   readonly #queue: SendQueue<Passing>;
   readonly #inFlight = new Set<Promise<void>>();
@@ -76,7 +76,7 @@ export class SinkSession {
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
   #refusedInARow = 0;
   #closedBecause: BridgeError | undefined;
-  /** Called when there may be something to send, or the session is to end. */
+  /** Wakes the send loop when there may be work, or when the session must end. */
   #wake: () => void = () => {};
   #onEnd: (why: BridgeError) => void = () => {};
 
@@ -90,10 +90,10 @@ export class SinkSession {
     });
   }
 
-  /** Messages pass when it resolves. Errors: UNREACHED, REFUSED. */
+  /** Resolves when messages are being delivered. Errors: UNREACHED, REFUSED. */
   static async open(options: SinkSessionOptions, deps: SinkSessionDeps, signal: AbortSignal): Promise<SinkSession> {
     const session = new SinkSession(options, deps);
-    // A shutdown must not wait for a target that does not respond: closing the sink fails its requests.
+    // Shutdown must not wait for an unresponsive target. Closing the sink fails its pending requests.
     const interrupt = () => void deps.sink.close().catch(() => {});
     signal.addEventListener('abort', interrupt, { once: true });
     try {
@@ -126,7 +126,7 @@ export class SinkSession {
     this.#wake();
   }
 
-  /** What the target has by now is acknowledged first, for a few seconds. */
+  /** Closes the session. In-flight batches get a few seconds to complete and be acknowledged. */
   close(why: string): void {
     this.#end(new BridgeError('UNREACHED', why));
   }
@@ -220,7 +220,7 @@ export class SinkSession {
     late.cancel();
     this.#source?.connection.close(this.#closedBecause.message);
     this.#stop.abort();
-    await sink.close().catch(() => {}); // it ends with its connection
+    await sink.close().catch(() => {}); // the sink is discarded anyway
     this.#onEnd(this.#closedBecause);
   }
 
@@ -290,7 +290,7 @@ export class SinkSession {
     this.#queue.settle(batch, deferrals, clock.now());
     const stalled = deferrals.size > 0 && this.stalled;
     if (stalled) onStalled(stalled.why);
-    // A sink may hold on to a deferred message. The next session discards it.
+    // A sink may still hold an expired deferred message, so close the session. The next one discards the message.
     for (const [index, { why }] of deferrals) if (this.#isTooOld(at(batch, index).source)) this.close(why);
   }
 
@@ -300,12 +300,12 @@ export class SinkSession {
       const why = reasons.get(index);
       return why === undefined ? [] : [{ packet: source.message, why, publishedAtMs: source.publishedAtMs }];
     });
-    // Resent letters that are refused again say nothing of the configuration.
+    // Resent dead letters that are rejected again do not indicate a configuration error.
     if (letters.length === batch.length)
       this.#refusedInARow += letters.filter(({ packet }) => refusedAtMsOf(packet) === undefined).length;
     if (this.#refusedInARow >= REFUSED_MAX)
       throw new BridgeError('REFUSED', `the other side refuses all it is sent: ${letters.at(-1)?.why}`);
-    this.#source?.connection.resume(); // the answers come there
+    this.#source?.connection.resume(); // the acknowledgements arrive on this connection
     const lost = await this.#letters?.keep(letters);
     for (const letter of letters) {
       const end = lost?.has(letter) ? '; this broker does not take it as a dead letter either: it is lost' : '';
@@ -321,7 +321,7 @@ export class SinkSession {
 const describe = ({ source, publishedAtMs }: SinkMessage): string =>
   `the message on ${source} of ${new Date(publishedAtMs).toISOString()}`;
 
-/** A class, because V8 reads the fields of such an object faster than those of one that is put together of others. */
+/** A class, because V8 reads its fields faster than those of an object built by spreading. */
 class RoutedMessage implements SinkMessage {
   readonly filter: string;
   readonly topic: string;
@@ -362,8 +362,8 @@ class RoutedMessage implements SinkMessage {
 }
 
 /**
- * Made of the place in the log, because the packet id changes with a restart. A message of QoS 0 that no stream keeps
- * has no place, and is sent once.
+ * Derives the id from the log position, because packet ids change after a restart. A QoS 0 message outside a stream has
+ * no position, and is sent only once.
  */
 function idOf({ message, publishedAtMs, place }: SourceMessage, clusterId: string): string {
   if (place !== undefined) return `${clusterId}-${place}-${publishedAtMs.toString(36)}`;

@@ -1,8 +1,8 @@
-// The messages of this broker for a target that is no broker, each with its number where a stream keeps its topic.
+// Reads messages from the local broker for a sink, with their offsets if the topic is in a stream.
 //
-// The session and its subscriptions are those of link/own-session.ts, with two differences. A target that knows its
-// place in a stream gets the stream from there on, whatever the session has had. And each subscription has an
-// identifier, by which the broker says what has brought a message: a user property alone could be of the publisher.
+// The session and its subscriptions are those of queue/local-session.ts, with two differences. First, a sink with a
+// checkpoint reads the stream from that checkpoint, regardless of the session's cursor. Second, each subscription has
+// an identifier that shows which one delivered a message, because a publisher could forge a user property.
 
 import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -22,25 +22,25 @@ import { takePublishedAt } from '../mqtt/properties.js';
 
 export interface SourceOptions {
   readonly queue: Queue;
-  /** Messages under way at one time. */
+  /** The maximum number of messages in flight. */
   readonly window: number;
 }
 
-/** A message without what the broker has added to it. */
+/** A message with the properties that the broker added split off. */
 export interface SourceMessage {
   readonly message: PublishPacket;
   readonly publishedAtMs: number;
-  /** The filter that it counts for. */
+  /** The filter to which the message is attributed. */
   readonly filter: string;
   readonly offset: number | undefined;
-  /** Where the log has the message: equal messages have different places. Undefined for one that is not there. */
+  /** The position in the log, which distinguishes identical messages; undefined if the message is not stored. */
   readonly place: string | undefined;
 }
 
 interface Subscription {
   readonly topicFilter: string;
   readonly filter: string;
-  /** Of its stream; undefined for a plain subscription. */
+  /** The shard of its stream; undefined for a plain subscription. */
   readonly shard: number | undefined;
   readonly isRetired: boolean;
 }
@@ -84,15 +84,15 @@ export class StreamSource {
     return new StreamSource(connection, queue, [...active, ...retired]);
   }
 
-  /** Undefined for another copy of a message: of a former subscription, or of one that has a part of the topics. */
+  /** Returns undefined for a duplicate that a former or overlapping subscription delivered. */
   read(packet: PublishPacket): SourceMessage | undefined {
     const { message, publishedAtMs, place } = takePublishedAt(packet);
     const { subscriptionIdentifiers, ...properties } = message.properties ?? {};
-    // Of overlapping filters the oldest counts, because only it has the whole backlog.
+    // Among overlapping filters the oldest one is used, because only it has the whole backlog.
     const oldest = this.#active.find(({ filter }) => covers(filter, packet.topicName));
     const filter = oldest?.filter ?? packet.topicName;
     const plain = { message: { ...message, properties }, publishedAtMs, place, filter, offset: undefined };
-    if (subscriptionIdentifiers === undefined) return plain; // it was under way before the filter had an identifier
+    if (subscriptionIdentifiers === undefined) return plain; // sent before the subscription had an identifier
     const source = subscriptionIdentifiers
       .map((identifier) => this.#subscriptions.get(identifier))
       .find((one) => one !== undefined && counts(one, oldest, packet));
@@ -110,8 +110,9 @@ export class StreamSource {
 }
 
 /**
- * An unchanged subscription would resume at its cursor, which is past the offset after a restore. Leading zeros
- * make it another one, with another identifier, so that its predecessor's messages are recognized.
+ * Returns the replay start for an offset. An identical subscription would resume at its cursor, which is past the
+ * offset after a restore. Leading zeros make it a new subscription with a new identifier, so that messages from the old
+ * one can be recognized.
  */
 function startAfter(before: string, offset: number): string {
   const [, digits = ''] = /^\$replay\/offset-(\d+)/.exec(before) ?? [];
@@ -119,7 +120,7 @@ function startAfter(before: string, offset: number): string {
   return `offset-${String(offset).padStart(isSame ? digits.length + 1 : 0, '0')}`;
 }
 
-/** Whether the copy that a subscription brings is the one to pass on. All plain subscriptions bring one together. */
+/** Whether the copy delivered by this subscription is the one to forward. All plain subscriptions share one copy. */
 function counts({ filter, shard, isRetired }: Subscription, oldest: QueuedFilter | undefined, { qos }: PublishPacket) {
   if (isRetired) return qos > 0;
   return filter === oldest?.filter || (shard === undefined && oldest?.shard === undefined);

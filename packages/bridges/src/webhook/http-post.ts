@@ -1,4 +1,4 @@
-// Requests to a web server. `fetch` takes no certificates of an operator's own; the client of Node below it does.
+// The HTTP client for webhooks. It uses node:http, because `fetch` does not accept custom certificates.
 
 import {
   type ClientRequest,
@@ -12,16 +12,16 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 import type { WebhookRequest } from './webhook-body.js';
 
-/** How much of an answer is read: what a server says about a message that it refuses. */
+/** How much of a response body is retained, for use as the rejection reason. */
 const ANSWER_BYTES_MAX = 1024;
 
 export interface HttpAnswer {
   readonly status: number;
-  /** The header Retry-After. */
+  /** The Retry-After header. */
   readonly retryAfter: string | undefined;
-  /** The beginning of the body. */
+  /** The start of the body. */
   readonly text: string;
-  /** The request was sent twice. */
+  /** Whether the request was sent twice. */
   readonly isRepeated?: boolean;
 }
 
@@ -38,19 +38,19 @@ export class HttpPost {
     this.#agent = url.protocol === 'https:' ? new HttpsAgent({ keepAlive: true }) : new HttpAgent({ keepAlive: true });
   }
 
-  /** Errors: NoResponse; others where no connection is made, or the signal aborts. */
+  /** Throws NoResponse if the connection is reset, and other errors if connecting fails or the signal aborts. */
   async send({ headers, body }: WebhookRequest, signal: AbortSignal): Promise<HttpAnswer> {
     const options = { ...(await readTlsFiles(this.#tls)), signal };
     try {
       return await this.#once(headers, body(), options);
     } catch (error) {
-      // A server may end an idle connection while the request is on its way there.
+      // A server may close an idle connection just as the request is sent.
       if (!(error instanceof NoResponse && error.wasIdle)) throw error;
       return { ...(await this.#once(headers, body(), options)), isRepeated: true };
     }
   }
 
-  /** Asks with HEAD. Rejects where no answer comes. */
+  /** Sends a HEAD request. Rejects if there is no response. */
   async head(headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<HttpAnswer> {
     return await this.#once(headers, [], { ...(await readTlsFiles(this.#tls)), signal, method: 'HEAD' });
   }
@@ -72,7 +72,7 @@ export class HttpPost {
     });
   }
 
-  /** One portion in each turn of the event loop, and only as fast as the connection takes them. */
+  /** Writes one chunk per event-loop iteration, respecting backpressure. */
   #write(request: ClientRequest, body: Iterator<Buffer | string>, portion = body.next()): void {
     const next = portion.done ? portion : body.next();
     if (next.done) request.end(portion.value);
@@ -83,7 +83,7 @@ export class HttpPost {
   }
 }
 
-/** The server may have received the request. */
+/** No response arrived, but the server may have received the request. */
 export class NoResponse extends Error {
   readonly wasIdle: boolean;
 

@@ -1,10 +1,10 @@
-// Tells whether a payload is JSON [RFC 8259] without parsing it, so that a large one can be checked in portions.
+// Validates JSON [RFC 8259] incrementally, so that a large payload does not block the event loop.
 
 const PORTION_BYTES = 64 * 1024;
 const LITERAL = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
 const ESCAPE = /^(?:["\\/bfnrt]|u[\da-fA-F]{4})/;
 const LITERAL_CHARACTER = /[\w.+-]/;
-/** A payload with a longer number or a deeper nesting counts as text. */
+/** A payload with a longer number or deeper nesting is treated as text. */
 const LITERAL_BYTES_MAX = 4096;
 const DEPTH_MAX = 100_000;
 const QUOTE = 0x22;
@@ -13,7 +13,7 @@ const SPACE = 0x20;
 
 type Expected = 'value' | 'value or ]' | 'key' | 'key or }' | ':' | ', or end';
 
-/** Yields after each portion. The payload is valid UTF-8. */
+/** Returns whether the payload, which must be valid UTF-8, is JSON. Yields after each chunk. */
 export function* scanJson(payload: Buffer): Generator<undefined, boolean> {
   const closers: string[] = [];
   let expected: Expected | undefined = 'value';
@@ -55,7 +55,7 @@ function literalAt(payload: Buffer, from: number): string {
   return literal;
 }
 
-/** What may follow a structural character or a string; undefined if it may not stand here. */
+/** Returns the next state after a structural character or a string, or undefined on a syntax error. */
 function after(character: string, expected: Expected, closers: string[]): Expected | undefined {
   const isValue = expected.startsWith('value');
   switch (character) {

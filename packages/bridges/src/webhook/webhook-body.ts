@@ -1,7 +1,7 @@
-// What a web server gets: the payload as it is, or many messages as a JSON array.
+// Builds webhook requests: one raw payload, or several messages as a JSON array.
 //
-// Large payloads are checked and encoded in portions, so that other clients do not wait. Their encoded form is never
-// held whole: JSON writes a control character with six bytes.
+// Large payloads are validated and encoded in chunks, so that they do not block other clients. The encoded body is
+// never held in memory as a whole, because JSON expands a control character to six bytes.
 
 import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
@@ -12,17 +12,17 @@ import type { SinkMessage } from '../contract/sink.js';
 import { scanJson } from './large-json.js';
 
 export interface WebhookRequest {
-  /** With Content-Length: many services refuse a chunked body. */
+  /** Includes Content-Length, because many services reject chunked encoding. */
   readonly headers: OutgoingHttpHeaders;
   readonly body: () => Iterable<Buffer | string>;
 }
 
 type Format = 'application/json' | 'text/plain' | 'application/octet-stream';
 
-/** A multiple of 3, so that the portions of base64 have no padding. */
+/** A multiple of 3, so that base64 chunks have no padding. */
 const PORTION_BYTES = 48 * 1024;
 
-/** The body is the payload; what else is known of the message is in the headers. */
+/** Builds a request with the payload as its body and the message metadata in headers. */
 export async function singleRequest(message: SinkMessage, clock: Clock): Promise<WebhookRequest> {
   const { id, topic, payload, publishedAtMs, properties } = message;
   const headers = {
@@ -35,7 +35,7 @@ export async function singleRequest(message: SinkMessage, clock: Clock): Promise
   return { headers, body: () => [payload] };
 }
 
-/** An array of `{"id", "topic", "time", "payload"}`. A payload of bytes is there as `base64` in place of `payload`. */
+/** Builds a request with an array of `{"id", "topic", "time", "payload"}`. Binary payloads use `base64` instead. */
 export async function batchRequest(batch: readonly SinkMessage[], clock: Clock): Promise<WebhookRequest> {
   const formats = await formatsOf(batch, clock);
   const portions = () => gathered(arrayOf(batch, formats));
@@ -60,7 +60,7 @@ function* arrayOf(batch: readonly SinkMessage[], formats: readonly Format[]): Ge
     const decoder = new StringDecoder(isBytes ? 'base64' : 'utf8');
     for (let at = 0; at < payload.length; at += PORTION_BYTES) {
       const text = decoder.write(payload.subarray(at, at + PORTION_BYTES));
-      // JSON goes into the array as it was written, so that no digit of a number changes.
+      // JSON is embedded verbatim, so that numbers keep all their digits.
       yield format === 'text/plain' ? JSON.stringify(text).slice(1, -1) : text;
     }
     yield `${decoder.end()}${quote}}`;
@@ -92,5 +92,5 @@ async function formatsOf(batch: readonly SinkMessage[], clock: Clock): Promise<F
   return formats;
 }
 
-/** A header takes ASCII without control characters: all others are written as in an URL. */
+/** Percent-encodes everything except printable ASCII, for use in a header. */
 const headerOf = (text: string): string => text.replace(/[^ -~]+/gu, encodeURIComponent);

@@ -1,13 +1,13 @@
-// A web server as a target: each batch is one POST.
+// The webhook sink. Each batch is one HTTP POST, and the response decides the outcome:
 //
-//   2xx                         the server has stored the batch
-//   408, 425, 5xx, no response  the batch is deferred, and other topics go on
-//   409 to a repeated request   deferred for some minutes: the first request may still be in progress
-//   429, or Retry-After         the session ends, so that nothing is sent for that time
-//   401, 407, 3xx               the session ends: the configuration is wrong, and no message can help it
-//   every other 4xx             the message is refused. A batch is sent in halves until the message is found
+//   2xx                         the batch is stored
+//   408, 425, 5xx, no response  the batch is deferred; other topics continue
+//   409 to a retried request    deferred for a few minutes, because the first request may still be in progress
+//   429, or Retry-After         the session ends, so that nothing is sent during the delay
+//   401, 407, 3xx               the session ends, because the configuration is wrong
+//   any other 4xx               the message is rejected; a batch is bisected to find it
 //
-// A message that is sent again has the same id.
+// A retried message keeps its id.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -18,22 +18,22 @@ import { BridgeError } from '../errors.js';
 import { type HttpAnswer, HttpPost, NoResponse } from './http-post.js';
 import { batchRequest, singleRequest } from './webhook-body.js';
 
-/** How long a server may take for an answer, in milliseconds. */
+/** The request timeout. */
 const ANSWER_MS_MAX = 30_000;
-/** A server that wants more time than that is asked again after it. */
+/** The upper limit on a Retry-After delay. */
 const RETRY_AFTER_MS_MAX = 600_000;
-/** How long a request whose response was lost may still be in progress, in milliseconds. */
+/** How long a request whose response was lost is assumed to be in progress. */
 const IN_PROGRESS_MS_MAX = 300_000;
 const ABOUT_THE_BRIDGE = new Set([401, 407, 429]);
 const TRANSIENT = new Set([408, 425]);
 const CONFLICT = 409;
 
 export interface WebhookOptions extends TlsFiles {
-  /** http or https. A user and a password in it are sent as Basic authentication. */
+  /** An http or https URL. Credentials in it are sent as Basic authentication. */
   readonly url: string;
-  /** How many messages go into one request. With 1 the body is the payload, with more a JSON array. */
+  /** The number of messages per request. With 1 the body is the payload; otherwise it is a JSON array. */
   readonly batch: number;
-  /** How many requests may be in flight. With 1, messages of all topics arrive in one order. */
+  /** The maximum number of requests in flight. With 1, messages arrive in a single order across all topics. */
   readonly concurrency: number;
   /** Sent with each request, such as `authorization`. */
   readonly headers: Readonly<Record<string, string>>;
@@ -50,7 +50,7 @@ export class WebhookSink implements Sink {
   readonly #post: HttpPost;
   readonly #closed = new AbortController();
   readonly #startedAtMs: number;
-  /** When a request that the server may have received last went without a final response. */
+  /** For each message, when a request that the server may have received last ended without a definite response. */
   readonly #inDoubtSinceMs = new WeakMap<SinkMessage, number>();
 
   constructor(options: WebhookOptions, clock: Clock) {
@@ -69,8 +69,8 @@ export class WebhookSink implements Sink {
   }
 
   /**
-   * Asks with HEAD, which changes nothing there. A service may know POST only, and answer HEAD with any status: what it
-   * says of the login counts, and the rest says no more than that it is there. Errors: UNREACHED.
+   * Probes the URL with HEAD, which has no side effects. A service may support only POST, so any status other than an
+   * authentication error counts as success. Errors: UNREACHED.
    */
   async check(): Promise<string[]> {
     const answer = await this.#inTime(this.#closed.signal, (signal) => this.#post.head(this.#options.headers, signal));
@@ -112,7 +112,7 @@ export class WebhookSink implements Sink {
     else for (const index of batch.keys()) outcomes.deferred.set(from + index, outcome);
   }
 
-  /** Undefined for success, and the reason of a refusal. Errors: UNREACHED. */
+  /** Returns undefined for success, a Deferral, or the reason for a rejection. Errors: UNREACHED. */
   #outcomeOf(answer: HttpAnswer | NoResponse, first: SinkMessage): Deferral | string | undefined {
     if (answer instanceof NoResponse) {
       this.#doubt(first);
@@ -133,7 +133,7 @@ export class WebhookSink implements Sink {
     this.#inDoubtSinceMs.set(message, this.#clock.now());
   }
 
-  /** Only a request with one message has an Idempotency-Key. */
+  /** Whether an earlier request may still be in progress. Only single-message requests have an Idempotency-Key. */
   #mayBeInProgress(message: SinkMessage): boolean {
     const sinceMs = this.#inDoubtSinceMs.get(message) ?? (message.isRepeated ? this.#startedAtMs : undefined);
     return this.#options.batch === 1 && sinceMs !== undefined && this.#clock.now() - sinceMs < IN_PROGRESS_MS_MAX;
@@ -177,7 +177,7 @@ export class WebhookSink implements Sink {
     return new BridgeError('UNREACHED', `status ${status}${advice}`, { afterMs });
   }
 
-  /** Seconds, or a date [RFC 9110, 10.2.3]. */
+  /** Parses Retry-After: seconds or a date [RFC 9110, 10.2.3]. */
   #delayOf(retryAfter: string): number | undefined {
     const ms = /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - this.#clock.wallTime();
     return Number.isNaN(ms) ? undefined : Math.min(Math.max(ms, 0), RETRY_AFTER_MS_MAX);
