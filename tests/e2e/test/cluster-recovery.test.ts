@@ -59,7 +59,7 @@ async function lose(node: number): Promise<void> {
   await rm(pathOf(node), { recursive: true, force: true });
 }
 
-const GUIDE = ['recovery', 'operate']
+const GUIDE = ['recovery', 'operate', 'cluster']
   .map((page) => readFileSync(join(repositoryRoot, `docs/${page}.md`), 'utf8'))
   .join('\n');
 

@@ -1,4 +1,4 @@
-// HAProxy in front of three nodes, with the configuration that docs/cluster.md prints. `.ci/run` installs it; where it
+// HAProxy in front of three nodes, with the configuration that docs/load-balancers.md prints. `.ci/run` installs it; where it
 // is absent this test is skipped, and says so.
 
 import { spawn, spawnSync } from 'node:child_process';
@@ -39,7 +39,7 @@ interface Addresses {
 }
 
 async function startBalancer({ front, mqttPort, httpPort }: Addresses): Promise<Typed> {
-  const page = blocksIn(repositoryRoot, 'docs/cluster.md').find(({ text }) => text.includes('option httpchk'));
+  const page = blocksIn(repositoryRoot, 'docs/load-balancers.md').find(({ text }) => text.includes('option httpchk'));
   const own = (page?.text ?? '')
     .replace('bind :1883', `bind ${front}`)
     .replace(/node(\d)\.example\.net:1883/g, `127.0.0.$1:${mqttPort}`)

@@ -40,7 +40,6 @@ const NOT_TYPED = {
   'robust-server restore': 'cluster-recovery.test.ts',
   'robust-server meta repair': 'cluster-recovery.test.ts',
   'robust-server repair': 'damaged-files.test.ts',
-  'robust-server journal forget 2': 'replaced-nodes.test.ts',
   'etcdctl --endpoints=HOST:1228 snapshot save': 'cluster-recovery.test.ts',
 } as const;
 
@@ -216,7 +215,6 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
 
 (process.platform === 'linux' ? describe : describe.skip)('Cluster', () => {
   const [PAGE, SECRET] = ['docs/cluster.md', 'replace-this-with-a-long-random-text'];
-  const RECOVERY = 'docs/recovery.md';
   const addressOf = (node: number) => `${LOOPBACK}${node + 10}`;
 
   it('three nodes on one machine, of which one is drained', async () => {
@@ -254,11 +252,10 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     return begin(PAGE, 'robust-server start');
   }
 
-  async function untilDrained(page: string, node: number): Promise<void> {
+  async function untilDrained(node: number): Promise<void> {
     const drained = `node ${node} is drained: nothing is left`;
-    const look = commandsIn(root, page).find((command) => command.includes(drained)) ?? '';
     // The nodes need the processor that a look takes.
-    while (!(await reader.type(page, look)).includes(drained)) await pause(systemClock, 500);
+    while (!(await reader.type(PAGE, 'robust-server journal nodes')).includes(drained)) await pause(systemClock, 500);
   }
 
   it('three machines; a node is taken away, and one is replaced', async () => {
@@ -268,19 +265,19 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     const join4 = `[meta]\njoin = true\n\n[meta.peers]\n4 = "${addressOf(4)}:1228"`;
     const fourth = await startNode(4, (settings) => settings.replace('[meta.peers]', join4));
     await fourth.until(/this node is a voting member now/);
-    await reader.type(PAGE, 'robust-server journal drain 2');
-    await untilDrained(PAGE, 2);
+    await reader.type(PAGE, 'robust-server journal drain 3', { own: { 'drain 3': 'drain 2' } });
+    await untilDrained(2);
     await run('robust-server journal serve 2 --config robust-server.toml').ended;
 
     await nodes[2]?.end('SIGKILL');
     const own = { 'etcdctl --endpoints=HOST': `etcdctl --user any:${SECRET} --endpoints=${addressOf(1)}` };
-    expect(await reader.type(RECOVERY, 'etcdctl --endpoints=HOST:1228 member list', { own })).toMatch(/^4, started/m);
+    expect(await reader.type(PAGE, 'etcdctl --endpoints=HOST:1228 member list', { own })).toMatch(/^4, started/m);
     const moved = { ...own, 'node3.example.net': addressOf(5) };
     await reader.type(PAGE, 'etcdctl --endpoints=HOST:1228 member update', { own: moved });
-    await reader.type(RECOVERY, 'etcdctl --endpoints=HOST:1228 member remove', { own });
-    await reader.type(RECOVERY, 'robust-server journal drain 3');
-    await untilDrained(RECOVERY, 3);
-    await reader.type(RECOVERY, 'robust-server journal forget 3');
+    await reader.type(PAGE, 'etcdctl --endpoints=HOST:1228 member remove', { own });
+    await reader.type(PAGE, 'robust-server journal drain 3');
+    await untilDrained(3);
+    await reader.type(PAGE, 'robust-server journal forget 3');
   }, 300_000);
 });
 

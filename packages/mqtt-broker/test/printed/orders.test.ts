@@ -15,11 +15,11 @@ it('delivers what it acknowledged, whatever happens to the packets and to the br
   shop.publish({ topicName: 'orders', payload: '17', qos: 1 });
   await shop.receive('puback');
 
-  reader.faults.next('to-broker', 'puback', 'drop'); // the broker never hears of it
+  reader.faults.next('to-broker', 'puback', 'drop'); // the broker never receives it
   reader.puback((await reader.receive('publish')).packetId);
   await broker.idle();
   await broker.kill();
-  await broker.advance('1h'); // the clock of the broker, not yours: this takes no time
+  await broker.advance('1h'); // advances the manual clock without waiting
 
   const again = await broker.connect(session);
   const order = await again.receive('publish');

@@ -14,7 +14,7 @@ await broker.publish({ topicName: 'readings/2', payload: '19.0', qos: 1, retain:
 unsubscribe();
 
 for await (const { position, topicName } of broker.consume('readings/#', { from: 'earliest' })) {
-  console.log(`${position}: ${topicName}`); // { from: { position: position + 1 } } goes on behind it
+  console.log(`${position}: ${topicName}`); // { from: { position: position + 1 } } resumes after it
   if (position === 1) break;
 }
 
