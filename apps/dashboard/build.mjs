@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Writes the pages to dist/: index.html, and the files that it names. The build of each server puts them into the server.
+// Builds the dashboard into dist/: index.html and its assets. The build of each server embeds these files.
 import { copyFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +8,7 @@ import { build } from 'esbuild';
 const here = fileURLToPath(new URL('.', import.meta.url));
 const copied = ['index.html', 'icon.svg'];
 
-/** Returns the paths of all sources, also of those in packages of others. `dist`: an absolute path. */
+/** Builds into the absolute path `dist`. Returns the paths of all source files, including those of dependencies. */
 export async function buildPages(dist = join(here, 'dist')) {
   rmSync(dist, { recursive: true, force: true });
   const { metafile } = await build({
@@ -18,7 +18,7 @@ export async function buildPages(dist = join(here, 'dist')) {
     bundle: true,
     minify: true,
     format: 'esm',
-    // Browsers from 2024 on, which know light-dark() in CSS.
+    // Browsers from 2024 onward, which support the CSS light-dark() function.
     target: ['chrome123', 'firefox121', 'safari17.5'],
     jsx: 'automatic',
     jsxImportSource: 'preact',

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Shows the pages as they are in src/ now, with the API of a server that runs: node serve.mjs [PORT] [HOST:PORT]
+// A development server that builds src/ on each page load and proxies the API: node serve.mjs [PORT] [HOST:PORT]
 import { readFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { extname } from 'node:path';
@@ -21,7 +21,7 @@ createServer(async (asked, answer) => {
   }
 }).listen(Number(port), '127.0.0.1', () => console.log(`http://127.0.0.1:${port} with the API of ${server}`));
 
-/** `Host` and `Origin` stay: the server compares them. */
+/** Passes `Host` and `Origin` through unchanged, because the server compares them. */
 function forward(asked, answer) {
   const { method, url: path, headers } = asked;
   const [host, serverPort] = server.split(':');

@@ -1,9 +1,9 @@
-// broker-only: an MQTT broker that finds the metadata by gRPC. It keeps messages on its own disk where no other node
-// has the role journal.
+// broker-only: an MQTT broker that connects to the metadata service over gRPC. It stores messages on its own disk if no
+// other node has the journal role.
 
 import { type Page, runApp } from '@robustmq/roles';
 
-// Put in by the bundler.
+// Injected by the bundler.
 declare const __ROBUSTMQ_VERSION__: string;
 declare const __ROBUSTMQ_PAGES__: readonly Page[];
 

@@ -1,4 +1,4 @@
-// The start of a broker: the steps of robust-server, without the metadata service.
+// The startup sequence of broker-only: the steps of robust-server, without the metadata service.
 
 import {
   connectMetaRole,

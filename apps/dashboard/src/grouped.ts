@@ -1,4 +1,4 @@
-/** The items by what `keyOf` says of them; each group keeps their order. */
+/** Groups items by key, preserving their order. */
 export function grouped<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
   const groups = new Map<Key, Item[]>();
   for (const item of items) {

@@ -7,6 +7,6 @@ import { showDirectionMarks } from './shell/direction-marks.js';
 if (!location.hash.startsWith('#in=')) askOverview();
 showDirectionMarks();
 render(<App />, document.body);
-// A link that is pasted into an open tab changes the fragment only.
+// Pasting a login link into an open tab changes only the fragment, so reload explicitly.
 addEventListener('hashchange', () => location.hash.startsWith('#in=') && location.reload());
 await begin();

@@ -1,9 +1,9 @@
-// How the dashboard writes numbers, times and names.
+// Formats numbers, times and names for display.
 
 /** 24857 → "24,857". */
 export const whole = (value: number): string => Math.round(value).toLocaleString('en');
 
-/** A number for narrow places: 18214 → "18.2k", 0.034 → "0.03". */
+/** Formats a number compactly: 18214 → "18.2k", 0.034 → "0.03". */
 export function short(value: number): string {
   if (value >= 999_500) return `${(value / 1e6).toFixed(1)}M`;
   if (value >= 9_950) return `${(value / 1000).toFixed(1)}k`;
@@ -17,7 +17,7 @@ export function short(value: number): string {
 export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${whole(count)} ${count === 1 ? one : many}`;
 
-/** Shortens a name in the middle: names of a fleet differ at their end. */
+/** Truncates a name in the middle, because device names often differ only at the end. */
 export function shortened(name: string, lengthMax: number): string {
   const characters = [...name];
   const half = Math.max(2, Math.floor((lengthMax - 1) / 2));
@@ -27,7 +27,7 @@ export function shortened(name: string, lengthMax: number): string {
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-/** The time of day, "02:14"; with the date where it was on another day than `nowMs`. */
+/** Formats the time of day, such as "02:14". Adds the date if it differs from that of `nowMs`. */
 export function clockTime(timeMs: number, nowMs: number = timeMs): string {
   const time = new Date(timeMs);
   const clock = `${two(time.getHours())}:${two(time.getMinutes())}`;
@@ -39,7 +39,7 @@ export function clockSeconds(timeMs: number): string {
   return `${clockTime(timeMs)}:${two(new Date(timeMs).getSeconds())}`;
 }
 
-/** How long something lasts: "32 s", "14 min", "3 h", "6 days". */
+/** Formats a duration: "32 s", "14 min", "3 h", "6 days". */
 export function duration(lengthMs: number): string {
   const seconds = Math.max(0, lengthMs / 1000);
   if (seconds < 90) return `${Math.round(seconds)} s`;

@@ -1,8 +1,8 @@
-// meta-only: the metadata service on its own.
+// meta-only: the standalone metadata service.
 
 import { type Page, runApp } from '@robustmq/roles';
 
-// Put in by the bundler.
+// Injected by the bundler.
 declare const __ROBUSTMQ_VERSION__: string;
 declare const __ROBUSTMQ_PAGES__: readonly Page[];
 

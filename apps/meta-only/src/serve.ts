@@ -1,4 +1,4 @@
-// The start of a metadata service: a shorter list of the steps of robust-server, 1, 2, 5 and 7.
+// The startup sequence of meta-only: steps 1, 2, 5 and 7 of robust-server.
 
 import {
   metaHint,

@@ -1,4 +1,4 @@
-// One connection as bytes, over TCP or WebSocket.
+// A byte stream over TCP or WebSocket.
 
 import { connect, type Socket } from 'node:net';
 import WebSocket from 'ws';
@@ -8,17 +8,17 @@ export interface ByteStreamReceiver {
   onOpen(): void;
   /** The chunk is only valid during the call. */
   onBytes(chunk: Buffer): void;
-  /** Called when all held bytes have left. */
+  /** Called when all buffered bytes have been written. */
   onDrain(): void;
-  /** Once, whoever closed it. */
+  /** Called once, whichever side closes the connection. */
   onClosed(reason: string): void;
 }
 
 export interface ByteStream {
-  /** 'held' when the bytes are still needed after the call: they must not change until onDrain. */
+  /** Returns 'buffered' if the stream still references the bytes. They must not be modified until onDrain. */
   write(bytes: Buffer): 'taken' | 'held';
   readonly pendingBytes: number;
-  /** Closes after everything written has left. */
+  /** Closes the stream after all buffered bytes have been written. */
   end(): void;
   destroy(): void;
 }
@@ -28,8 +28,8 @@ export function openByteStream(target: Target, receiver: ByteStreamReceiver): By
 }
 
 /**
- * All sockets read into this: Node calls back at once with what it has read, and nobody keeps a chunk. A buffer per
- * read would be most of what this program allocates.
+ * The read buffer that all sockets share. This is safe because Node.js calls back synchronously and no chunk is
+ * retained. A buffer per read would dominate the allocations of this program.
  */
 const readBuffer = Buffer.allocUnsafeSlow(256 * 1024);
 
@@ -57,7 +57,7 @@ class TcpByteStream implements ByteStream {
 
   write(bytes: Buffer): 'taken' | 'held' {
     this.#socket.write(bytes);
-    return this.#socket.writableLength === 0 ? 'taken' : 'held'; // Node tries the kernel at once
+    return this.#socket.writableLength === 0 ? 'taken' : 'held'; // Node.js tries a synchronous write first
   }
 
   get pendingBytes(): number {
@@ -73,7 +73,7 @@ class TcpByteStream implements ByteStream {
   }
 }
 
-/** `ws` copies what it masks, so nothing is held. It has no drain event: the callback of the write stands for it. */
+/** `ws` copies the bytes when it masks them. It has no drain event, so the write callback serves as one. */
 class WebSocketByteStream implements ByteStream {
   readonly #socket: WebSocket;
   readonly #receiver: ByteStreamReceiver;

@@ -1,11 +1,11 @@
-// The command line: flags become a plan, and yargs stays in this file.
+// Parses the command line into a benchmark plan.
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { type Command, command, type FlagTypes, type Program, readCommand } from '@robustmq/roles/program';
 import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan, type Target } from './load-plan.js';
 import { SCENARIOS } from './scenarios.js';
 
-/** What the command line asks for. */
+/** The parsed command line. */
 export interface Request {
   /** The name of a scenario, or of the command. */
   readonly scenario: string;
@@ -14,20 +14,20 @@ export interface Request {
     | { readonly kind: 'load'; readonly plan: LoadPlan }
     | { readonly kind: 'idle'; readonly plan: IdlePlan };
   readonly brokerPids: readonly number[];
-  /** A file for the JSON; '-' is standard output; undefined for none. */
+  /** The file for the JSON report, or '-' for standard output. */
   readonly json: string | undefined;
 }
 
 interface Surroundings {
   readonly version: string;
-  /** Different for each run unless --run names one. */
+  /** The default run id, which differs for each run. */
   readonly run: number;
 }
 
-/** `mqtt sub` goes on until it is stopped. */
+/** The default duration of `mqtt sub`, which in practice runs until it is stopped. */
 const UNTIL_STOPPED_SECONDS = 30 * 86_400;
 
-/** Undefined when the answer was printed already: --help, --version. Errors: RuntimeError USAGE. */
+/** Returns undefined after printing --help or --version. Throws USAGE. */
 export async function parseCommandLine(argv: readonly string[], around: Surroundings): Promise<Request | undefined> {
   return (await readCommand(programOf(around), argv))?.();
 }
@@ -163,7 +163,7 @@ function scenarioRequest(name: string, flags: LoadFlags & IdleFlags, around: Sur
     : loadRequest(name, { ...scenario.plan, run: around.run }, flags);
 }
 
-/** What only one kind of scenario knows; the others are for both. */
+/** Flags that apply to only one kind of scenario. */
 const FLAGS_OF_ONE: Readonly<Record<string, 'load' | 'idle'>> = {
   connections: 'idle',
   hold: 'idle',

@@ -8,7 +8,7 @@ const BENCH_ERRORS = {
 
 type BenchErrorCode = keyof typeof BENCH_ERRORS;
 
-/** Exit codes: UNAVAILABLE ends with 69, the others with 1. */
+/** UNAVAILABLE exits with code 69, and the other errors with 1. */
 export class BenchError extends CodedError<BenchErrorCode> {
   constructor(code: BenchErrorCode, message: string, options?: CodedErrorOptions) {
     super({ code, kind: BENCH_ERRORS[code] }, message, options);

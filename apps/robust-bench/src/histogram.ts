@@ -1,4 +1,4 @@
-// Latencies in buckets of fixed memory: 64 to an octave, so that any value is known within 0.8 %.
+// A fixed-size latency histogram with 64 buckets per power of two, which bounds the error at 0.8%.
 //
 //   values 0 to 127        one bucket each
 //   values 2^k to 2^(k+1)  64 buckets each, for k from 7 to 30
@@ -13,7 +13,7 @@ export class Histogram {
   #count = 0;
   #max = 0;
 
-  /** A non-negative number; what is above 2^31 counts as 2^31 - 1. In microseconds that is half an hour. */
+  /** Records a non-negative value. Values are capped at 2^31 - 1, which is about half an hour in microseconds. */
   record(value: number): void {
     const whole = value < 0 ? 0 : value > VALUE_MAX ? VALUE_MAX : value | 0;
     const shift = whole < EXACT ? 0 : 25 - Math.clz32(whole); // leaves 64 to 127
@@ -31,7 +31,7 @@ export class Histogram {
     return this.#max;
   }
 
-  /** The smallest bucket's middle below or at which `fraction` of the values lie; 0 when there are none. */
+  /** Returns the midpoint of the bucket that contains the quantile, or 0 if the histogram is empty. */
   quantile(fraction: number): number {
     const rank = Math.max(1, Math.ceil(fraction * this.#count));
     let seen = 0;

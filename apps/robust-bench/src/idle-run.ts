@@ -1,4 +1,4 @@
-// Opens connections that say nothing, holds them, and counts what they cost the broker.
+// The idle scenario: opens connections, holds them without traffic, and measures their cost to the broker.
 
 import { BenchError } from './errors.js';
 import { checkIdlePlan, type IdlePlan } from './load-plan.js';
@@ -33,7 +33,7 @@ export class IdleRun {
     );
   }
 
-  /** Errors: UNAVAILABLE when not all can connect. */
+  /** Throws UNAVAILABLE if any client fails to connect. */
   async run(): Promise<IdleReport> {
     const { brokerPids } = this.#deps;
     const bytesBefore = readResidentBytes(brokerPids);

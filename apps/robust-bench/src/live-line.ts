@@ -1,4 +1,4 @@
-// One line on the terminal, rewritten while a run goes on. On anything but a terminal it says nothing.
+// A progress line that is redrawn during a run. It prints nothing unless the output is a terminal.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Progress } from './load-run.js';

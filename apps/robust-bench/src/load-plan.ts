@@ -1,4 +1,4 @@
-// What a run is to do. Flags and presets become a LoadPlan once, and everything after reads the plan.
+// The parameters of a run, with their defaults and validation. Flags and presets are resolved to a plan once.
 
 import type { QoS } from '@robustmq/mqtt-broker/client';
 import { RuntimeError } from '@robustmq/node-runtime';
@@ -7,21 +7,21 @@ import { PAYLOAD_HEADER_BYTES } from './payload.js';
 export type Topology = 'pairwise' | 'fanout' | 'fanin' | 'shared';
 export type Transport = 'tcp' | 'ws';
 
-/** Where the broker is and how to speak to it. */
+/** The address of the broker and the connection options. */
 export interface Target {
   readonly host: string;
   readonly port: number;
   readonly transport: Transport;
-  /** The path of the WebSocket. */
+  /** The WebSocket path. */
   readonly path: string;
   readonly version: 4 | 5;
   readonly username: string | undefined;
   readonly password: string | undefined;
-  /** Connections whose handshake is under way at a time. */
+  /** The maximum number of concurrent handshakes. */
   readonly concurrency: number;
 }
 
-/** Which halves of the traffic this process makes. */
+/** Whether this process publishes, subscribes, or both. */
 export type Sides = 'both' | 'publish' | 'subscribe';
 
 export interface LoadPlan {
@@ -31,31 +31,31 @@ export interface LoadPlan {
   readonly subscribers: number;
   readonly qos: QoS;
   readonly payloadBytes: number;
-  /** Unacknowledged PUBLISHes per publisher, at QoS 1 and 2. */
+  /** The maximum number of unacknowledged messages per publisher, at QoS 1 and 2. */
   readonly inflight: number;
   /**
-   * Closed loop: messages per publisher that not all of its subscribers have seen yet. 0 is an open loop, in which
-   * a broker may look fast by dropping.
+   * The maximum number of messages per publisher that not all subscribers have received (closed loop). 0 selects an
+   * open loop, in which a broker can appear fast by dropping messages.
    */
   readonly window: number;
-  /** Messages per write of one publisher. */
+  /** The maximum number of messages per socket write. */
   readonly batch: number;
-  /** Messages per second of all publishers together; 0 as fast as it goes. */
+  /** The total publish rate in messages per second; 0 is unlimited. */
   readonly rate: number;
   readonly durationMs: number;
   readonly warmupMs: number;
-  /** How long to wait for the rest after the last message that arrived. */
+  /** How long to wait for outstanding messages after the last one has arrived. */
   readonly drainMs: number;
-  /** Whether the sessions of the subscribers outlive their connections. */
+  /** The session type of the subscribers. */
   readonly session: 'clean' | 'persistent';
   readonly prefix: string;
-  /** Tells the messages of this run from others. */
+  /** The run id, which distinguishes the messages of this run from others. */
   readonly run: number;
 }
 
 export interface IdlePlan {
   readonly connections: number;
-  /** Per second; 0 as fast as it goes. */
+  /** Connects per second; 0 is unlimited. */
   readonly rate: number;
   readonly holdMs: number;
   readonly subscribe: 'nothing' | 'one topic';
@@ -91,14 +91,14 @@ export const IDLE_DEFAULTS: IdlePlan = {
   run: 0,
 };
 
-/** Pairs of publisher and subscriber that are watched: 8 bytes each, and more where messages are missing. */
+/** The limit on tracked publisher-subscriber pairs. Each takes 8 bytes, plus more if messages are missing. */
 const STREAMS_MAX = 4_000_000;
 const PACKET_IDS = 65_535;
 const WRITE_BYTES_MAX = 1024 ** 3;
-/** One write holds at most this much, or one message. */
+/** The maximum size of a write. A larger message is written alone. */
 export const BATCH_BYTES = 64 * 1024;
 
-/** Throws RuntimeError USAGE for a plan that makes no sense or does not fit in memory. */
+/** Throws USAGE if the plan is invalid or needs too much memory. */
 export function checkLoadPlan(plan: LoadPlan): LoadPlan {
   const { topology, publishers, subscribers } = plan;
   whole('--publishers', publishers, { from: 1, to: 100_000 });
@@ -129,7 +129,7 @@ export function checkIdlePlan(plan: IdlePlan): IdlePlan {
   return plan;
 }
 
-/** How many subscribers get each message. */
+/** Returns the number of subscribers that receive each message. */
 export function deliveriesPerMessage({ topology, subscribers }: LoadPlan): number {
   return topology === 'pairwise' || topology === 'shared' ? 1 : subscribers;
 }

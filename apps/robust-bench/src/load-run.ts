@@ -1,5 +1,5 @@
-// A run: connect, settle, warm up, measure, drain, part. Rates and latencies are of the measured time; loss, duplicates
-// and order are judged over the whole run.
+// A load run: connect, settle, warm up, measure, drain and disconnect. Rates and latencies cover the measurement phase.
+// Loss, duplicates and ordering are checked over the whole run.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { BenchError } from './errors.js';
@@ -17,20 +17,20 @@ import { Tally } from './tally.js';
 import { Traffic } from './traffic.js';
 
 export interface RunDeps extends ConnectionDeps {
-  /** clock.now() plus this is the monotonic clock all processes of this machine share, in milliseconds. */
+  /** The offset from clock.now() to the system-wide monotonic clock, in milliseconds. */
   readonly originMs: number;
-  /** Processes whose processor time and memory are reported. */
+  /** The processes whose CPU time and memory are reported. */
   readonly brokerPids: readonly number[];
-  /** Ends the run early, in order; there is a report all the same. */
+  /** Ends the run early but gracefully. A report is still produced. */
   readonly stopSignal: AbortSignal;
-  /** Shown while the run goes on. */
+  /** Called periodically during the run. */
   readonly onProgress: (progress: Progress) => void;
 }
 
 export interface Progress {
   readonly phase: 'connecting' | 'warming up' | 'measuring' | 'draining' | 'parting';
   readonly tally: Readonly<Tally>;
-  /** Messages sent that not all of their subscribers have seen. */
+  /** Sent messages that not all of their subscribers have received. */
   readonly inFlight: number;
   readonly lost: number;
 }
@@ -41,7 +41,7 @@ const STALL_MS = 1000;
 const DRAIN_LOOK_MS = 20;
 const DRAIN_MS_MAX = 60_000;
 
-/** Counters at one moment. */
+/** A snapshot of the counters. */
 interface Sample {
   readonly atMs: number;
   readonly sent: number;
@@ -77,7 +77,7 @@ export class LoadRun {
     );
   }
 
-  /** Errors: UNAVAILABLE when not all clients can connect. What happens later is in the report's `failure`. */
+  /** Throws UNAVAILABLE if any client fails to connect. Later failures are returned in the report's `failure`. */
   async run(): Promise<LoadReport> {
     await this.#wait.openOrStop(this.#opening);
     const ticking = this.#wait.every(TICK_MS, () => this.#tick());
@@ -107,7 +107,7 @@ export class LoadRun {
     return this.#report({ from, to, drainedMs, residentBytes });
   }
 
-  /** Subscribers first: nothing is published before all of them listen. */
+  /** The total number of clients. Subscribers connect first, so that they miss no message. */
   get #clients(): number {
     return this.#subscriberCount + (this.#plan.sides === 'subscribe' ? 0 : this.#plan.publishers);
   }
@@ -145,7 +145,7 @@ export class LoadRun {
     }
   }
 
-  /** A connection that closes before the run parts ends it: what remains would measure something else. */
+  /** Any unexpected disconnect ends the run, because the remaining clients would measure a different load. */
   #onClosed(reason: string): void {
     if (this.#phase === 'parting') return;
     this.#tally.disconnects++;
@@ -185,7 +185,7 @@ export class LoadRun {
     this.#deps.onProgress({ phase: this.#phase, tally, inFlight, lost: this.#audit.missing });
   }
 
-  /** The clients ask for no keep alive; a broker of MQTT 5 may insist on one. */
+  /** The clients disable keep alive, but an MQTT 5 broker may impose one. */
   #pingWhereAsked(nowMs: number): void {
     const clients = [...this.#publishers, ...this.#subscribers];
     const shortest = clients.reduce(
@@ -201,7 +201,7 @@ export class LoadRun {
     return this.#publishers.reduce((sum, publisher) => sum + publisher.underWay, 0);
   }
 
-  /** Also after a stop from outside: what was sent is still judged. */
+  /** Waits for outstanding messages. This also runs after an interrupt, so that sent messages are still checked. */
   async #drain(endedMs: number): Promise<void> {
     if (this.#plan.sides === 'subscribe') return;
     const since = () => this.#clock.now() - Math.max(endedMs, this.#tally.lastReceivedMs);
@@ -240,7 +240,7 @@ export class LoadRun {
       received: tally.received,
       lost: this.#lost,
       duplicates: this.#audit.duplicates,
-      // Members of a shared subscription each see a part of the stream, side by side.
+      // Members of a shared subscription receive messages concurrently, so their order is undefined.
       outOfOrder: this.#plan.topology === 'shared' ? 0 : this.#audit.outOfOrder,
       foreign: tally.foreign,
       stalls: tally.stalls,

@@ -1,4 +1,4 @@
-// robust-bench: measures an MQTT broker.
+// robust-bench: a load generator and benchmark for MQTT brokers.
 
 import { writeFile } from 'node:fs/promises';
 import { type RunContext, runMain } from '@robustmq/node-runtime';
@@ -10,7 +10,7 @@ import { LiveLine } from './live-line.js';
 import { LoadRun, type RunDeps } from './load-run.js';
 import { count, type Report, reportAsJson, reportAsTable } from './report.js';
 
-declare const __ROBUSTMQ_VERSION__: string; // put in by the bundler
+declare const __ROBUSTMQ_VERSION__: string; // injected by the bundler
 
 await runMain(main, { program: 'robust-bench' });
 
@@ -29,7 +29,7 @@ async function main(context: RunContext): Promise<undefined> {
 async function measure({ work, target, brokerPids }: Request, stopSignal: AbortSignal): Promise<Report> {
   const clock = systemClock;
   const live = new LiveLine(process.stderr, clock);
-  const [seconds, nanoseconds] = process.hrtime(); // the machine's monotonic clock, which other processes share
+  const [seconds, nanoseconds] = process.hrtime(); // the system-wide monotonic clock
   const originMs = seconds * 1e3 + nanoseconds / 1e6 - clock.now();
   const onProgress = (progress: Parameters<RunDeps['onProgress']>[0]) => live.show(progress);
   const deps: RunDeps = { target, clock, originMs, brokerPids, stopSignal, onProgress };
@@ -40,7 +40,7 @@ async function measure({ work, target, brokerPids }: Request, stopSignal: AbortS
   }
 }
 
-/** A run that failed or lost messages ends with a code that says so. */
+/** Throws if the run failed or lost messages, so that the exit code is not 0. */
 function judge(report: Report, stopSignal: AbortSignal): void {
   if (report.failure !== undefined) throw new BenchError('BROKER_GONE', `${report.failure}; the numbers end there`);
   if (report.kind === 'load' && report.lost > 0 && !stopSignal.aborted) {

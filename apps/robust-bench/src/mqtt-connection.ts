@@ -1,5 +1,5 @@
-// One MQTT connection of the load: handshake, acknowledgements, and what arrives.
-// Nothing is kept from a chunk after the call that brought it: the read buffer is shared (byte-stream.ts).
+// A minimal MQTT client for benchmarks. It must not retain a chunk after the callback returns, because the read buffer
+// is shared (byte-stream.ts).
 
 import {
   ACK_BYTES,
@@ -26,29 +26,29 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type ByteStream, openByteStream } from './byte-stream.js';
 import type { Target } from './load-plan.js';
 
-/** How this client introduces itself. */
+/** The connection options of one client. */
 export interface Introduction {
   readonly clientId: string;
   readonly session: 'clean' | 'persistent';
-  /** What to subscribe to before it is ready. */
+  /** The subscription to make before the client is ready. */
   readonly subscription: { readonly topicFilter: string; readonly qos: QoS } | undefined;
 }
 
 export interface ConnectionReceiver {
-  /** Connected, and subscribed where that was asked for. */
+  /** Called when the client is connected and, if requested, subscribed. */
   onReady(): void;
-  /** A message, whose payload is [reader.at, reader.end) of reader.buffer, until the call returns. */
+  /** Called for each message. The payload is [reader.at, reader.end) of reader.buffer, valid only during the call. */
   onMessage(reader: PacketReader): void;
-  /** PUBACK or PUBCOMP of a PUBLISH of ours; or the refusal of it. */
+  /** Called when the broker has acknowledged (PUBACK or PUBCOMP) or rejected a PUBLISH. */
   onAcked(packetId: number, outcome: 'taken' | 'refused'): void;
-  /** The end of a chunk: everything that came together has been handed on. */
+  /** Called after all packets of a chunk have been handled. */
   onChunkEnd(): void;
   onDrain(): void;
-  /** Once. After `leave` or before. */
+  /** Called exactly once, whichever side closes the connection. */
   onClosed(reason: string): void;
 }
 
-/** What all links of a run share. */
+/** Dependencies that all connections of a run share. */
 export interface ConnectionDeps {
   readonly target: Target;
   readonly clock: Clock;
@@ -57,16 +57,16 @@ export interface ConnectionDeps {
 const SESSION_EXPIRY_SECONDS = 3600;
 const SUBSCRIBE_PACKET_ID = 1;
 const ACKS_BYTES = 128 * 1024;
-/** A connection is given up when the broker leaves more bytes unread. */
+/** The connection is aborted if more bytes than this are buffered because the broker does not read. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Acknowledgements are gathered while a chunk is read and written once at its end. All connections share the memory for
- * them, as only one reads at a time; it is replaced when the kernel has not taken it.
+ * Collects the acknowledgements for a chunk, which are written together at its end. All connections share this buffer,
+ * because only one reads at a time. It is replaced if a write does not complete synchronously.
  */
 let acks: Buffer = Buffer.allocUnsafeSlow(ACKS_BYTES);
 
-/** Reads a PUBLISH where it lies and makes no object of it; everything else is decoded as usual. */
+/** Reads PUBLISH packets in place, without allocating. Other packets are decoded normally. */
 class ConnectionDecoder extends ClientFrameDecoder {
   readonly #link: MqttConnection;
   readonly #version: 4 | 5;
@@ -104,11 +104,11 @@ export class MqttConnection implements ClientPacketHandler {
   #reason: string | undefined;
   #acksAt = 0;
   #leaving: 'no' | 'when ready' = 'no';
-  /** PUBLISHes the broker lets us have under way. */
+  /** The broker's Receive Maximum. */
   receiveMaximum = 65_535;
-  /** Milliseconds of clock.now() at which the chunk being read arrived. */
+  /** The arrival time of the current chunk, from clock.now(). */
   nowMs = 0;
-  /** Seconds; 0 when the broker does not insist on a sign of life. */
+  /** The Server Keep Alive in seconds, or 0 if the broker imposes none. */
   keepAlive = 0;
 
   constructor(introduction: Introduction, receiver: ConnectionReceiver, deps: ConnectionDeps) {
@@ -131,7 +131,7 @@ export class MqttConnection implements ClientPacketHandler {
     return this.#stream.pendingBytes;
   }
 
-  /** 'held' bytes must not change until onDrain. */
+  /** If the result is 'buffered', the bytes must not be modified until onDrain. */
   write(bytes: Buffer): 'taken' | 'held' {
     const outcome = this.#stream.write(bytes);
     if (outcome === 'held' && this.#stream.pendingBytes > PENDING_BYTES_MAX) {
@@ -144,7 +144,7 @@ export class MqttConnection implements ClientPacketHandler {
     if (this.ready) this.write(PINGREQ);
   }
 
-  /** Says goodbye once the handshake is through; onClosed follows. */
+  /** Sends DISCONNECT once the handshake is complete. onClosed follows. */
   leave(): void {
     if (this.#state === 'closed' || this.#state === 'leaving') return;
     if (this.#state !== 'ready') {
@@ -157,12 +157,12 @@ export class MqttConnection implements ClientPacketHandler {
     this.#stream.end();
   }
 
-  /** Without a goodbye, for a broker that does not close its end. */
+  /** Closes the socket immediately, for a broker that does not close its end. */
   destroy(): void {
     this.#stream.destroy();
   }
 
-  /** A PUBLISH, from the decoder; acknowledged at the end of the chunk. */
+  /** Handles a PUBLISH from the decoder. The acknowledgement is sent at the end of the chunk. */
   receive(qos: number, packetId: number, reader: PacketReader): void {
     if (qos === 1) this.#ack(PacketType.puback, packetId);
     else if (qos === 2) this.#ack(PacketType.pubrec, packetId);
@@ -264,15 +264,15 @@ export class MqttConnection implements ClientPacketHandler {
   }
 
   onPublish(): void {
-    // ConnectionDecoder hands PUBLISH to receive()
+    // ConnectionDecoder passes PUBLISH to receive() instead.
   }
 
   onUnsuback(): void {
-    // never asked for
+    // This client never unsubscribes.
   }
 
   onPingresp(): void {
-    // that it came is enough
+    // No action is needed.
   }
 
   #becomeReady(): void {

@@ -1,4 +1,4 @@
-// Opens many connections, a few at a time.
+// Opens many connections, with limited concurrency and rate.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { BenchError } from './errors.js';
@@ -6,17 +6,17 @@ import { Histogram } from './histogram.js';
 
 export interface OpeningPlan {
   readonly count: number;
-  /** Handshakes under way at a time. */
+  /** The maximum number of concurrent handshakes. */
   readonly concurrency: number;
-  /** Per second; 0 as fast as it goes. */
+  /** Connects per second; 0 is unlimited. */
   readonly rate: number;
-  /** Opens connection number i; its owner then calls onReady(i) or fail(). */
+  /** Opens connection i. The caller must then call onReady(i) or fail(). */
   readonly open: (number: number) => void;
 }
 
-/** Without a handshake that completes in this time, the broker is called unavailable. */
+/** The broker is considered unavailable if no handshake completes for this long. */
 const PATIENCE_MS = 30_000;
-/** How often the rate and the patience are looked at. */
+/** The interval at which the rate and the timeout are checked. */
 const LOOK_EVERY_MS = 5;
 
 export class Opening {
@@ -29,9 +29,9 @@ export class Opening {
   #progressMs = 0;
   #timer: Timer | undefined;
   #settle: { resolve: () => void; reject: (error: unknown) => void } | undefined;
-  /** How long each connection took from the connect until it was ready, in microseconds. */
+  /** The time from connecting until each connection was ready, in microseconds. */
   readonly handshakes = new Histogram();
-  /** How long all of it took, in milliseconds. */
+  /** The total time to open all connections, in milliseconds. */
   tookMs = 0;
 
   constructor(plan: OpeningPlan, clock: Clock) {
@@ -44,7 +44,7 @@ export class Opening {
     return this.#ready;
   }
 
-  /** Resolves when all are ready. Errors: UNAVAILABLE, and what fail() was called with. */
+  /** Resolves when all connections are ready. Throws UNAVAILABLE, or the error passed to fail(). */
   async run(): Promise<void> {
     this.#beganMs = this.#clock.now();
     this.#progressMs = this.#beganMs;

@@ -1,4 +1,4 @@
-// Says goodbye on all connections, and removes the sessions the run left at the broker.
+// Disconnects all clients, and removes the persistent sessions that the run created.
 
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 
@@ -7,7 +7,7 @@ interface Client {
   readonly clientId: string;
 }
 
-/** A broker that has not closed its end by then is left behind. */
+/** Connections that the broker has not closed within this time are destroyed. */
 const PATIENCE_MS = 1000;
 const LOOK_MS = 10;
 
@@ -20,7 +20,7 @@ export class Parting {
     this.#deps = deps;
   }
 
-  /** `remembered` are those whose session the broker keeps: a clean start of the same client id ends it. */
+  /** `persistent` lists the clients with persistent sessions, which are removed by connecting with a clean start. */
   async run(remembered: readonly Client[]): Promise<void> {
     await this.#leave(this.#clients.map(({ link }) => link));
     await this.#leave(remembered.map(({ clientId }) => this.#forget(clientId)));

@@ -1,10 +1,10 @@
-// What each message carries, so that the receiver can judge it without any other channel. Little endian:
+// The payload format. It lets a subscriber verify a message without a side channel. All fields are little-endian:
 //
-//   0   u32  mark: MARK plus the run, so that messages of another run or program are told apart
-//   4   u32  publisher, from 0
-//   8   f64  sequence of that publisher, from 0; exact up to 2^53
-//   16  f64  when the message was due, in milliseconds of the machine's monotonic clock
-//   24       filled with letters
+//   0   u32  mark: MARK plus the run id, to detect messages from another run or application
+//   4   u32  publisher number, from 0
+//   8   f64  sequence number of that publisher, from 0; exact up to 2^53
+//   16  f64  when the message was due, in milliseconds on the system-wide monotonic clock
+//   24       padding with letters
 
 export const PAYLOAD_HEADER_BYTES = 24;
 
@@ -12,12 +12,12 @@ const MARK = 0x52_42_4d_00; // "RBM"
 const FIRST_LETTER = 0x61;
 const LETTERS = 26;
 
-/** Runs are told apart by 24 bits. */
+/** Returns the mark of a run, which uses the low 24 bits of its id. */
 export function markOf(run: number): number {
   return (MARK + (run % 0x100_0000)) >>> 0;
 }
 
-/** A payload whose sequence and time are still to be written. */
+/** Returns a payload without its sequence number and time. */
 export function blankPayload(bytes: number, origin: { readonly mark: number; readonly publisher: number }): Buffer {
   const payload = Buffer.alloc(Math.max(bytes, PAYLOAD_HEADER_BYTES));
   for (let at = PAYLOAD_HEADER_BYTES; at < payload.length; at++) payload[at] = FIRST_LETTER + (at % LETTERS);
@@ -26,7 +26,7 @@ export function blankPayload(bytes: number, origin: { readonly mark: number; rea
   return payload;
 }
 
-/** Writes sequence and due time into the payload that begins at `at`. */
+/** Writes the sequence number and due time into the payload that starts at `at`. */
 export function stampPayload(
   target: Buffer,
   at: number,
@@ -36,7 +36,7 @@ export function stampPayload(
   target.writeDoubleLE(stamp.dueMs, at + 16);
 }
 
-/** Whether a payload at [at, end) is of the run with this mark; only then the others below may be asked. */
+/** Whether the payload at [at, end) belongs to this run. The accessors below are valid only if it does. */
 export function isMarked(source: Buffer, range: { readonly at: number; readonly end: number }, mark: number): boolean {
   return range.end - range.at >= PAYLOAD_HEADER_BYTES && source.readUInt32LE(range.at) === mark;
 }

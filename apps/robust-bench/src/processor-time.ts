@@ -1,19 +1,19 @@
-// Processor time from /proc: of the broker, of this program, and of everything else on the machine, which is the noise.
-// Linux only; elsewhere, and for a process that is gone, the numbers are undefined.
+// Reads CPU time and memory from /proc: for the broker, this process, and the whole machine (to measure noise). The
+// values are undefined on systems other than Linux, and for a process that has exited.
 
 import { readFileSync } from 'node:fs';
 
-/** USER_HZ, which Linux has fixed at 100 for what /proc shows. */
+/** USER_HZ, which Linux fixes at 100 for /proc. */
 const TICKS_PER_SECOND = 100;
 
 export interface ProcessorTime {
-  /** Seconds, user and kernel, of this process. */
+  /** The user and system time of this process, in seconds. */
   readonly client: number;
-  /** Seconds of the processes named; undefined when none was or one cannot be read. */
+  /** The total of the broker processes, in seconds; undefined if there are none or one cannot be read. */
   readonly broker: number | undefined;
-  /** Of each of them, in their order. */
+  /** The time of each broker process, in order. */
   readonly brokers: readonly (number | undefined)[];
-  /** Seconds that all processes had, and those that the hypervisor took from this machine. */
+  /** The time of all processes plus steal time, in seconds. */
   readonly machine: number | undefined;
 }
 
@@ -28,7 +28,7 @@ export function readProcessorTime(brokerPids: readonly number[]): ProcessorTime 
   };
 }
 
-/** Bytes of memory the processes hold. */
+/** Returns the total resident memory of the processes, in bytes. */
 export function readResidentBytes(pids: readonly number[]): number | undefined {
   if (pids.length === 0) return undefined;
   return total(
@@ -55,17 +55,17 @@ function parseProc(file: string, parse: (text: string) => number): number | unde
     const value = parse(readFileSync(file, 'latin1'));
     return Number.isFinite(value) ? value : undefined;
   } catch {
-    return undefined; // another system, or the process is gone
+    return undefined; // not Linux, or the process has exited
   }
 }
 
-/** Fields 14 and 15, counted behind the name in parentheses, which may hold blanks. */
+/** Sums fields 14 and 15. Counts from the end of the parenthesized process name, which may contain spaces. */
 export function ticksOfProcess(stat: string): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return Number(fields[11]) + Number(fields[12]);
 }
 
-/** The first line: user nice system idle iowait irq softirq steal. */
+/** Sums the busy columns of the first line: user nice system idle iowait irq softirq steal. */
 export function ticksOfMachine(stat: string): number {
   const [user, nice, system, , , irq, softirq, steal] = (/^cpu +(.*)/.exec(stat)?.[1] ?? '').split(' ').map(Number);
   return [user, nice, system, irq, softirq, steal].reduce<number>((sum, ticks) => sum + (ticks ?? Number.NaN), 0);

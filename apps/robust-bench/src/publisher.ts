@@ -1,7 +1,7 @@
-// One publishing client.
+// A publishing client.
 //
-// Its messages differ only in packet id, sequence and time. `#batch` holds as many copies of the PUBLISH as fit in one
-// write; to send k messages means to write those fields into the first k copies and hand over that part.
+// Its messages differ only in packet id, sequence number and time. `#batch` holds as many copies of the PUBLISH as fit
+// in one write. Sending k messages patches those fields in the first k copies and writes that part of the buffer.
 
 import { encodePublishFrame, type PacketReader } from '@robustmq/mqtt-broker/client';
 import { BATCH_BYTES, deliveriesPerMessage, type LoadPlan, type Target, topicNameOf } from './load-plan.js';
@@ -11,18 +11,20 @@ import type { Tally } from './tally.js';
 
 export interface PublisherOwner {
   onReady(): void;
-  /** It may be able to send again. */
+  /** Called when the publisher may be able to send again. */
   onRoom(): void;
   onClosed(reason: string): void;
 }
 
-/** When a message may leave: at once, or when it is due. */
+/** The current time and the send schedule. */
 export interface Moment {
   readonly nowMs: number;
-  /** Due time of message n of publisher p: startMs + (n × publishers + p) × spacingMs. Spacing 0 is at once. */
+  /**
+   * Message n of publisher p is due at startMs + (n × publishers + p) × spacingMs. A spacing of 0 means immediately.
+   */
   readonly startMs: number;
   readonly spacingMs: number;
-  /** Added to nowMs to give the machine's monotonic clock. */
+  /** The offset from nowMs to the system-wide monotonic clock. */
   readonly originMs: number;
 }
 
@@ -39,15 +41,15 @@ export class Publisher implements ConnectionReceiver {
   readonly #payloadAt: number;
   readonly #freeIds: Uint16Array;
   #freeCount: number;
-  /** Packet ids that may be under way: at most `inflight`, and at most what the broker allows. */
+  /** The in-flight limit: the lower of `inflight` and the broker's Receive Maximum. */
   #allowed: number;
-  /** When the PUBLISH with this packet id left; NaN when none is under way. */
+  /** The send time for each packet id; NaN if the id is not in flight. */
   readonly #sentAtMs: Float64Array;
   #stream: 'free' | 'holding' = 'free';
   readonly link: MqttConnection;
   readonly clientId: string;
   sequence = 0;
-  /** Deliveries of its messages, credited by subscribers. */
+  /** The number of deliveries of its messages, incremented by subscribers. */
   delivered = 0;
 
   constructor(number: number, deps: ConnectionDeps & { plan: LoadPlan; tally: Tally; owner: PublisherOwner }) {
@@ -73,12 +75,12 @@ export class Publisher implements ConnectionReceiver {
     this.link = new MqttConnection({ clientId: this.clientId, session: 'clean', subscription: undefined }, this, deps);
   }
 
-  /** PUBLISHes that are not acknowledged yet; 0 at QoS 0. */
+  /** The number of unacknowledged messages; 0 at QoS 0. */
   get underWay(): number {
     return this.#allowed - this.#freeCount;
   }
 
-  /** In clock.now() milliseconds. */
+  /** Returns the due time of the next message, on the scale of clock.now(). */
   nextDueMs(moment: Moment): number {
     return moment.startMs + (this.sequence * this.#plan.publishers + this.#number) * moment.spacingMs;
   }
@@ -87,9 +89,9 @@ export class Publisher implements ConnectionReceiver {
     return this.#stream === 'holding' || !this.link.ready || this.#hasNoRoom();
   }
 
-  /** Sends what may leave now, in one write. */
+  /** Sends the messages that are due, in one write. */
   send(moment: Moment): 'more' | 'blocked' | 'not due' {
-    if (this.blocked) return 'blocked'; // a stream still holds a part of `#batch`
+    if (this.blocked) return 'blocked'; // the stream may still reference `#batch`
     const { nowMs, spacingMs, originMs } = moment;
     const batch = this.#batch;
     let count = 0;
@@ -111,7 +113,7 @@ export class Publisher implements ConnectionReceiver {
     return this.blocked ? 'blocked' : spacingMs > 0 ? 'not due' : 'more';
   }
 
-  /** Counts all messages under way as delivered: the closed loop opens again after a loss. */
+  /** Counts all outstanding messages as delivered, so that the closed loop resumes after a loss. */
   forgive(): void {
     this.delivered = this.sequence * this.#deliveries;
   }
@@ -133,7 +135,7 @@ export class Publisher implements ConnectionReceiver {
     this.#freeIds[this.#freeCount++] = packetId;
     if (outcome === 'refused') {
       this.#tally.refused++;
-      this.delivered += this.#deliveries; // nobody will get it
+      this.delivered += this.#deliveries; // no subscriber will receive it
       return;
     }
     this.#tally.acked++;
@@ -141,7 +143,7 @@ export class Publisher implements ConnectionReceiver {
   }
 
   onMessage(_reader: PacketReader): void {
-    this.#tally.foreign++; // it has subscribed to nothing
+    this.#tally.foreign++; // a publisher has no subscriptions
   }
 
   onChunkEnd(): void {
@@ -164,7 +166,7 @@ export class Publisher implements ConnectionReceiver {
   }
 
   #takePacketId(at: number, nowMs: number): void {
-    const packetId = this.#freeIds[--this.#freeCount] as number; // hasNoRoom() was asked before
+    const packetId = this.#freeIds[--this.#freeCount] as number; // the caller checked that an id is free
     this.#sentAtMs[packetId] = nowMs;
     this.#batch[at] = packetId >> 8;
     this.#batch[at + 1] = packetId & 0xff;

@@ -1,9 +1,9 @@
-// What a run found out, as an object for programs and as a table for people.
+// The results of a run, formatted as JSON or as a table.
 
 import type { Histogram } from './histogram.js';
 import type { IdlePlan, LoadPlan, Target } from './load-plan.js';
 
-/** Latencies, all in microseconds. */
+/** Latencies, in microseconds. */
 export interface LatencyReport {
   readonly count: number;
   readonly p50: number;
@@ -12,20 +12,20 @@ export interface LatencyReport {
   readonly max: number;
 }
 
-/** Cores in use on average while measuring; undefined where it is not known. */
+/** The average number of CPU cores in use during the measurement; undefined if unknown. */
 export interface CoresReport {
   readonly client: number;
   readonly broker: number | undefined;
-  /** Of each process that belongs to the broker, in the order of `--broker-pid`. */
+  /** The usage of each broker process, in the order of `--broker-pid`. */
   readonly brokers: readonly (number | undefined)[];
-  /** Everything else on the machine: the noise. */
+  /** All other processes on the machine (noise). */
   readonly others: number | undefined;
 }
 
 export interface LoadReport {
   readonly kind: 'load';
   readonly plan: LoadPlan;
-  /** How long was measured, in seconds. Rates, latencies and cores are of this time, counts of the whole run. */
+  /** The length of the measurement. Rates, latencies and cores cover this time; counts cover the whole run. */
   readonly seconds: number;
   readonly connectSeconds: number;
   readonly connectsPerSecond: number;
@@ -48,7 +48,7 @@ export interface LoadReport {
   readonly drainSeconds: number;
   readonly cores: CoresReport;
   readonly brokerResidentBytes: number | undefined;
-  /** Why the run ended before its time. */
+  /** The reason why the run ended early. */
   readonly failure: string | undefined;
 }
 
@@ -74,7 +74,7 @@ export function latencyReport(histogram: Histogram): LatencyReport {
   return { count: histogram.count, p50: at(0.5), p99: at(0.99), p999: at(0.999), max: Math.round(histogram.max) };
 }
 
-/** The report with what it is about, as one JSON document. */
+/** Formats the report, its scenario and its target as one JSON document. */
 export function reportAsJson(report: Report, about: { readonly scenario: string; readonly target: Target }): string {
   const { password: _secret, ...target } = about.target;
   return `${JSON.stringify({ scenario: about.scenario, target, ...report }, undefined, 2)}\n`;
@@ -98,8 +98,7 @@ function loadRows(report: LoadReport): readonly Row[] {
     isHeard && ['received', `${perSecond(report.receivedPerSecond)} (${count(report.received)} in all)`],
     report.plan.qos > 0 && ['acknowledged', `${perSecond(report.ackedPerSecond)} (${count(report.acked)} in all)`],
     perCore !== undefined && ['received per broker core', perSecond(perCore)],
-    // The number of unacknowledged messages means something at QoS 1 and 2; whether all messages arrive, only a
-    // subscriber knows.
+    // Without subscribers, "lost" counts unacknowledged messages, which is meaningful only at QoS 1 and 2.
     (isHeard || plan.qos > 0) && ['lost', count(report.lost)],
     isHeard && ['duplicates', count(report.duplicates)],
     isHeard && plan.topology !== 'shared' && ['out of order', count(report.outOfOrder)],

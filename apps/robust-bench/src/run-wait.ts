@@ -1,4 +1,4 @@
-// The waits of a run. Each ends when its time is over, when the run is stopped from outside, or when it failed.
+// Interruptible waits for a run. A wait ends early if the run is stopped or fails.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Opening } from './opening.js';
@@ -17,7 +17,7 @@ export class RunWait {
 
   readonly #onStop = (): void => this.#wake?.();
 
-  /** The run is over: the signal, which may live on, forgets it. */
+  /** Removes the listener from the stop signal, which may outlive the run. */
   release(): void {
     this.#stopSignal.removeEventListener('abort', this.#onStop);
   }
@@ -26,7 +26,7 @@ export class RunWait {
     return this.failure !== undefined || this.#stopSignal.aborted;
   }
 
-  /** The run is over; the first reason stands. */
+  /** Fails the run. Only the first reason is recorded. */
   fail(reason: string): void {
     this.failure ??= reason;
     this.#wake?.();
@@ -45,7 +45,7 @@ export class RunWait {
     });
   }
 
-  /** Ends early only when the run fails. To be used for short times. */
+  /** Ignores the stop signal and reports only a failure. Use it for short delays. */
   async pauseThoughStopped(ms: number): Promise<'elapsed' | 'failed'> {
     if (this.failure === undefined) {
       await new Promise<void>((resolve) => {
@@ -55,7 +55,7 @@ export class RunWait {
     return this.failure === undefined ? 'elapsed' : 'failed';
   }
 
-  /** Opens the connections, or as many as there are when the run is stopped. */
+  /** Waits until all connections are open or the run is stopped. */
   async openOrStop(opening: Opening): Promise<void> {
     if (this.#stopSignal.aborted) return;
     const stopped = new Promise<void>((resolve) => {

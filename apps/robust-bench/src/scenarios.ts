@@ -1,5 +1,5 @@
-// Named runs, so that two measurements can be compared by a word. The names and their meaning are those of the
-// yardstick the project's targets are stated in (docs/contributing/benchmarking.md).
+// Named scenarios, which make measurements comparable. The project's performance targets refer to these names
+// (docs/contributing/benchmarking.md).
 
 import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan } from './load-plan.js';
 

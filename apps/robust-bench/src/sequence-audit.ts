@@ -1,29 +1,29 @@
-// Which messages arrived, how often, and in which order, per stream: one publisher as one subscriber sees it.
+// Detects lost, duplicate and reordered messages per stream (one publisher as seen by one subscriber).
 //
-// Memory is a number per stream while messages come in order. Only sequences that were skipped are kept one by one,
-// at most KEPT_GAPS_MAX of them; a message that fills a gap beyond that counts as a duplicate.
+// In-order messages need one number per stream. Skipped sequence numbers are tracked individually, up to
+// TRACKED_GAPS_MAX. A message that fills an untracked gap counts as a duplicate.
 
 const KEPT_GAPS_MAX = 500_000;
 
 export type FirstMessage = 'is zero' | 'is whatever comes first';
 
 export class SequenceAudit {
-  /** Per stream: the highest sequence seen, plus one. */
+  /** The highest sequence number seen plus one, per stream. */
   readonly #next: Float64Array;
   readonly #skipped = new Map<number, Set<number>>();
   #skippedCount = 0;
   unique = 0;
   duplicates = 0;
-  /** Seen for the first time after a higher one. */
+  /** Messages that first arrived after a higher sequence number. */
   outOfOrder = 0;
-  /** Skipped and not seen since. */
+  /** Messages that were skipped and have not arrived since. */
   missing = 0;
 
   constructor(streams: number, first: FirstMessage) {
     this.#next = new Float64Array(streams).fill(first === 'is zero' ? 0 : Number.NaN);
   }
 
-  /** Takes note of a message; says whether it is the first of its sequence in that stream. */
+  /** Records a message, and returns whether it is new in its stream. */
   record(stream: number, sequence: number): 'first' | 'repeated' {
     const next = this.#next[stream] as number; // the caller stays below `streams`
     if (sequence === next) {
@@ -58,7 +58,8 @@ export class SequenceAudit {
     if (kept <= 0) return;
     const skipped = this.#skipped.get(stream) ?? new Set();
     this.#skipped.set(stream, skipped);
-    for (let sequence = to - kept; sequence < to; sequence++) skipped.add(sequence); // the newest may still come
+    // track the newest, which may still arrive
+    for (let sequence = to - kept; sequence < to; sequence++) skipped.add(sequence);
     this.#skippedCount += kept;
   }
 }

@@ -8,7 +8,7 @@ import type { Tally } from './tally.js';
 
 export interface SubscriberOwner {
   onReady(): void;
-  /** Messages came; publishers may have room again. */
+  /** Called after messages have arrived, because publishers may be able to send again. */
   onRoom(): void;
   onClosed(reason: string): void;
 }
@@ -18,19 +18,19 @@ interface SubscriberDeps extends ConnectionDeps {
   readonly tally: Tally;
   readonly audit: SequenceAudit;
   readonly owner: SubscriberOwner;
-  /** Publishers of this process, to credit deliveries to; empty when they run elsewhere. */
+  /** The publishers in this process, which are credited with deliveries. Empty if they run elsewhere. */
   readonly publishers: readonly Publisher[];
-  /** Added to clock.now() to give the machine's monotonic clock. */
+  /** The offset from clock.now() to the system-wide monotonic clock. */
   readonly originMs: number;
 }
 
-/** How many streams (a publisher as a subscriber sees it) a plan has; SequenceAudit numbers them from 0. */
+/** Returns the number of streams (publisher-subscriber pairs) in a plan. SequenceAudit numbers them from 0. */
 export function streamsOf({ topology, publishers, subscribers }: LoadPlan): number {
   if (topology === 'pairwise') return subscribers;
   return topology === 'shared' ? publishers : publishers * subscribers;
 }
 
-/** One subscribing client. */
+/** A subscribing client. */
 export class Subscriber implements ConnectionReceiver {
   readonly #deps: SubscriberDeps;
   readonly #number: number;
@@ -81,18 +81,18 @@ export class Subscriber implements ConnectionReceiver {
   }
 
   onAcked(): void {
-    this.#deps.tally.errors++; // it publishes nothing
+    this.#deps.tally.errors++; // a subscriber never publishes
   }
 
   onDrain(): void {
-    // acknowledgements have left; nothing waits for that
+    // Nothing waits for acknowledgements to be written.
   }
 
   onClosed(reason: string): void {
     this.#deps.owner.onClosed(reason);
   }
 
-  /** -1 for a publisher whose messages do not belong here. */
+  /** Returns -1 for a publisher whose messages this subscriber should not receive. */
   #streamOf(publisher: number): number {
     if (this.#topology === 'pairwise') return publisher === this.#number ? publisher : -1;
     if (publisher >= this.#publisherCount) return -1;

@@ -1,23 +1,23 @@
 import { Histogram } from './histogram.js';
 
-/** What a run counts; one object, changed in place by all clients of the run. */
+/** The counters of a run. All its clients update one shared instance. */
 export class Tally {
   sent = 0;
   acked = 0;
-  /** PUBLISHes the broker answered with a failure. */
+  /** Messages that the broker rejected. */
   refused = 0;
   received = 0;
-  /** Messages of other runs, or that went to the wrong subscriber. */
+  /** Messages from other runs, or delivered to the wrong subscriber. */
   foreign = 0;
-  /** Times that nothing came for a second and the closed loop was opened again. */
+  /** How often nothing arrived for a second and the closed loop was reset. */
   stalls = 0;
   disconnects = 0;
-  /** Acknowledgements of nothing. */
+  /** Unexpected acknowledgements. */
   errors = 0;
   lastReceivedMs = 0;
-  /** In microseconds: from when a message was due until it was there. Only while measuring. */
+  /** The time from when a message was due until it arrived, in microseconds. Recorded only while measuring. */
   latency = new Histogram();
-  /** In microseconds: from the PUBLISH until it was acknowledged. Only while measuring. */
+  /** The time from PUBLISH to acknowledgement, in microseconds. Recorded only while measuring. */
   ackLatency = new Histogram();
   measuring = false;
 }

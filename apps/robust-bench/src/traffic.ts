@@ -1,19 +1,19 @@
-// Makes the publishers send: as soon as they have room, or when their messages are due.
+// Schedules the publishers, which send as soon as their window allows or when their messages are due.
 //
-// One pass over all publishers in a turn of the event loop, after everything readable was read. At a rate, a timer
-// brings the pass near the next due time and turns of the loop spin over the rest, because timers are exact to a
-// millisecond only and latency counts from when a message was due.
+// There is one pass over all publishers per event-loop iteration, after all input has been read. With a fixed rate, a
+// timer fires shortly before the next due time and the event loop spins for the remainder. This is needed because
+// timers have only millisecond resolution, and latency is measured from the due time.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Moment, Publisher } from './publisher.js';
 
-/** Spinning begins this long before a message is due. */
+/** Spinning starts this long before a message is due. */
 const SPIN_MS = 2;
 
 export interface Pace {
-  /** Messages per second of all publishers together; 0 as fast as it goes. */
+  /** The total publish rate in messages per second; 0 is unlimited. */
   readonly rate: number;
-  /** Added to clock.now() to give the machine's monotonic clock. */
+  /** The offset from clock.now() to the system-wide monotonic clock. */
   readonly originMs: number;
 }
 
@@ -45,7 +45,7 @@ export class Traffic {
     this.#timer?.cancel();
   }
 
-  /** Some publisher may have room: there will be a pass in this turn. */
+  /** Schedules a pass in this event-loop iteration, because a publisher may be able to send. */
   wake(): void {
     if (this.#state !== 'waiting') return;
     this.#state = 'scheduled';

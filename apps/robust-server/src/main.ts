@@ -1,8 +1,8 @@
-// robust-server: metadata, journal and MQTT broker in one process, or any of the three by `roles`.
+// robust-server: the metadata service, journal and MQTT broker in one process. The `roles` setting selects which run.
 
 import { type Page, runApp } from '@robustmq/roles';
 
-// Put in by the bundler.
+// Injected by the bundler.
 declare const __ROBUSTMQ_VERSION__: string;
 declare const __ROBUSTMQ_PAGES__: readonly Page[];
 

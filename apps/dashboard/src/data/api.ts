@@ -1,7 +1,7 @@
-// Questions to the server, and what it answers to a wrong one.
+// The client for the server's HTTP API.
 import type { ApiError } from './contract.js';
 
-/** The server refused; `message` is a sentence for people. */
+/** A failed request. `message` is suitable for display. */
 export class Refusal extends Error {
   readonly status: number;
   readonly code: string;
@@ -44,15 +44,15 @@ const withBody = (method: string, body: object): RequestInit => ({
 });
 
 async function ask<Answer>(path: string, init: RequestInit): Promise<Answer> {
-  return (await request(path, init)).json(); // the contract names the answer of each path
+  return (await request(path, init)).json(); // the API contract defines the response type
 }
 
-/** Tells the login that the server has refused it, whichever request found that out. */
+/** Notifies the login state when any request finds that the login has ended. */
 export const loginEnded = new EventTarget();
 
-/** Resolves to a successful response. Errors: Refusal; AbortError. */
+/** Resolves to a successful response. Throws RequestError or AbortError. */
 export async function request(path: string, init: RequestInit): Promise<Response> {
-  // Without this header a 401 asks for Basic authentication, and the browser opens a dialog of its own.
+  // Without this header, a 401 requests Basic authentication and the browser opens its own login dialog.
   const headers = { ...init.headers, 'x-requested-with': 'fetch' };
   const response = await fetch(`/api/v1${path}`, { ...init, headers }).catch((error: Error) => {
     if (error.name === 'AbortError') throw error;

@@ -1,4 +1,4 @@
-/** The options of `npx mqtt` that lead to a listener, given as a URL such as `mqtt://127.0.0.1:1883`. */
+/** Returns the `npx mqtt` options for connecting to a listener URL such as `mqtt://127.0.0.1:1883`. */
 export function clientOptions(url: string): string {
   const [, scheme, host = '', port, path = ''] = /^(\w+):\/\/(.+):(\d+)(\/.*)?$/.exec(url) ?? [];
   return [

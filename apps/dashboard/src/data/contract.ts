@@ -1,2 +1,2 @@
-// The types of the server's API. Types only: nothing of the server comes into the pages.
+// The types of the server's API. Only types are imported, so no server code is bundled.
 export type * from '@robustmq/roles/api';

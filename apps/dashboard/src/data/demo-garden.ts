@@ -1,4 +1,4 @@
-// A garden with eight sensors, published by this page below `demo/` for those who have no device at hand.
+// A demo for users without devices: this page publishes the readings of eight garden sensors under `demo/`.
 import { signal } from '@preact/signals';
 import { post, Refusal } from './api.js';
 
@@ -10,7 +10,7 @@ interface Sensor {
 
 const TAU = 2 * Math.PI;
 
-/** Swings around the middle with two periods that do not fit each other, so that a chart is worth a look. */
+/** Oscillates around `middle` with two unrelated periods, so that the chart looks realistic. */
 const swing =
   (middle: number, range: number, decimals: number, minutes: number) =>
   (timeMs: number): string => {
@@ -35,7 +35,7 @@ const SENSORS: readonly Sensor[] = [
   { topic: 'demo/south/valve', everyMs: 5000, value: valve(1.5) },
 ];
 
-/** Whether this page publishes, and why it has stopped if something stopped it. */
+/** Whether the demo is running, and the error that stopped it, if any. */
 export const garden = signal<{ readonly isRunning: boolean; readonly stoppedBy?: string }>({ isRunning: false });
 
 let timers: ReturnType<typeof setInterval>[] = [];
@@ -57,7 +57,7 @@ export function stopGarden(stoppedBy?: string): void {
 
 function publish({ topic, value }: Sensor): void {
   post('/publish', { topic, text: value(Date.now()), qos: 1 }).catch((error) => {
-    // A server that is away for a moment ends no garden; one that refuses does.
+    // Keep running through a temporary outage, but stop if the server rejects the request.
     if (error instanceof Refusal && error.status >= 400 && error.status !== 429) stopGarden(error.message);
   });
 }

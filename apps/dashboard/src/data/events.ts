@@ -1,11 +1,11 @@
-// What happened last, from the live stream.
+// The most recent events, from the live stream.
 import { signal } from '@preact/signals';
 import type { ApiEvent } from './contract.js';
 import { listen } from './live.js';
 
 const KEPT = 50;
 
-/** The newest first; undefined until the server has sent them. */
+/** Newest first; undefined until the server has sent them. */
 export const recentEvents = signal<readonly ApiEvent[] | undefined>();
 listen({
   events: ({ items }) => {

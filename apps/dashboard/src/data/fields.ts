@@ -1,15 +1,15 @@
-// The fields of a payload: of a JSON object, or one value.
+// Parses a payload into fields: the leaves of a JSON document, or a single value.
 import type { Payload } from './contract.js';
 
-/** Between the names that lead to a field: a name may contain a dot. */
+/** The separator of path segments. It is not a dot, because a name may contain one. */
 export const BETWEEN_NAMES = ' › ';
 
 export interface Field {
-  /** Names with BETWEEN_NAMES between them. Empty for a payload that is one value. */
+  /** The names joined with PATH_SEPARATOR. Empty if the payload is a single value. */
   readonly path: string;
-  /** As it was sent: a number has all of its digits. */
+  /** The value as it was sent, so that a number keeps all its digits. */
   readonly text: string;
-  /** For charts. Undefined for what is no number, and for an integer that a double does not hold exactly. */
+  /** The value for charts. Undefined if it is not a number, or is an integer that a double cannot represent exactly. */
   readonly value: number | undefined;
 }
 
@@ -17,12 +17,12 @@ export const FIELDS_MAX = 60;
 const DEPTH_MAX = 20;
 const VALUE_LENGTH_MAX = 60;
 const NUMBER = /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
-/** A string, a bracket, a separator, or any other value of valid JSON. */
+/** Matches a string, a bracket, a separator, or any other value in valid JSON. */
 const JSON_TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 
 const parsed = new WeakMap<Payload, readonly Field[]>();
 
-/** Nothing for bytes that are no text, and for long texts: the page shows those as they are. */
+/** Returns no fields for binary payloads and long texts, which are displayed raw. */
 export function fieldsOf(payload: Payload): readonly Field[] {
   const fields = parsed.get(payload) ?? parse(payload);
   parsed.set(payload, fields);
@@ -43,7 +43,7 @@ function numberIn(text: string): number | undefined {
   return Number.isFinite(value) && isExact ? value : undefined;
 }
 
-/** A whole JSON object or array. */
+/** Whether the payload is a complete JSON object or array. */
 export function isJson({ text = '', isCut }: Payload): boolean {
   if (isCut || !/^\s*[[{]/.test(text)) return false;
   try {
@@ -54,10 +54,10 @@ export function isJson({ text = '', isCut }: Payload): boolean {
   }
 }
 
-/** Reads the tokens, because JSON.parse() rounds long numbers and drops the zero of 20.0. */
+/** Scans the tokens, because JSON.parse() rounds long numbers and drops the zero of 20.0. */
 function jsonFields(json: string): Field[] {
   const fields: Field[] = [];
-  /** The present name in each open object, and the index in each open array. */
+  /** The current key in each open object, and the current index in each open array. */
   const path: (string | number | undefined)[] = [];
   for (const [token] of json.matchAll(JSON_TOKENS)) {
     const name = path.at(-1);
@@ -73,7 +73,7 @@ function jsonFields(json: string): Field[] {
   return fields;
 }
 
-/** Valid JSON with one value on each line, and each value as it was sent. */
+/** Pretty-prints valid JSON, preserving each value as it was sent. */
 export function indented(json: string): string {
   let depth = 0;
   const newLine = (): string => `\n${'  '.repeat(Math.min(depth, DEPTH_MAX))}`;
@@ -89,15 +89,15 @@ export function indented(json: string): string {
 
 export interface Part {
   readonly text: string;
-  /** It differs from the message before. */
+  /** Whether this part differs from the previous message. */
   readonly isNew: boolean;
 }
 
-/** A number, a word or a text in quotes, with what stands between them. */
+/** Matches a number, a word, a quoted string, or the text between them. */
 const TOKENS = /"(?:[^"\\]|\\.)*"|[\p{L}\p{N}_.+-]+|[^"\p{L}\p{N}_.+-]+|"/gu;
 const SHOWN_MAX = 400;
 
-/** The text of a message in parts, those marked that the message before did not have in their place. */
+/** Splits a message into parts, and marks those that differ from the previous message at the same position. */
 export function changed(payload: Payload, before: Payload | undefined): Part[] {
   const tokens = tokensOf(payload);
   const old = before && tokensOf(before);

@@ -1,4 +1,4 @@
-// From the server's answer to the flow picture.
+// Converts the server's flow data to the model of the flow diagram.
 import { signal } from '@preact/signals';
 import type { Fate, FlowBand, FlowItem, Flow as Picture } from '../drawing/flow-layout.js';
 import { plural, short, whole } from '../words.js';
@@ -6,7 +6,7 @@ import type { ClientState, Flow } from './contract.js';
 import { listen } from './live.js';
 import { link } from './place.js';
 
-/** The newest flow of the stream, for the filter that the page in sight asked for. */
+/** The latest flow from the live stream, for the filter that the current page requested. */
 export const flow = signal<Flow | undefined>();
 listen({
   flow: (now) => {
@@ -17,7 +17,7 @@ listen({
 const FATES: Readonly<Record<ClientState, Fate>> = { now: 'arrives', slow: 'waits', away: 'waits', losing: 'lost' };
 const NOBODY = 'nobody receives it yet';
 
-/** Messages that no client has published have an empty client id: the dashboard and hooks publish such. */
+/** The label for messages with an empty client id, which the dashboard and hooks publish. */
 const SERVER: FlowItem['id'] = 'dashboard or API';
 
 export function pictureOf(flow: Flow): Picture {
@@ -74,7 +74,7 @@ const nobody: FlowItem = { id: NOBODY, note: '' };
 
 const fateOf = ({ state, isDiscarded }: Flow['receivers'][number]): Fate => (isDiscarded ? 'lost' : FATES[state]);
 
-/** One client, or a fleet whose ids have the same prefix. */
+/** One client, or a group of clients whose ids share a prefix. */
 function publisherItem({ client, rate, count }: Flow['publishers'][number]): FlowItem {
   const note = `${short(rate)}/s`;
   if (count === undefined) return clientItem(client, note);
@@ -90,7 +90,7 @@ const moreItem = ({ count, rate }: Flow['morePublishers']): FlowItem => ({
   href: link('clients'),
 });
 
-/** What the picture looks like before anybody publishes. */
+/** The example diagram that is shown before anything is published. */
 export const EXAMPLE: Picture = {
   columns: [
     [

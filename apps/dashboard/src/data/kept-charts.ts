@@ -1,14 +1,14 @@
-// Charts that somebody has kept on the page Topics. They stay in this browser until somebody removes them.
+// Charts that the user has pinned to the Topics page. They are stored in the browser's localStorage.
 import { signal } from '@preact/signals';
 
-/** A number of a topic. */
+/** A numeric field of a topic. */
 export interface KeptChart {
   readonly topic: string;
-  /** The names that lead to the number in a JSON payload; none for a payload that is the number. */
+  /** The path to the number in a JSON payload; empty if the payload itself is the number. */
   readonly field: readonly string[];
 }
 
-/** The nodes remember a few dozen numbers, for all who look. */
+/** Limited, because the nodes record only a few dozen series for all users together. */
 export const KEPT_MAX = 12;
 const KEY = 'robustmq.charts';
 
@@ -30,7 +30,7 @@ function store(charts: readonly KeptChart[]): void {
   try {
     localStorage.setItem(KEY, JSON.stringify(charts));
   } catch {
-    // A browser may forbid storage: then the charts last until the page is left.
+    // If the browser blocks storage, the charts last until the page is closed.
   }
 }
 
@@ -42,7 +42,7 @@ function stored(): string {
   }
 }
 
-/** The charts in a text that was stored by this page, by a later version of it, or by something else. */
+/** Parses stored charts defensively, because a later version or another application may have written the text. */
 export function chartsIn(text: string): readonly KeptChart[] {
   try {
     const found: unknown = JSON.parse(text);

@@ -1,11 +1,11 @@
-// The live stream: one for the whole tab, while somebody looks at it. It always has the overview, and what the page in
-// sight asks for besides.
+// The live event stream. Each tab has one, which is open only while the tab is visible. It always carries the overview,
+// plus the data that the current page subscribes to.
 import { effect, signal } from '@preact/signals';
 import { loginEnded, post, Refusal, request, search } from './api.js';
 import type { LiveEvents, LivePart } from './contract.js';
 import { refreshLogin } from './login.js';
 
-/** What a page wants beside the overview; the names are those of `GET /live`. */
+/** The data that a page needs in addition to the overview. The names are the parameters of `GET /live`. */
 export interface Wish {
   readonly parts: readonly LivePart[];
   readonly open?: readonly string[];
@@ -21,38 +21,38 @@ type Listeners = { readonly [Name in keyof LiveEvents]?: (data: LiveEvents[Name]
 
 /** When the last overview arrived, by the browser's clock. */
 export const updatedMs = signal<number | undefined>();
-/** Why the page is not live, and since when its numbers are old. */
+/** Why the page is not live, and since when its data has been stale. */
 export const outage = signal<{ readonly sinceMs: number; readonly why: string } | undefined>();
-/** The last time that the server could not update one part of the page. */
+/** The last failure of the server to update a part of the page. */
 export const trouble = signal<{ readonly atMs: number; readonly why: string } | undefined>();
 
 const RETRY_MS = 2000;
 const BUSY_RETRY_MS = 10_000;
-/** The overview comes once a second, and from a busy node every four. A dead connection may never report an error. */
+/** The overview arrives every second, or every four from a busy node. A dead connection may never report an error. */
 const SILENCE_MS = 10_000;
 const wish = signal<string>('');
 const isVisible = signal(!document.hidden);
 const listeners = new Set<Listeners>();
 let stream: AbortController | undefined;
-/** Runs out when the stream is silent, or is to be opened again. */
+/** The timer for the silence timeout or the next reconnect. */
 let timer: ReturnType<typeof setTimeout> | undefined;
 
 document.addEventListener('visibilitychange', () => {
   isVisible.value = !document.hidden;
 });
 
-/** Opens the stream anew when the page in sight wants something else. */
+/** Sets the subscription of the current page, and reopens the stream if it has changed. */
 export function want({ parts, ...rest }: Wish): void {
   wish.value = search({ of: ['overview', ...parts].join(','), ...rest });
 }
 
-/** Calls back for each event of the stream, until the returned function is called. */
+/** Registers callbacks for stream events. Returns a function that removes them. */
 export function listen(callbacks: Listeners): () => void {
   listeners.add(callbacks);
   return () => listeners.delete(callbacks);
 }
 
-/** Begins and ends the stream with the login. Returns the function that ends it. */
+/** Starts the stream after login. Returns a function that stops it. */
 export function startLive(): () => void {
   const stop = effect(() => {
     const path = isVisible.value ? wish.value : '';
@@ -65,7 +65,7 @@ export function startLive(): () => void {
   };
 }
 
-/** Tries at once to reach the server again. */
+/** Reconnects immediately. */
 export function tryAgain(): void {
   close();
   if (wish.peek()) open(wish.peek());
@@ -79,13 +79,13 @@ function open(path: string): void {
     if (own.signal.aborted) return;
     const isRefused = error instanceof Refusal && error.status > 0;
     fail(isRefused ? error.message : 'The connection to the server is broken.');
-    if (error === undefined) void refreshLogin(); // the server ends the stream of a user whose role has changed
+    if (error === undefined) void refreshLogin(); // the server closes the stream when the user's role changes
     wait(isRefused && error.status === 429 ? BUSY_RETRY_MS : RETRY_MS, tryAgain);
   };
   read(path, own.signal).then(() => ended(), ended);
 }
 
-/** Uses fetch(), because EventSource hides the status and the reason of a refusal. */
+/** Uses fetch(), because EventSource hides the status and the reason of an error. */
 async function read(path: string, signal: AbortSignal): Promise<void> {
   const { body } = await request(`/live${path}`, { signal });
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -95,7 +95,7 @@ async function read(path: string, signal: AbortSignal): Promise<void> {
     rest = events.pop() ?? '';
     for (const event of events) {
       const [, name, data] = /^event: (\w+)\ndata: (.*)$/s.exec(event) ?? [];
-      if (name && data) deliver(name as keyof LiveEvents, JSON.parse(data)); // nobody listens for an unknown name
+      if (name && data) deliver(name as keyof LiveEvents, JSON.parse(data)); // an unknown name has no listener
     }
   }
 }
@@ -113,11 +113,11 @@ listen({
   trouble: ({ detail }) => {
     trouble.value = { atMs: Date.now(), why: detail };
   },
-  ping: (pong) => void post('/live/pong', pong).catch(() => undefined), // the stream ends then, and is opened again
+  ping: (pong) => void post('/live/pong', pong).catch(() => undefined), // the stream then closes and is reopened
   end: () => loginEnded.dispatchEvent(new Event('ended')),
 });
 
-/** A silent stream gets some more time before it is replaced: a slow server may still answer. */
+/** Reports a silent stream, but waits longer before replacing it, because a slow server may still respond. */
 function watchSilence(): void {
   wait(SILENCE_MS, () => {
     fail('The server sends no updates.');

@@ -1,11 +1,11 @@
-// The user who is logged in.
+// The login state.
 import { signal } from '@preact/signals';
 import { get, loginEnded, post, Refusal } from './api.js';
 import type { Login, LoginRequest, Role } from './contract.js';
 
-/** `undefined` until the server has answered, `null` when nobody is logged in. */
+/** `undefined` until the server has responded, `null` if the user is not logged in. */
 export const login = signal<Login | null | undefined>();
-/** Why nobody is logged in, where the server said more than that. */
+/** The reason why the login failed or ended, if the server gave one. */
 export const refusedLogin = signal<string | undefined>();
 
 export const ROLES: readonly Role[] = ['view', 'read', 'operate', 'admin'];
@@ -16,21 +16,21 @@ loginEnded.addEventListener('ended', () => {
   login.value = null;
 });
 
-/** The page holds what an earlier login has seen, which the next user may not be allowed to see. */
+/** Whether the page holds data from an earlier login, which the next user may not be allowed to see. */
 let wasLoggedIn = false;
 
-/** Each role may do what those before it may. */
+/** Whether the user has at least this role. Each role includes the permissions of the previous ones. */
 export function may(role: Role): boolean {
   const mine = login.value?.role;
   return mine !== undefined && ROLES.indexOf(mine) >= ROLES.indexOf(role);
 }
 
-/** The first question of the page: a link of the server logs in with its code, which then leaves the address. */
+/** Restores the login, or logs in with the code of a login link and removes the code from the URL. */
 export async function begin(): Promise<void> {
   const code = /^#in=(.+)$/.exec(location.hash)?.[1];
   if (code) history.replaceState(null, '', '#/overview');
   await (code ? logIn({ code: decodeURIComponent(code) }) : ask(get<Login>('/login')));
-  // An old link in a browser that is logged in still leads to the dashboard.
+  // An expired link still opens the dashboard if the browser is already logged in.
   if (code && login.value === null) await ask(get<Login>('/login'), refusedLogin.value);
 }
 
@@ -40,9 +40,9 @@ export async function logIn(request: LoginRequest): Promise<void> {
   if (isSecond && login.value) location.reload();
 }
 
-/** Asks for the role again, which an admin may have changed. */
+/** Reloads the page if an admin has changed the user's role. */
 export async function refreshLogin(): Promise<void> {
-  const now = await get<Login>('/login').catch(() => undefined); // the live stream reports what fails
+  const now = await get<Login>('/login').catch(() => undefined); // the live stream reports failures
   if (now && login.value && now.role !== login.value.role) location.reload();
 }
 

@@ -1,9 +1,9 @@
-// Which fields of a JSON payload people look for first, and the units of those that their sender documents.
+// Ranks the fields of a JSON payload by likely interest, and supplies units for known device types.
 import { BETWEEN_NAMES, type Field } from './fields.js';
 
-/** In the order in which they are shown, where all or none of them change. */
+/** The display order, used when the fields are otherwise ranked equally. */
 const MEASUREMENTS = ['temperature', 'humidity', 'power', 'pressure', 'state', 'contact', 'occupancy'];
-/** Fields about the device and the message, and not about what is measured. */
+/** Matches fields that describe the device or the message rather than a measurement. */
 const DIAGNOSTIC =
   /^(battery.*|linkquality|rssi|voltage|last_seen|elapsed|uptime.*|time|timestamp|ts|.*time|.*unit|id)$/;
 
@@ -11,7 +11,7 @@ const nameOf = ({ path }: Field): string => path.split(BETWEEN_NAMES).at(-1) ?? 
 
 export const isDiagnostic = (field: Field): boolean => DIAGNOSTIC.test(nameOf(field).toLowerCase());
 
-/** Measurements before diagnostics, and of each first those that change. */
+/** Sorts measurements before diagnostics, and changing fields first within each group. */
 export function byInterest(fields: readonly Field[], isChanging: (path: string) => boolean): Field[] {
   const rank = (field: Field): number => {
     const known = MEASUREMENTS.indexOf(nameOf(field).toLowerCase());
@@ -29,7 +29,7 @@ const TASMOTA = new Map(
   Object.entries({ Humidity: '%', Power: 'W', Voltage: 'V', Current: 'A', Total: 'kWh', Today: 'kWh' }),
 );
 
-/** Undefined where the sender is not known: a temperature may be in any unit. */
+/** Returns undefined for an unknown device type, whose values could be in any unit. */
 export function unitOf(field: Field, topic: string, fields: readonly Field[]): string | undefined {
   if (field.value === undefined) return undefined;
   if (topic.startsWith('zigbee2mqtt/')) return ZIGBEE2MQTT.get(field.path);
@@ -41,7 +41,7 @@ export function unitOf(field: Field, topic: string, fields: readonly Field[]): s
   return scale && `°${scale}`;
 }
 
-/** The first two fields in one line: "21.4 °C · 48 %". `fields`: as byInterest() sorts them. */
+/** Summarizes the first two fields, such as "21.4 °C · 48 %". `fields` must be sorted by byInterest(). */
 export function summaryOf(topic: string, fields: readonly Field[]): string {
   const measured = fields.filter((field) => !isDiagnostic(field));
   const written = (field: Field): string => {

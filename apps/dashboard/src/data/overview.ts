@@ -1,4 +1,4 @@
-// The overview, which all pages know: its numbers stand beside the names of the pages, its problems above each page.
+// The cluster overview. Every page uses it for the counts in the navigation and for the problem banner.
 import { signal } from '@preact/signals';
 import { get } from './api.js';
 import type { Figures, Overview, OverviewNow } from './contract.js';
@@ -11,12 +11,12 @@ const GAP_MS = 10_000;
 
 let asked: Promise<Overview | undefined> | undefined;
 
-/** Asks for the overview before the server has said who is logged in, so that the first page is there sooner. */
+/** Prefetches the overview in parallel with the login check, so that the first page renders sooner. */
 export function askOverview(): void {
-  asked = get<Overview>('/overview').catch(() => undefined); // nobody is logged in, or startOverview() asks again
+  asked = get<Overview>('/overview').catch(() => undefined); // not logged in, or startOverview() retries
 }
 
-/** Asks for all of it, with its history; from then on the live stream brings what changes. Returns what ends that. */
+/** Loads the overview with its history, then applies live updates. Returns a function that stops the updates. */
 export function startOverview(): () => void {
   let isLoading = false;
   const load = async (): Promise<void> => {
@@ -31,18 +31,18 @@ export function startOverview(): () => void {
   return listen({
     overview: (now) => {
       const known = overview.value;
-      // After a gap the server has the history that the page missed, and it may have restarted with other addresses.
+      // After a gap, reload the missed history. The server may also have restarted with different addresses.
       if (!known || now.atMs - known.atMs > GAP_MS) void load();
       if (known) overview.value = { ...known, ...now, history: grown(known.history, now) };
     },
   });
 }
 
-/** The next point comes when its time has come; points are missing where the page was not in sight. */
+/** Appends a point to the history when one is due, with unknown points for the time that the page was hidden. */
 export function grown(history: Overview['history'], { atMs, now }: OverviewNow): Overview['history'] {
   const { everyMs, endMs, points, begins } = history;
   const due = Math.floor((atMs - endMs) / everyMs);
-  // The clock of the server was set back: its points have other times now, and are as new as before.
+  // The server's clock was set back, so shift the existing points with it.
   if (due < -1) return { ...history, endMs: endMs + due * everyMs };
   if (due < 1) return history;
   const gap = Array.from({ length: Math.min(due - 1, HISTORY_MS / everyMs) }, () => UNKNOWN);

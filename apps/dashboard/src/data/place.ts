@@ -1,4 +1,4 @@
-// Where somebody is: the address behind "#". Each view has one, to send to a colleague.
+// Hash-based routing. Every view has its own URL, so that it can be shared.
 import { signal } from '@preact/signals';
 
 export const PAGES = ['overview', 'topics', 'clients', 'events', 'why', 'traces', 'access', 'nodes'] as const;
@@ -21,10 +21,10 @@ addEventListener('hashchange', () => {
 
 type Query = Readonly<Record<string, string | undefined>>;
 
-/** The search, filter and order of a list: links within a page carry them along. */
+/** The search, filter and sort parameters of a list, which links within a page preserve. */
 const LIST_PARAMS = ['q', 'show', 'sort'];
 
-/** The address of a view: `link('topics', { name: 'garden/valve' })`. */
+/** Returns the URL of a view: `link('topics', { name: 'garden/valve' })`. */
 export function link(page: Page, query: Query = {}): string {
   const here = place.value;
   const carried = page === here.page ? [...here.query].filter(([name]) => LIST_PARAMS.includes(name)) : [];
@@ -33,14 +33,14 @@ export function link(page: Page, query: Query = {}): string {
   return `#/${page}${given.length > 0 ? `?${new URLSearchParams(given)}` : ''}`;
 }
 
-/** Changes parameters of the open view, without a new entry in the history. */
+/** Changes parameters of the current view without adding a history entry. */
 export function refine(query: Query): void {
   const hash = link(place.value.page, { ...Object.fromEntries(place.value.query), ...query });
   place.value = placeOf(hash);
   history.replaceState(null, '', hash);
 }
 
-/** A parameter that is one of some choices, and its setter. The first choice is the default. */
+/** Returns an enum parameter and its setter. The first value is the default. */
 export function choice<Value extends string>(
   name: 'show' | 'sort',
   values: readonly [Value, ...Value[]],
@@ -50,7 +50,7 @@ export function choice<Value extends string>(
   return [chosen, (value) => refine({ [name]: value === first ? undefined : value })];
 }
 
-/** The text in the search field of a page with a list. */
+/** Returns the text in the search field of a list page. */
 export const searched = (): string => place.value.query.get('q') ?? '';
 
 export function go(page: Page, query?: Query): void {

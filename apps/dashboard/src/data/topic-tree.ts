@@ -1,4 +1,4 @@
-// The topics as far as somebody has opened them. The live stream sends rows that are new or have changed.
+// The expanded part of the topic tree. The live stream sends new and changed rows.
 import { signal } from '@preact/signals';
 import { grouped } from '../grouped.js';
 import type { LiveEvents, Seen, TopicRow } from './contract.js';
@@ -11,12 +11,12 @@ export interface Reading {
 }
 
 const KEPT_MS = 180_000;
-/** Readings of one number, and numbers with readings: the tab stays small however long it is open. */
+/** Limits on readings per series and on the number of series, which bound the memory of a long-lived tab. */
 const READINGS_MAX = 120;
 const NUMBERS_MAX = 10_000;
 
 export class TopicTree {
-  /** Grows by one with each change, so that a page draws again. */
+  /** Incremented on each change, to trigger a render. */
   readonly version = signal(0);
   readonly #rows = new Map<string, TopicRow>();
   /** By topic and field. */
@@ -37,17 +37,17 @@ export class TopicTree {
     return this.#rows.values();
   }
 
-  /** Rows of a branch that the server has and did not send. */
+  /** Returns the number of rows of a branch that the server has not sent. */
   beyond(branch: string): number {
     return this.#more[branch] ?? 0;
   }
 
-  /** The numbers of the last three minutes, as far as the page was open. */
+  /** Returns the readings of the last three minutes that arrived while the page was open. */
   readings(path: string, field = ''): readonly Reading[] {
     return this.#readings.get(path)?.get(field) ?? [];
   }
 
-  /** The fields of the last message, the most interesting first. */
+  /** Returns the fields of the last message, most interesting first. */
   fields({ path, value }: TopicRow): readonly Field[] {
     return value ? byInterest(fieldsOf(value), (field) => varies(this.readings(path, field))) : [];
   }
@@ -67,7 +67,7 @@ export class TopicTree {
     this.version.value++;
   }
 
-  /** Another search or sort: the server begins with all rows again. */
+  /** Called when the search or sort changes, after which the server resends all rows. */
   clear(): void {
     this.#rows.clear();
   }
@@ -91,19 +91,19 @@ export const varies = (readings: readonly Reading[]): boolean =>
 
 export interface Line {
   readonly row: TopicRow;
-  /** What stands in the line: the last part of the path, or the whole path in a list of found topics. */
+  /** The label: the last topic level, or the whole path in search results. */
   readonly name: string;
   readonly level: number;
 }
 
-/** A line that says how many rows of a branch are not shown. */
+/** A line that shows how many rows of a branch are omitted. */
 export interface MoreLine {
   readonly more: number;
   readonly branch: string;
   readonly level: number;
 }
 
-/** The lines of the tree from above to below, only those below open branches. */
+/** Flattens the tree to its visible lines, from top to bottom. */
 export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: 'name' | 'rate'): (Line | MoreLine)[] {
   const children = grouped(tree.rows(), (row) => parentOf(row.path));
   const lines: (Line | MoreLine)[] = [];
@@ -119,13 +119,13 @@ export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: 'name'
   return lines;
 }
 
-/** Found topics stand in one list, with their whole names. */
+/** Returns search results as a flat list with full topic names. */
 export const foundLines = (tree: TopicTree, sort: 'name' | 'rate'): (Line | MoreLine)[] => [
   ...[...tree.rows()].sort(ORDER[sort]).map((row) => ({ row, name: row.path, level: 1 })),
   ...(tree.beyond('') > 0 ? [{ more: tree.beyond(''), branch: '', level: 1 }] : []),
 ];
 
-/** `undefined` for the first level: a topic may begin with an empty level, as "/garden" does. */
+/** Returns `undefined` for the first level. The empty string is a valid parent, as in "/garden". */
 export function parentOf(path: string): string | undefined {
   const end = path.lastIndexOf('/');
   return end < 0 ? undefined : path.slice(0, end);

@@ -1,16 +1,16 @@
-// What a view shows that the live stream does not bring.
+// A polling hook for data that the live stream does not carry.
 import { useCallback, useEffect, useState } from 'preact/hooks';
 import { get } from './api.js';
 
 interface Asked<Answer> {
   readonly answer?: Answer;
-  /** A sentence for people. The answer before stays in sight. */
+  /** An error message for display. The previous response remains available. */
   readonly error?: string;
-  /** Asks at once, because somebody has changed something. */
+  /** Refetches immediately, for use after a change. */
   readonly again: () => void;
 }
 
-/** Asks the server when the view opens, and then every `everyMs` while the view can be seen. */
+/** Fetches when the view opens, and then every `everyMs` while the tab is visible. */
 export function useAnswer<Answer>(path: string, everyMs = 10_000): Asked<Answer> {
   const [state, setState] = useState<Omit<Asked<Answer>, 'again'>>({});
   const ask = useCallback(

@@ -1,5 +1,5 @@
-// Places everything in the flow picture: who publishes at the left, topics in the middle, who receives at the right.
-// The width of a band is its rate.
+// Lays out the flow diagram: publishers on the left, topics in the middle, subscribers on the right. The width of a
+// band is proportional to its message rate.
 
 import { grouped } from '../grouped.js';
 
@@ -8,7 +8,7 @@ export type Fate = 'arrives' | 'waits' | 'lost' | 'nobody';
 export interface FlowItem {
   /** Unique in its column. */
   readonly id: string;
-  /** What stands beside the name, a rate for example. */
+  /** The text next to the name, such as a rate. */
   readonly note: string;
   readonly fate?: Fate;
   readonly href?: string;
@@ -17,7 +17,7 @@ export interface FlowItem {
 export interface FlowBand {
   readonly from: string;
   readonly to: string;
-  /** Messages a second. */
+  /** Messages per second. */
   readonly rate: number;
   readonly fate: Fate;
 }
@@ -38,17 +38,17 @@ export interface PlacedItem extends FlowItem {
 
 export interface PlacedBand extends FlowBand {
   readonly width: number;
-  /** The path of the band's middle, moved down by some pixels. */
+  /** Returns the SVG path of the band's center line, shifted down by `offset` pixels. */
   readonly path: (offset: number) => string;
-  /** Where the band ends: the heap of what waits, or the cross of what is lost, stands there. */
+  /** The end of the band, where the marker for queued or dropped messages is drawn. */
   readonly end: { readonly x: number; readonly y: number };
 }
 
 export interface FlowLayout {
   readonly height: number;
-  /** Too narrow for names beside the picture: they stand above their bars. */
+  /** Whether the diagram is too narrow for names at the sides, so that they are drawn above their bars. */
   readonly isThin: boolean;
-  /** The place of each column. */
+  /** The x position of each column. */
   readonly x: readonly [number, number, number];
   readonly items: readonly PlacedItem[];
   readonly bands: readonly PlacedBand[];
@@ -56,18 +56,18 @@ export interface FlowLayout {
 
 const THIN_BELOW = 540;
 const BAR_WIDTH = 4;
-/** Room for a name above its bar. */
+/** The height reserved for a name above its bar. */
 export const NAME_HEIGHT = 20;
 export const NOTE_HEIGHT = 16;
 
-/** A note in words stands below the name, so that it takes none of its room. */
+/** Whether the note is text, which goes on a second line so that it does not shorten the name. */
 export const hasTwoLines = ({ fate = 'arrives' }: FlowItem): boolean => fate !== 'arrives';
 
 interface Slot {
   readonly item: FlowItem;
-  /** The height of its bar: as much as the bands on its busier side take. */
+  /** The height of the bar: the total width of the bands on its busier side. */
   readonly height: number;
-  /** Room for a name above the bar. */
+  /** The height reserved for a name above the bar. */
   readonly above: number;
   readonly room: number;
 }
@@ -85,7 +85,7 @@ export function layOut(flow: Flow, width: number): FlowLayout {
       return { item, height, above, room: Math.max(height + above + (column === 1 ? 12 : 10), least) };
     }),
   );
-  // Names stand above the topics only: the other columns begin lower, or bands would run through those names.
+  // Only topics have names above their bars. The other columns start lower, so that bands do not cross those names.
   const tops = [0, 1, 2].map((column) => (column === 1 || isThin ? 0 : NAME_HEIGHT / 2));
   const height = Math.max(...columns.map((slots, column) => (tops[column] ?? 0) + total(slots.map(roomOf))), 1);
   const items = columns.flatMap((slots, column) =>
@@ -102,7 +102,7 @@ function columnsIn(width: number, isThin: boolean): [number, number, number] {
   return [left + 10, left + 10 + (width - left - right - 20) * 0.46, width - right - 14];
 }
 
-/** One scale for all bands, so that the busiest column and the busiest band both fit. */
+/** Returns one scale for all bands, such that both the busiest column and the busiest band fit. */
 function bandWidths(flow: Flow, width: number, isThin: boolean): (band: FlowBand) => number {
   const rates = flow.bands.map((bands) => total(bands.map((band) => band.rate)));
   const busiest = Math.max(...flow.bands.flat().map((band) => band.rate), 1e-9);
@@ -115,7 +115,7 @@ function bandWidths(flow: Flow, width: number, isThin: boolean): (band: FlowBand
   };
 }
 
-/** The bands that come to an item, and those that leave it. */
+/** Returns the incoming and the outgoing bands of an item. */
 function sidesOf(flow: Flow, column: number, id: string): FlowBand[][] {
   const coming = flow.bands[column - 1]?.filter((band) => band.to === id) ?? [];
   const leaving = flow.bands[column]?.filter((band) => band.from === id) ?? [];
@@ -124,11 +124,11 @@ function sidesOf(flow: Flow, column: number, id: string): FlowBand[][] {
 
 interface Room {
   readonly top: number;
-  /** Of the whole picture. */
+  /** The height of the whole diagram. */
   readonly height: number;
 }
 
-/** Spreads the items of a column over the whole height. */
+/** Distributes the items of a column over the full height. */
 function placeColumn(slots: readonly Slot[], column: number, x: number, room: Room): PlacedItem[] {
   const left = room.height - room.top - total(slots.map(roomOf));
   const air = slots.length > 1 ? (left / (slots.length - 1)) * 0.8 : 0;
@@ -173,7 +173,7 @@ function placeBands(flow: Flow, gap: 0 | 1, { items, x, widthOf }: Placed): Plac
   });
 }
 
-/** Lays the bands of each item one below the other, in the order of their other ends, so that few of them cross. */
+/** Stacks the bands of each item in the order of their other ends, to minimize crossings. */
 function stack(
   bands: readonly FlowBand[],
   widthOf: (band: FlowBand) => number,

@@ -1,15 +1,17 @@
-// The geometry of a small line chart: where each value stands, as the path of an SVG.
+// The geometry of line charts: SVG paths, gaps and axis ticks.
 
 export interface LineBox {
   readonly width: number;
   readonly height: number;
-  /** Room above and below the line. */
+  /** The padding above and below the line. */
   readonly margin: number;
-  /** The least span of the scale as a share of the largest value, so that noise stays flat and an outage does not. */
+  /**
+   * The minimum range of the scale as a fraction of the largest value, so that noise looks flat but an outage does not.
+   */
   readonly leastSpan: number;
 }
 
-/** A missing value (`null`) interrupts the line. */
+/** Returns the SVG path for the values. A missing value (`null`) leaves a gap. */
 export function linePath(values: readonly (number | null)[], box: LineBox): string {
   const known = values.filter((value) => value !== null);
   if (known.length < 2) return '';
@@ -34,10 +36,10 @@ function scaleOf(values: readonly number[], leastSpan: number): { low: number; h
   return { low: middle - least / 2, high: middle + least / 2 };
 }
 
-/** A pause is this long at least, and this many times as long as the intervals on both sides of it. */
+/** A gap is a pause if it exceeds `ms` and is `times` as long as the intervals on both sides. */
 const PAUSE = { ms: 30_000, times: 8 } as const;
 
-/** Splits points at each pause: a line across it would show values that nobody sent. */
+/** Splits the points at each pause, because a line across it would suggest values that were never sent. */
 export function runsOf<Point extends { readonly timeMs: number }>(points: readonly Point[]): Point[][] {
   const gapBefore = (index: number): number => {
     const [before, point] = [points[index - 1], points[index]];
@@ -53,7 +55,7 @@ export function runsOf<Point extends { readonly timeMs: number }>(points: readon
   return runs;
 }
 
-/** Three or four round numbers that cover the values, and how many decimals they need. */
+/** Returns three or four round tick values that cover the data, and the number of decimals they need. */
 export function ticksOf(values: readonly number[]): { ticks: number[]; decimals: number } {
   const lowest = Math.min(...values);
   const highest = Math.max(...values);

@@ -3,7 +3,7 @@ import type { BridgeRow, Bridges as BridgesAnswer, OrphanedQueue } from '../data
 import { useAnswer } from '../data/use-answer.js';
 import { duration, whole } from '../words.js';
 
-/** Nothing where no bridge is configured. */
+/** The table of bridges. Renders nothing if no bridge is configured. */
 export function Bridges(): JSX.Element | null {
   const { answer } = useAnswer<BridgesAnswer>('/bridges', 2_000);
   if (answer === undefined || (answer.items.length === 0 && answer.orphaned === undefined)) return null;

@@ -16,7 +16,7 @@ const AGAIN_MS = 2000;
 const EVENTS_MAX = 20;
 const BAN_MS = 12 * 3_600_000;
 
-/** Everything about one client, asked for again every two seconds. */
+/** The details of one client, refreshed every two seconds. */
 export function ClientDetail({ id }: { id: string }): JSX.Element {
   const [client, setClient] = useState<Client>();
   const [error, setError] = useState<Error>();
@@ -82,7 +82,7 @@ function Known({ client }: { client: Client }): JSX.Element {
   );
 }
 
-/** Also of a client that is gone: its events say why. */
+/** The events of a client. They are also shown after it has disconnected, because they explain why. */
 function ClientEvents({ id }: { id: string }): JSX.Element | null {
   const { answer } = useAnswer<Events>(`/events${search({ client: id, limit: EVENTS_MAX })}`, AGAIN_MS);
   if (!answer) return null;

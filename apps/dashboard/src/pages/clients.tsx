@@ -71,7 +71,7 @@ export function Clients(): JSX.Element {
 interface List extends ClientsAnswer {
   readonly isAsked: boolean;
   readonly error?: string;
-  /** Asks for the next portion, when the end of what is there comes into sight. */
+  /** Loads the next page. Called when the end of the list becomes visible. */
   readonly more: () => void;
 }
 
@@ -81,7 +81,7 @@ interface Wanted {
   readonly sorted: Sorted;
 }
 
-/** The clients, in portions as somebody scrolls, and asked for again every few seconds. */
+/** Loads the clients page by page as the user scrolls, and refreshes them every few seconds. */
 function useClients({ matching, shown, sorted }: Wanted): List {
   const [answer, setAnswer] = useState<ClientsAnswer>({ items: [], total: 0, missing: [] });
   const [limit, setLimit] = useState(PORTION);
@@ -130,7 +130,7 @@ const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
   { name: 'Waiting', sort: 'waiting' },
 ];
 
-/** The classes of the columns. A narrow list hides `c3`, then `c2`, and never the column that it is sorted by. */
+/** Returns the CSS classes of the columns. A narrow list hides `c3`, then `c2`, but never the sort column. */
 function classesFor(sorted: Sorted): readonly string[] {
   const shown = sorted === 'id' ? 'waiting' : sorted;
   const number = (column: Sorted, hidden: string): string => (column === shown ? 'num' : `num ${hidden}`);
@@ -149,7 +149,7 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
   const { items, total } = list;
   const classes = classesFor(sorted);
   const { from, to, focus } = useWindow(box, items.length, ROW);
-  // `more` is new with each answer.
+  // `more` is not a dependency, because it changes with every response.
   useEffect(() => {
     if (to >= items.length) list.more();
   }, [to, items.length]);
@@ -236,7 +236,7 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
         </a>
       </td>
       <td>
-        {/* Another column says how many messages wait. */}
+        {/* The number of queued messages has its own column. */}
         <State client={client.state === 'away' ? { ...client, say: 'away' } : client} />
       </td>
       <td class={classes[2]}>{user}</td>

@@ -30,7 +30,7 @@ export function Events(): JSX.Element {
   const newest = recentEvents.value?.[0]?.id;
   const isDown = outage.value !== undefined;
   useEffect(() => want({ parts: ['events'] }), []);
-  // A new event, or the end of an outage, is a reason to ask again.
+  // Refetch after a new event or an outage.
   useEffect(() => {
     const abort = new AbortController();
     const query = { limit: PORTION, ...(kind !== 'all' && { kind }) };

@@ -74,7 +74,7 @@ function NodeLine({ row, canDrain }: { row: NodeRow; canDrain: boolean }): JSX.E
   );
 }
 
-/** Has a node send its clients away, or take clients again. */
+/** The button that drains a node or returns it to service. */
 function Order({ row: { node, clients = 0, isDrained } }: { row: NodeRow }): JSX.Element {
   const order = (does: 'drain' | 'serve') => async (): Promise<string> =>
     (await post<Done>('/broker', { node, does })).say;

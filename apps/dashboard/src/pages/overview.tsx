@@ -25,7 +25,7 @@ export function Overview(): JSX.Element {
   const state = overview.value;
   const isGarden = garden.value.isRunning;
   useEffect(() => {
-    flow.value = undefined; // it is that of another page, or old
+    flow.value = undefined; // discard stale data from another page
     want({ parts: ['events', 'flow'], filter: isGarden ? 'demo/#' : '#', group: true });
   }, [isGarden]);
   if (!state) return <Problems />;
@@ -34,7 +34,7 @@ export function Overview(): JSX.Element {
   return isUnused ? <FirstMinute state={state} /> : <Busy state={state} />;
 }
 
-/** What somebody sees who has just started a broker. */
+/** The overview of a broker that has not been used yet. */
 function FirstMinute({ state }: { state: State }): JSX.Element {
   return (
     <>
@@ -49,7 +49,7 @@ function FirstMinute({ state }: { state: State }): JSX.Element {
   );
 }
 
-/** Where clients connect, and two ways to see something at once. */
+/** Shows the listener address and two ways to produce the first messages. */
 export function FirstSteps({ state: { mqtt, anonymous } }: { state: State }): JSX.Element {
   const [url] = mqtt;
   if (url === undefined) return <p>This node takes no clients now. The dashboard of a broker shows its address.</p>;
@@ -126,7 +126,9 @@ function Busy({ state }: { state: State }): JSX.Element {
   );
 }
 
-/** The nodes find out who publishes only while somebody looks, so an empty flow alone proves nothing. */
+/**
+ * The nodes track publishers only while the diagram is open, so an empty flow does not imply that there is no traffic.
+ */
 function NoFlow({ state: { now } }: { state: State }): JSX.Element {
   if (flow.value === undefined || now.in !== 0 || garden.value.isRunning)
     return <p class="dim pending">Waiting for the next messages, to see who publishes them …</p>;
@@ -206,7 +208,7 @@ function DayFigures({ state }: { state: State }): JSX.Element {
   return <Trends state={{ ...state, history }} lengthMs={LENGTH_MS.day} />;
 }
 
-/** Numbers are in the memory of the nodes: one that has started since has none from before. */
+/** Describes since when the history is complete. It is held in memory, so a node loses it on restart. */
 function begun({ history, nodes }: State, lengthMs: number): string {
   const late = history.begins.filter(({ atMs }) => atMs > nowMs.value - lengthMs);
   const last = late.toSorted((one, other) => other.atMs - one.atMs)[0];
@@ -236,13 +238,13 @@ interface FigureProps {
   readonly kind: FigureKind;
   readonly state: State;
   readonly lengthMs: number;
-  /** Where the pointer looks, from 0 at the left to 1. */
+  /** The pointer position, from 0 (left) to 1 (right). */
   readonly read: number | undefined;
 }
 
 /**
- * A number with its trend, and a mark where a node fell silent. While the numbers are few, the width stands for a fifth
- * of the time.
+ * A metric with its trend line, and a marker where a node became unreachable. While there are few points, the chart
+ * spans a fifth of the time range.
  */
 function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
   const { points, everyMs, endMs } = state.history;

@@ -11,7 +11,7 @@ const NEW_SET = '50-dashboard';
 
 const OTHERWISE = { allow: 'Where none fits, the answer is yes.', deny: 'Where none fits, the answer is no.' };
 
-/** All rules in the order in which the broker asks them. Each stands in a rule set, or in the configuration. */
+/** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
 export function Rules(): JSX.Element {
   const { answer, error, again } = useAnswer<RulesAnswer>('/rules');
   const sets = answer?.items ?? [];
@@ -40,7 +40,7 @@ export function Rules(): JSX.Element {
 
 type SetAll = (name: string, rules: readonly string[]) => Promise<string>;
 
-/** Says first whom the rule would stop, and adds it when somebody presses again. */
+/** The form for a new rule. The first submit previews the affected clients, and the second adds the rule. */
 function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly onSet: SetAll }): JSX.Element {
   const [tried, setTried] = useState<SetRules>();
   const act = async (form: FormData): Promise<string | undefined> => {

@@ -4,7 +4,7 @@ import { post } from '../data/api.js';
 import type { Reloaded, Settings as SettingsAnswer } from '../data/contract.js';
 import { useAnswer } from '../data/use-answer.js';
 
-/** The settings of the node that answers, as somebody gave them. */
+/** The explicit settings of the node that serves the dashboard. */
 export function Settings(): JSX.Element {
   const { answer, error, again } = useAnswer<SettingsAnswer>('/settings');
   const [said, say] = useState('');

@@ -25,10 +25,10 @@ const SPAN_MS = 180_000;
 const MESSAGES_MAX = 2000;
 const MESSAGES_SHOWN = 12;
 
-/** The topic in sight: what the broker knows of it, and its messages since it was opened, the newest first. */
+/** The selected topic: its state on the broker, and the messages since it was opened, newest first. */
 const topic = signal<Topic | undefined>();
 const messages = signal<readonly TopicMessage[]>([]);
-/** Messages that came too fast for the live stream. */
+/** The number of messages that the live stream skipped because of their rate. */
 const skipped = signal(0);
 listen({
   topic: (now) => {
@@ -46,11 +46,11 @@ listen({
 interface TopicDetailProps {
   readonly name: string;
   readonly row: TopicRow | undefined;
-  /** What the tree has of the numbers of this topic: the chart begins with them. */
+  /** Returns the readings that the tree has collected for a field. The chart starts with them. */
   readonly readings: (field: string) => readonly Point[];
 }
 
-/** One topic or branch: its value, its chart, who publishes and receives it, its messages. */
+/** The details of a topic or branch: its value, chart, publishers, subscribers and messages. */
 export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Element {
   const [isPublishing, setPublishing] = useState(false);
   useEffect(() => {
@@ -110,7 +110,7 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
   );
 }
 
-/** The node may have only the beginning of the last message, and all of it as the retained one. */
+/** Returns the latest message. If it is truncated, the retained copy may have the complete payload. */
 function newestOf({ last, retained }: Topic): TopicMessage | undefined {
   const isSame = last?.isRetained && last.payload.bytes === retained?.payload.bytes;
   return isSame && last.payload.isCut
@@ -141,7 +141,7 @@ function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): J
   );
 }
 
-/** A branch without a message of its own, or a topic that nobody has published since the nodes count. */
+/** Shown for a branch without its own message, or for a topic with no message since tracking started. */
 function Silent({ row, isKnown }: { row: TopicRow | undefined; isKnown: boolean }): JSX.Element | null {
   if (!row && !isKnown) return null;
   if (!row) return <p>Nobody has published this topic since the page was opened, and nothing of it is retained.</p>;
@@ -216,7 +216,7 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
   );
 }
 
-/** The numbers of a field in the messages that came since the topic was opened. */
+/** Returns the values of a field in the messages received since the topic was opened. */
 function pointsOf(path: string): Point[] {
   return messages.value
     .flatMap(({ atMs, payload }) => {
@@ -278,7 +278,7 @@ function Fields({ topicName, fields, chosen }: FieldsProps): JSX.Element {
 }
 
 function Messages({ items, skipped }: { items: readonly TopicMessage[]; skipped: number }): JSX.Element {
-  // A plain value changes as a whole, which an underline would not tell better than the value does.
+  // Highlight changes only in JSON, because a plain value changes as a whole.
   const isCompared = items[0] !== undefined && isJson(items[0].payload);
   return (
     <section>

@@ -22,7 +22,7 @@ interface TopicLinesProps {
   readonly onOpen: (path: string, isOpen: boolean) => void;
 }
 
-/** The tree of topics, of which only the lines in sight are drawn. Arrows move and open, Enter chooses. */
+/** The topic tree as a virtualized list. Arrow keys navigate and expand, and Enter selects. */
 export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProps): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const { from, to, focus: focusRow } = useWindow(box, lines.length, ROW);
@@ -30,7 +30,7 @@ export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProp
   const indexOf = (path: string | undefined): number =>
     lines.findIndex((line) => 'row' in line && line.row.path === path);
   const tabbed = Math.max(0, indexOf(held.current ?? chosen));
-  // A chosen topic comes into sight once, not with each message.
+  // Scroll to the selected topic once, not on every message.
   useLayoutEffect(() => {
     const index = indexOf(chosen);
     if (index >= 0 && box.current) scrollToRow(box.current, index, ROW);
@@ -41,7 +41,7 @@ export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProp
     held.current = line.row.path;
     focusRow(lines.indexOf(line), `[data-line="${lines.indexOf(line)}"]`);
   };
-  // The lines below a branch come from the server a moment after the branch has opened.
+  // Moves to the first child, if it has arrived. The server sends children shortly after a branch is expanded.
   const enter = (path: string, index: number): void => {
     const below = lines[index + 1];
     if (below && 'row' in below && parentOf(below.row.path) === path) focus(index + 1);
@@ -137,7 +137,7 @@ function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }
       {row.isBranch && !row.value ? (
         <span class="v dim">{plural(row.topics, 'topic')}</span>
       ) : (
-        // A new element for each message, so that the new value is blue for a moment.
+        // The key recreates the element for each message, which restarts the highlight animation.
         <span class="v new" key={row.atMs} title={value}>
           {value}
         </span>
@@ -147,11 +147,11 @@ function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }
   );
 }
 
-/** Deeper levels show their number, or the indent would push the names out of their column. */
+/** Deeper levels show a level number, because more indentation would push the names out of their column. */
 const INDENTED_MAX = 6;
 const indentOf = (level: number): number => (Math.min(level, INDENTED_MAX) - 1) * 16;
 
-/** A payload in the room of a few characters. */
+/** Returns a short summary of a payload. */
 function inShort({ path, value }: TopicRow, fields: readonly Field[]): string {
   if (!value) return '';
   if (fields.some((field) => field.path !== '')) return summaryOf(path, fields);

@@ -22,7 +22,7 @@ import { TopicLines } from './topic-lines.js';
 const tree = new TopicTree();
 listen({ topics: (change) => tree.take(change, Date.now()) });
 
-/** The branches that somebody has opened; they stay open while the tab is. */
+/** The expanded branches, remembered for the lifetime of the tab. */
 const open = signal<ReadonlySet<string>>(new Set());
 const sorting = () => choice('sort', ['name', 'rate']);
 
@@ -33,17 +33,17 @@ function setOpen(path: string, isOpen: boolean): void {
   open.value = changed;
 }
 
-/** Lines that the tree fills by itself. */
+/** The number of lines up to which branches are expanded automatically. */
 const FIRST_LINES = 24;
 const FIRST_MS = 4000;
 let firstMs: number | undefined;
 let isToggled = false;
 
-/** Opens small branches in the first seconds, so that somebody who comes here sees values and not only names. */
+/** Expands small branches during the first seconds, so that the user sees values and not only names. */
 function openFirst(lines: ReturnType<typeof linesOf>): void {
   if (isToggled) return;
   const rows = lines.flatMap((line) => ('row' in line ? [line.row] : []));
-  // A branch that is alone on its level is opened whatever its size: there is nothing else to look at.
+  // Expand the only branch on a level regardless of its size.
   const last = rows.at(-1);
   const isChain = lines.every(({ level }, index) => level === index + 1);
   if (isChain && last?.isBranch && !open.value.has(last.path)) setOpen(last.path, true);
@@ -65,7 +65,7 @@ export function Topics(): JSX.Element {
   useEffect(() => {
     if (name !== undefined) openAbove(name);
   }, [name]);
-  // Another search or order begins with an empty list.
+  // A new search or sort order starts with an empty list.
   useEffect(() => tree.clear(), [matching, order]);
   useEffect(() => {
     const chosen = name === undefined ? {} : { name, filter: tree.row(name)?.isBranch ? `${name}/#` : name };
@@ -79,7 +79,7 @@ export function Topics(): JSX.Element {
     });
   }, [name, matching, branches, order]);
   const version = tree.version.value;
-  // The version tells that the tree has changed.
+  // `version` changes whenever the tree does.
   const lines = useMemo(
     () => (matching ? foundLines(tree, order) : linesOf(tree, branches, order)),
     [version, matching, branches, order],
@@ -108,7 +108,7 @@ export function Topics(): JSX.Element {
 
 interface TopicListProps {
   readonly lines: ReturnType<typeof linesOf>;
-  /** What somebody searches. */
+  /** The search text. */
   readonly matching: string | undefined;
   readonly chosen: string | undefined;
 }
@@ -149,20 +149,20 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
   );
 }
 
-/** Called when a person opens or closes a branch: from then on no branch opens by itself. */
+/** Called when the user expands or collapses a branch. This disables automatic expansion. */
 function toggle(path: string, isOpen: boolean): void {
   isToggled = true;
   setOpen(path, isOpen);
 }
 
-/** As many open branches as the server takes. */
+/** The server's limit on expanded branches. */
 const OPEN_MAX = 200;
 
 function openAbove(path: string): void {
   for (let up = parentOf(path); up !== undefined; up = parentOf(up)) if (!open.value.has(up)) setOpen(up, true);
 }
 
-/** How much of what is published the nodes look at. */
+/** Shows the fraction of published messages that the nodes sample. */
 function SeenNow(): JSX.Element | null {
   const seen = tree.seen;
   if (!seen) return null;
@@ -209,7 +209,7 @@ function NoTopic(): JSX.Element {
 const WALL_MAX = 24;
 const WALL_FIELDS_MAX = 3;
 
-/** The numbers of the open branches, as long as no topic is chosen. */
+/** A grid of the numeric values in the expanded branches, shown while no topic is selected. */
 function Wall({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Element {
   const numbers: { path: string; field: Field; unit: string | undefined }[] = [];
   for (const line of lines) {

@@ -14,7 +14,7 @@ import { clockSeconds, duration } from '../words.js';
 
 const KINDS = { client: 'client id', user: 'user', address: 'address', topic: 'topic or filter' } as const;
 
-/** Each packet of one client, user, address or topic, from the moment when somebody asks for it. */
+/** Packet traces for a client, user, address or topic. */
 export function Traces(): JSX.Element {
   const id = place.value.query.get('id');
   const isFollowed = id !== null && may('operate');
@@ -117,13 +117,13 @@ function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.E
 const SHOWN_MAX = 500;
 const WAYS = { in: 'from it', out: 'to it', broker: '' } as const;
 
-/** The newest stands first. */
+/** The trace entries, newest first. */
 function Entries(): JSX.Element {
   const [entries, setEntries] = useState<readonly TraceEntry[]>([]);
   useEffect(
     () =>
       listen({
-        // a stream that is opened again begins with all that is there
+        // Deduplicate, because a reopened stream resends all entries.
         trace: ({ items }) =>
           setEntries((before) =>
             [...new Map([...before, ...items].map((entry) => [entry.id, entry])).values()]

@@ -15,7 +15,7 @@ const MAY: Readonly<Record<Role | 'none', string>> = {
   admin: 'everything',
 };
 
-/** Sends a change, and resolves to what the server says of it. */
+/** Awaits a change request, and resolves to the server's result message. */
 type Change = (work: Promise<Done>) => Promise<string>;
 
 export function Users(): JSX.Element {

@@ -28,7 +28,7 @@ interface Question {
   readonly topic: string;
 }
 
-/** Why does a client not get, publish or subscribe to a topic, or not connect? */
+/** The troubleshooting page: explains why a client cannot receive, publish, subscribe or connect. */
 export function Why(): JSX.Element {
   const { query } = place.value;
   const question: Question = {
@@ -60,7 +60,7 @@ export function Why(): JSX.Element {
   );
 }
 
-/** Recent drops and refusals, each with a link that asks why. */
+/** Recently dropped and refused requests, each with a link to its diagnosis. */
 function RecentTrouble(): JSX.Element | null {
   const events = recentEvents.value?.filter(({ kind }) => kind === 'dropped' || kind === 'refused') ?? [];
   if (events.length === 0) return null;
@@ -107,7 +107,7 @@ function Ask({ question }: { question: Question }): JSX.Element {
   );
 }
 
-/** What people write here are names: a browser must not correct them. */
+/** These inputs contain identifiers, which the browser must not autocorrect. */
 const PLAIN = { autocomplete: 'off', spellcheck: false, dir: 'auto' } as const;
 
 function Answer({ question }: { question: Question }): JSX.Element | null {
@@ -165,7 +165,7 @@ function Answer({ question }: { question: Question }): JSX.Element | null {
 
 const HOUR_MS = 3_600_000;
 
-/** The answer looks back an hour, or as far as the nodes have events. */
+/** The diagnosis covers the last hour, or less if the nodes have no older events. */
 function nothingSince(sinceMs: number | undefined, askedMs: number): string {
   if (sinceMs === undefined) return 'The nodes have no event of a drop or a refusal.';
   if (sinceMs < askedMs - HOUR_MS) return 'Nothing was dropped or refused in the last hour.';
@@ -196,7 +196,7 @@ function Todo({ todo: { say, command } }: { todo: ToDo }): JSX.Element {
   );
 }
 
-/** For a ticket. */
+/** Formats the diagnosis as plain text, for pasting into a ticket. */
 function asText({ say, happened, steps, todo }: WhyAnswer): string {
   return [
     say,

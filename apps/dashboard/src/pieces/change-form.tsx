@@ -2,17 +2,17 @@ import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact';
 import { useResult } from './use-result.js';
 
 interface ChangeFormProps {
-  /** What the button says. */
+  /** The button label. */
   readonly verb: string;
   /**
-   * Says what came of it, or throws an error with a sentence for people. Undefined: nothing was changed yet, and the
-   * fields stay.
+   * Resolves to a result message, or throws an error for display. Undefined means that nothing has changed yet, and the
+   * fields keep their values.
    */
   readonly act: (form: FormData) => Promise<string | undefined>;
   readonly children: ComponentChildren;
 }
 
-/** A line of fields with a button, which are empty again when the server has done it. */
+/** An inline form that submits a change, and resets its fields on success. */
 export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Element {
   const [said, say] = useResult<{ readonly text: string; readonly isError: boolean }>();
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
@@ -39,6 +39,6 @@ export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Elemen
   );
 }
 
-/** What somebody typed into a field, without the blanks around it; undefined for nothing. */
+/** Returns the trimmed value of a form field, or undefined if it is empty. */
 export const typed = (form: FormData, name: string): string | undefined =>
   String(form.get(name) ?? '').trim() || undefined;

@@ -6,7 +6,7 @@ import { useSize } from './size.js';
 
 export interface Point {
   readonly timeMs: number;
-  /** The mean, where the point stands for several messages. */
+  /** The mean, if the point aggregates several messages. */
   readonly value: number;
   readonly least?: number;
   readonly most?: number;
@@ -14,22 +14,22 @@ export interface Point {
 
 interface ChartProps {
   readonly label: string;
-  /** By time. */
+  /** Sorted by time. */
   readonly points: readonly Point[];
   readonly fromMs: number;
   readonly toMs: number;
 }
 
 interface ChartBoxProps extends ChartProps {
-  /** What stands there as long as there are not two points. */
+  /** The placeholder that is shown while there are fewer than two points. */
   readonly children: ComponentChildren;
 }
 
-/** Room for the labels of the axis: at least, and for each of their characters. */
+/** The width of the axis labels: the minimum, and the width per character. */
 const RIGHT = { min: 52, character: 7 } as const;
 const BELOW = 22;
 
-/** The chart of one number over time, with a reading at the pointer. */
+/** A time series chart that shows the value under the pointer. */
 export function Chart({ label, points, fromMs, toMs, children }: ChartBoxProps): JSX.Element {
   const [ref, { width, height }] = useSize<HTMLDivElement>();
   const [pointerX, setPointerX] = useState<number>();
@@ -67,7 +67,7 @@ function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }
   const lower = (run: readonly Point[]): string => line(run.toReversed(), ({ value, least = value }) => least);
   const runs = runsOf(points);
   const band = runs.map((run) => `M${upper(run)}L${lower(run)}Z`).join('');
-  const means = runs.map((run) => `M${line(run, ({ value }) => value)}h0`).join(''); // h0: a single point is a dot
+  const means = runs.map((run) => `M${line(run, ({ value }) => value)}h0`).join(''); // h0 draws a single point as a dot
   const last = points.at(-1);
   const read = pointerX === undefined ? undefined : nearest(points, (point) => Math.abs(x(point.timeMs) - pointerX));
   const shown = read ?? last;

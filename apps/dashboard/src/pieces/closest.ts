@@ -1,3 +1,3 @@
-/** The nearest element around the place of an event that fits a selector. */
+/** Returns the closest ancestor of the event target that matches a selector. */
 export const closest = (event: Event, selector: string): HTMLElement | null =>
   event.target instanceof Element ? event.target.closest<HTMLElement>(selector) : null;

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 
-/** A command or a setting to copy. */
+/** A command or setting with a copy button. */
 export function Command({ text }: { text: string }): JSX.Element {
   return (
     <pre>
@@ -24,7 +24,7 @@ export function CopyButton({ text, label }: { text: () => string; label: string 
   );
 }
 
-/** Browsers offer the clipboard to pages of this machine and over TLS only. Elsewhere a selection is copied. */
+/** Copies text. The Clipboard API requires localhost or HTTPS, so other pages fall back to execCommand(). */
 async function copied(text: string): Promise<boolean> {
   if (navigator.clipboard) {
     return navigator.clipboard.writeText(text).then(

@@ -3,22 +3,22 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { useResult } from './use-result.js';
 
 interface ConfirmProps {
-  /** What the button says that opens the question; it ends in "…". */
+  /** The label of the button that opens the confirmation. It ends in "…". */
   readonly label: string;
-  /** What will happen, in numbers. */
+  /** A description of the consequences. */
   readonly question: string;
-  /** The verb again: "Disconnect it". */
+  /** The label of the confirm button, such as "Disconnect client". */
   readonly verb: string;
-  /** Says what came of it, or throws an error with a sentence for people. */
+  /** Resolves to a result message, or throws an error for display. */
   readonly act: (form: FormData) => Promise<string>;
-  /** Stands below the question. Its fields are given to `act`. */
+  /** Content below the description. Its form fields are passed to `act`. */
   readonly more?: JSX.Element;
   readonly isGrave?: boolean;
-  /** Without a frame, for the rows of a table. */
+  /** Renders a borderless button, for table rows. */
   readonly isPlain?: boolean;
 }
 
-/** A button that asks first. The question stands where the button was; a field or "Cancel" has the focus. */
+/** A button with an inline confirmation. The first field, or otherwise "Cancel", receives the focus. */
 export function Confirm({
   label,
   question,

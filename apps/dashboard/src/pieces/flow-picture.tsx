@@ -14,7 +14,7 @@ import { short, shortened } from '../words.js';
 import { useSize } from './size.js';
 
 const FATES = { arrives: 'arrives', waits: 'waits', lost: 'is lost', nobody: 'nobody receives it' };
-/** The class names of the style sheet. */
+/** CSS class names. */
 const CLASSES = { arrives: '', waits: 'wait', lost: 'lost', nobody: 'ghost' };
 
 export function FlowKey(): JSX.Element {
@@ -27,7 +27,7 @@ export function FlowKey(): JSX.Element {
   );
 }
 
-/** Shows the publishers of a topic, the topic, and its receivers: as a picture, and as a table below it. */
+/** Shows publishers, topics and subscribers as a diagram, with an equivalent table below it. */
 export function FlowPicture({ flow, label }: { flow: Flow; label: string }): JSX.Element {
   const [ref, { width }] = useSize<HTMLDivElement>();
   const layout = useMemo(() => (width > 0 ? layOut(flow, width) : undefined), [flow, width]);
@@ -86,7 +86,7 @@ function Band({ band, index, isLookedAt }: { band: PlacedBand; index: number; is
   );
 }
 
-/** Dots that run along a band. Their number grows with the rate, and their speed can be followed by eye. */
+/** Animated dots along a band. Their density grows with the rate, and their speed is constant. */
 function Dots({ band, index, isLookedAt }: { band: PlacedBand; index: number; isLookedAt: boolean }): JSX.Element {
   const lanes = Math.max(1, Math.min(5, Math.round(band.width / 9)));
   const gap = Math.max(26, Math.min(90, 150 / Math.sqrt(band.rate + 1)));
@@ -112,7 +112,7 @@ function Dots({ band, index, isLookedAt }: { band: PlacedBand; index: number; is
   );
 }
 
-/** A number from 0 to 1 that is always the same for the same two numbers, so that a redrawn picture keeps its dots. */
+/** Hashes two numbers to a value from 0 to 1, so that the dots keep their positions when the diagram is redrawn. */
 function scatter(one: number, other: number): number {
   let mixed = Math.imul(one ^ Math.imul(other + 1, 0x9e3779b1), 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
@@ -126,7 +126,7 @@ interface ItemNameProps {
   readonly onLook: (item: PlacedItem | undefined) => void;
 }
 
-/** A little more than the mean, in pixels: the style sheet cuts what is still too long. */
+/** Slightly above the average character width, in pixels. CSS truncates any remaining overflow. */
 const CHARACTER_WIDTH = 7.2;
 
 function ItemName({ item, layout, width, onLook }: ItemNameProps): JSX.Element {
@@ -167,7 +167,7 @@ function nameBox(item: PlacedItem, { isThin, x, items }: FlowLayout, width: numb
   const top = item.column === 1 || isThin ? item.y - 23 - note : item.y + (item.height - note) / 2 - 12;
   const box = (sides: Record<string, number>): Record<string, string> =>
     Object.fromEntries(Object.entries({ top: Math.round(top), ...sides }).map(([side, size]) => [side, `${size}px`]));
-  // In a narrow picture publishers and topics share the room between them where their names are in one line.
+  // In a narrow diagram, a publisher and a topic on the same line share the space between their columns.
   const isShared = items.some(({ column, y }) => column === 1 - item.column && Math.abs(y - item.y) < NAME_HEIGHT);
   const part = item.column === 1 ? 0.56 : 0.44;
   const narrow = isShared ? part * (x[1] - 6) : width / 3 - 6;

@@ -6,7 +6,7 @@ import { link } from '../data/place.js';
 import { Name } from './name.js';
 import { type Span, SpanPicks, TimeChart } from './number-chart.js';
 
-/** The charts that somebody has kept, without those of the topic that is open. */
+/** The pinned charts, except those of the selected topic. */
 export function KeptCharts({ besides }: { besides?: string }): JSX.Element | null {
   const [span, setSpan] = useState<Span>('live');
   const charts = keptCharts.value.filter(({ topic }) => topic !== besides);
@@ -38,7 +38,7 @@ export function KeptCharts({ besides }: { besides?: string }): JSX.Element | nul
   );
 }
 
-/** The next chart gets the focus, so that somebody without a mouse can go on from there. */
+/** Unpins a chart and moves the focus to the next one, for keyboard users. */
 function remove({ currentTarget }: TargetedMouseEvent<HTMLButtonElement>, chart: KeptChart): void {
   const item = currentTarget.closest('li');
   const next = (item?.nextElementSibling ?? item?.previousElementSibling)?.querySelector('button');

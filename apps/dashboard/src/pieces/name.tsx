@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
 
 const LONG = 26;
-/** So many characters at the end of a long name stay in sight. */
+/** The number of trailing characters of a long name that stay visible. */
 const KEPT_END = 10;
-/** A name in a right-to-left script is cut by the browser, which knows where its end is. */
+/** Right-to-left names are truncated by the browser, which handles their direction correctly. */
 const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;
 
-/** A name that somebody chose. It is isolated from the text around it, and a long one is shortened in the middle. */
+/** A user-supplied name, with bidirectional isolation. A long name is truncated in the middle. */
 export function Name({ text }: { text: string }): JSX.Element {
   if (text.length <= LONG || RIGHT_TO_LEFT.test(text)) {
     return (

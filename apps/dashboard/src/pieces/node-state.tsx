@@ -8,7 +8,7 @@ export function NodeState({ row: { isReady, isDrained, state, sinceMs } }: { row
   if (isReady) return <span class="st">{state}</span>;
   return (
     <span class="st lost lost-t" title={state}>
-      {/* The error of the connection is in the tooltip: the problem above the table says what it means. */}
+      {/* The connection error goes in the tooltip, because the problem banner already explains it. */}
       {state.startsWith('silent: ') ? 'silent' : state}
       {sinceMs !== undefined && ` since ${clockTime(sinceMs, nowMs.value)}`}
     </span>

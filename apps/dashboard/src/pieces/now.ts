@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 
-/** The time by the browser's clock, once a second while the tab is in sight. */
+/** The browser's time, updated every second while the tab is visible. */
 export const nowMs = signal(Date.now());
 setInterval(() => {
   if (!document.hidden) nowMs.value = Date.now();

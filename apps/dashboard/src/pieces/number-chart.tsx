@@ -32,13 +32,13 @@ export const SpanPicks = ({ span, onPick }: SpanPicksProps): JSX.Element => (
 
 interface NumberChartProps {
   readonly chart: KeptChart;
-  /** What came since the topic was opened. */
+  /** The points received since the topic was opened. */
   readonly live: readonly Point[];
-  /** Samples from the tree, for the time before the nodes read every message. */
+  /** Samples from the tree, for the time before the nodes started to record every message. */
   readonly earlier: readonly Point[];
 }
 
-/** The number of a topic that is open: its chart, and a button that keeps the chart on the page. */
+/** The chart of a numeric field of the selected topic, with a button to pin it. */
 export function NumberChart({ chart, live, earlier }: NumberChartProps): JSX.Element {
   const [span, setSpan] = useState<Span>('live');
   return (
@@ -67,15 +67,15 @@ function KeepButton({ chart }: { chart: KeptChart }): JSX.Element {
 interface TimeChartProps {
   readonly chart: KeptChart;
   readonly span: Span;
-  /** Messages that the page has received itself; without them the chart asks for new numbers more often. */
+  /** Points from the live stream. Without them, the chart polls more often. */
   readonly live?: readonly Point[];
   readonly earlier?: readonly Point[];
 }
 
-/** A number over time, as the nodes or a stream have it, and behind that what the page has received. */
+/** Charts a field's history from the nodes or a stream, followed by the points that the page has received. */
 export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartProps): JSX.Element {
   const lengthMs = LENGTH_MS[span];
-  const sinceMs = Math.floor(nowMs.value / MINUTE_MS) * MINUTE_MS - lengthMs; // a new question each minute
+  const sinceMs = Math.floor(nowMs.value / MINUTE_MS) * MINUTE_MS - lengthMs; // changes once per minute
   const everyMs = span === 'live' && live.length === 0 ? 5000 : MINUTE_MS;
   const { answer, error } = useAnswer<TopicHistory>(`/history${search({ ...chart, since: sinceMs })}`, everyMs);
   const toMs = Math.max(nowMs.value, live.at(-1)?.timeMs ?? 0);
@@ -99,7 +99,7 @@ export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartPro
   );
 }
 
-/** The later points, after those of the earlier ones that precede them. */
+/** Returns the later points, preceded by the earlier points that are older than all of them. */
 function joined(earlier: readonly Point[], later: readonly Point[]): Point[] {
   const beginMs = later[0]?.timeMs ?? Number.POSITIVE_INFINITY;
   return [...earlier.filter(({ timeMs }) => timeMs < beginMs), ...later];

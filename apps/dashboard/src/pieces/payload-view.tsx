@@ -5,7 +5,7 @@ import { indented, isJson } from '../data/fields.js';
 import { bytes } from '../words.js';
 import { CopyButton } from './command.js';
 
-/** The first bytes of the images that browsers decode, in hexadecimal. */
+/** The magic numbers of the image formats that browsers decode, in hexadecimal. */
 const IMAGES: readonly (readonly [RegExp, string])[] = [
   [/^89504e47/, 'png'],
   [/^ffd8ff/, 'jpg'],
@@ -21,7 +21,7 @@ function blobOf({ text, hex = '' }: Payload): Blob {
   return new Blob([text ?? Uint8Array.from({ length: hex.length / 2 }, byteAt)], { type: 'application/octet-stream' });
 }
 
-/** A whole payload: an image, indented JSON, text, or bytes. */
+/** Displays a payload as an image, indented JSON, text or hexadecimal bytes. */
 export function PayloadView({ payload }: { payload: Payload }): JSX.Element {
   const { text, hex = '', isCut } = payload;
   if (imageType(payload) && !isCut) return <Picture payload={payload} />;
@@ -47,7 +47,7 @@ export function PayloadView({ payload }: { payload: Payload }): JSX.Element {
   );
 }
 
-/** Draws on a canvas, so that the policy of the page need not allow images from blobs. */
+/** Draws on a canvas, so that the Content Security Policy need not allow blob images. */
 function Picture({ payload }: { payload: Payload }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   useEffect(() => {
@@ -65,7 +65,7 @@ function Picture({ payload }: { payload: Payload }): JSX.Element {
   return <canvas class="payload" ref={canvas} role="img" aria-label="The payload, as an image" />;
 }
 
-/** Nothing for a payload that is cut: a part must not be taken for the whole. */
+/** The Copy and Save buttons. Hidden for a truncated payload, which could be mistaken for the complete one. */
 export function PayloadActions({ payload, topic }: { payload: Payload; topic: string }): JSX.Element | null {
   if (payload.isCut) return null;
   const save = (): void => {

@@ -7,7 +7,7 @@ interface PicksProps<Value extends string> {
   readonly onPick: (value: Value) => void;
 }
 
-/** A choice between a few words, all of which are in sight. */
+/** A segmented control for choosing one of a few values. */
 export function Picks<Value extends string>({ label, choices, chosen, onPick }: PicksProps<Value>): JSX.Element {
   return (
     <fieldset class="pick">

@@ -8,12 +8,10 @@ import { clockTime, duration } from '../words.js';
 import { Command } from './command.js';
 import { nowMs } from './now.js';
 
-/** The server repeats the error of a part at least this often while it lasts. */
+/** The server repeats an update error at least this often while it persists. */
 const TROUBLE_MS = 6000;
 
-/**
- * Shows the present problems, the gravest first. Each problem says what to do. Minor ones stand on the overview only.
- */
+/** The banner of current problems and their remedies, most severe first. Minor problems appear only on the overview. */
 export function Problems({ all = false }: { all?: boolean }): JSX.Element | null {
   const broken = outage.value;
   const failed = !broken && trouble.value && nowMs.value - trouble.value.atMs < TROUBLE_MS ? trouble.value : undefined;

@@ -7,13 +7,13 @@ import { useResult } from './use-result.js';
 interface PublishFormProps {
   readonly topic: string;
   readonly text: string;
-  /** Called when the server has taken a message. */
+  /** Called after a publish request has completed. */
   readonly onPublished?: () => void;
 }
 
 type Answer = { readonly published: Published } | { readonly error: string };
 
-/** Publishes a message, and says who got it. */
+/** Publishes a message and lists the clients that received it. */
 export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX.Element {
   const [answer, setAnswer] = useResult<Answer>();
   const publish = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {

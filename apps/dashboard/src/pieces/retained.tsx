@@ -6,7 +6,7 @@ import { useAnswer } from '../data/use-answer.js';
 import { plural } from '../words.js';
 import { Confirm } from './confirm.js';
 
-/** How many messages are retained for a filter, and a way to delete them. Nothing where there are none. */
+/** The number of retained messages for a filter, with a delete button. Renders nothing if there are none. */
 export function Retained({ filter }: { filter: string }): JSX.Element | null {
   const { answer, again } = useAnswer<RetainedList>(`/retained${search({ filter, limit: 1 })}`);
   if (!answer?.total) return null;

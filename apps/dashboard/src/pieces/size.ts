@@ -6,7 +6,7 @@ export interface Size {
   readonly height: number;
 }
 
-/** The inner size of an element, zero until the element is on the page. */
+/** Tracks the inner size of an element, which is zero until it is mounted. */
 export function useSize<Part extends HTMLElement>(): [RefObject<Part | null>, Size] {
   const ref = useRef<Part | null>(null);
   const [size, setSize] = useState<Size>({ width: 0, height: 0 });

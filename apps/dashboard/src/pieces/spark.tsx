@@ -7,7 +7,7 @@ interface SparkProps {
   readonly height?: number;
 }
 
-/** A line that shows how a value moved. Screen readers pass over the line, for the value stands beside it. */
+/** A sparkline. It is hidden from screen readers, because the value is shown next to it. */
 export function Spark({ values, width = 56, height = 16 }: SparkProps): JSX.Element {
   return (
     <svg viewBox={`0 0 ${width} ${height}`} aria-hidden="true">

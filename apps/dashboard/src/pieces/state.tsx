@@ -3,7 +3,7 @@ import type { ClientRow, ClientState } from '../data/contract.js';
 
 const CLASSES: Readonly<Record<ClientState, string>> = { now: '', slow: 'wait', away: 'wait', losing: 'lost' };
 
-/** What a client does now, as a shape with a word. Connected clients have no shape: they are normal. */
+/** The state of a client, as an icon and a label. The normal state, connected, has no icon. */
 export function State({ client: { state, say } }: { client: ClientRow }): JSX.Element {
   if (state === 'now') return <span class="dim">connected</span>;
   return <span class={`st ${CLASSES[state]} ${CLASSES[state]}-t`}>{say ?? state}</span>;

@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
 
-/** A longer name would take most of the page. */
+/** A longer name would fill most of the page. */
 const LONG = 160;
 
-/** The name of a client or a topic as a heading. A very long one has a small place of its own, which scrolls. */
+/** The name of a client or topic as a heading. A very long name is shown in a scrollable box. */
 export function Title({ text }: { text: string }): JSX.Element {
   const isLong = text.length > LONG;
   return (

@@ -3,10 +3,10 @@ import { useEffect, useState } from 'preact/hooks';
 import { post } from '../data/api.js';
 import type { TriedRules as Answer, SetRules } from '../data/contract.js';
 
-/** Changes that are written out; the rest is a number. */
+/** The number of changes that are listed. The rest are only counted. */
 const SHOWN_MAX = 8;
 
-/** Whom rules would stop or let in, asked before they are set. */
+/** Previews which clients a rule change would allow or deny, before it is applied. */
 export function TriedRules({ name, rules }: SetRules): JSX.Element {
   const [answer, setAnswer] = useState<Answer>();
   const [error, setError] = useState<string>();

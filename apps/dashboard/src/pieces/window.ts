@@ -4,13 +4,13 @@ import { useCallback, useLayoutEffect, useState } from 'preact/hooks';
 export interface Window {
   readonly from: number;
   readonly to: number;
-  /** Brings a row into sight, and focuses what the selector finds in the list. */
+  /** Scrolls a row into view, and focuses the element that matches the selector. */
   readonly focus: (index: number, selector: string) => void;
 }
 
 const MARGIN = 12;
 
-/** Which rows of a long list are in sight. Only those are drawn, so that a list may have any length. */
+/** Returns the range of visible rows in a virtualized list, so that only those are rendered. */
 export function useWindow(box: RefObject<HTMLElement | null>, count: number, rowHeight: number): Window {
   const [{ from, to }, setRange] = useState({ from: 0, to: 60 });
   const look = useCallback((): void => {
@@ -25,7 +25,7 @@ export function useWindow(box: RefObject<HTMLElement | null>, count: number, row
     if (!element) return;
     scrollToRow(element, index, rowHeight);
     look();
-    // Preact draws the rows in a microtask. The next key is a task, so it meets the focused row however fast it comes.
+    // Preact renders in a microtask, so the focus moves before the next key event is handled.
     queueMicrotask(() => element.querySelector<HTMLElement>(selector)?.focus());
   };
   useLayoutEffect(() => {
@@ -43,7 +43,7 @@ export function useWindow(box: RefObject<HTMLElement | null>, count: number, row
   return { from: Math.min(from, count), to: Math.min(to, count), focus };
 }
 
-/** Brings a row into sight, below the head of the list. */
+/** Scrolls a row into view, below the list header. */
 export function scrollToRow(element: HTMLElement, index: number, rowHeight: number): void {
   const top = index * rowHeight;
   if (top < element.scrollTop + rowHeight) element.scrollTop = top - rowHeight;
@@ -52,5 +52,5 @@ export function scrollToRow(element: HTMLElement, index: number, rowHeight: numb
   }
 }
 
-/** Rows are taller where a finger has to meet them. */
+/** Whether the device has a touch screen, which needs taller rows. */
 export const forFingers = matchMedia('(pointer: coarse)').matches;

@@ -45,7 +45,7 @@ export function App(): JSX.Element | null {
   return login.value ? <Console /> : <LoginPage />;
 }
 
-/** What somebody sees who is logged in. */
+/** The layout for a logged-in user. */
 function Console(): JSX.Element {
   const { page, query } = place.value;
   const View = VIEWS[page];
@@ -58,7 +58,7 @@ function Console(): JSX.Element {
       overviewEnded();
     };
   }, []);
-  // Before the page is painted, so that no key of somebody who sees it is lost.
+  // Register before the first paint, so that no key press is lost.
   useLayoutEffect(watchKeys, []);
   useEffect(() => {
     document.title = `${query.get('name') ?? query.get('id') ?? TITLES[page]} – RobustMQ`;

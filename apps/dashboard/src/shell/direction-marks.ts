@@ -1,5 +1,5 @@
-// A name with U+202E reverses the text after it, and makes `invoice\u202efdp.exe` read as a PDF. Names appear in nearly
-// every component, so such marks are written out in one place: wherever text is put into an element.
+// Escapes bidirectional control characters. U+202E reverses the following text, which makes `invoice\u202efdp.exe` look
+// like a PDF. Names appear in almost every component, so a Preact hook escapes all element text.
 import { options } from 'preact';
 
 /** The embeddings, overrides and isolates of UAX #9. */

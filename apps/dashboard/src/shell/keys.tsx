@@ -17,14 +17,14 @@ const PAGE_KEYS: Readonly<Record<string, Page>> = {
   n: 'nodes',
 };
 
-/** Keys that work on each page: "/" searches, "?" shows the keys, "g" and a letter go to a page. */
+/** Registers the global shortcuts: "/" searches, "?" lists the shortcuts, and "g" plus a letter opens a page. */
 export function watchKeys(): () => void {
   let key = '';
   const press = (event: KeyboardEvent): void => {
     if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
     const before = key;
     key = event.key;
-    // No clock limits the time between the two keys: some people need long for the second.
+    // There is no timeout between the two keys, for accessibility.
     const page = before === 'g' ? PAGE_KEYS[key] : undefined;
     if (page) go(page);
     if (key === '?') openKeys();

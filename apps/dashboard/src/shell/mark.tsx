@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 
-/** Three copies of a message on the left, and a message's way through the broker on the right; together an R. */
+/** The logo: an R formed by three replicas on the left and the path of a message on the right. */
 export function Mark(): JSX.Element {
   return (
     <svg width="0" height="0" aria-hidden="true" class="defs">

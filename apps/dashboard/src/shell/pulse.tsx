@@ -3,7 +3,7 @@ import { outage, updatedMs } from '../data/live.js';
 import { nowMs } from '../pieces/now.js';
 import { clockSeconds, duration } from '../words.js';
 
-/** Whether the page is live. The time is that of the last update, so it stops when the updates do. */
+/** The live indicator. It shows the time of the last update, so it stops when updates stop. */
 export function Pulse(): JSX.Element {
   const sinceMs = outage.value?.sinceMs;
   const atMs = updatedMs.value;

@@ -14,10 +14,10 @@ const NAMES: readonly (readonly [Page, string])[] = [
   ['nodes', 'Nodes'],
 ];
 
-/** Pages that another page leads to. */
+/** The parent of each page that has no navigation entry. */
 const ABOVE: Partial<Record<Page, Page>> = { events: 'clients', traces: 'why' };
 
-/** The pages, each with the number that says whether a look is worth it. */
+/** The navigation sidebar, with a key figure next to each page. */
 export function Rail({ page }: { page: Page }): JSX.Element {
   const current = ABOVE[page] ?? page;
   return (

@@ -19,7 +19,7 @@ interface Found {
 const WAIT_MS = 150;
 const FOUND_MAX = 5;
 
-/** One field for all pages: it filters the list that is open, and elsewhere leads to clients and topics. */
+/** The global search field. It filters the list on list pages, and suggests clients and topics on other pages. */
 export function Search({ page }: { page: Page }): JSX.Element {
   const filters = HINTS[page] !== undefined;
   const [found, setFound] = useState<readonly Found[] | undefined>();
@@ -27,7 +27,7 @@ export function Search({ page }: { page: Page }): JSX.Element {
   const [typed, setTyped] = useState('');
   const text = filters ? searched() : typed;
   const setText = (value: string): void => (filters ? refine({ q: value || undefined }) : setTyped(value));
-  // Another page is another search.
+  // Clear the search when the page changes.
   useEffect(() => setTyped(''), [page]);
   useEffect(() => {
     setFound(undefined);

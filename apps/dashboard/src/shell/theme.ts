@@ -20,7 +20,7 @@ export function setTheme(chosen: Theme): void {
   try {
     localStorage.setItem(KEY, chosen);
   } catch {
-    // A browser may forbid storage: then the choice lasts until the page is left.
+    // If the browser blocks storage, the choice lasts until the page is closed.
   }
 }
 
