@@ -1,5 +1,5 @@
-// This node's registration: a claim on its node id (node-claim.ts) that lives as long as its heartbeats. When the lease
-// is lost the node registers again; when another process took its place it stops.
+// Registers this node in the metadata: a claim on its node id (node-claim.ts), kept alive by heartbeats. If the lease
+// expires, the node registers again. If another process has taken the node id, this process must stop.
 
 import { randomUUID } from 'node:crypto';
 import { type LeaseId, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
@@ -19,9 +19,9 @@ import type { NodeRecord } from './node-record.js';
 
 export interface RegisterNodeOptions {
   readonly node: Omit<NodeRecord, 'incarnation' | 'startedAt'>;
-  /** Milliseconds a node is still thought alive after its last heartbeat. Default 10,000: three heartbeats of 3.3 s. */
+  /** How long the node counts as alive after its last heartbeat. Default: 10,000 ms, or three heartbeats. */
   readonly leaseTtlMs?: number;
-  /** Gives up waiting for the metadata, or for another holder of the node id to vanish. */
+  /** Aborts the wait for the metadata service, or for another holder of the node id. */
   readonly signal?: AbortSignal;
 }
 
@@ -29,32 +29,32 @@ export interface RegisterNodeDeps {
   readonly meta: MetaClient;
   readonly clock?: Clock;
   readonly log?: Logger;
-  /** Called once when another process took this node's place: this process must stop. */
+  /** Called once if another process has taken the node id. This process must then stop. */
   readonly onReplaced: (error: RuntimeError) => void;
-  /** Done by close() while the cluster still knows this node: others may need to reach it. */
+  /** Runs in close() while the node is still registered, because peers may need to reach it. */
   readonly beforeLeaving?: () => Promise<void>;
-  /** Called with what the registration is waiting for. */
+  /** Reports what the registration is waiting for. */
   readonly note?: (waitingFor: string) => void;
 }
 
 export interface NodeRegistration extends AsyncDisposable {
   readonly record: NodeRecord;
-  /** The lease of the registration; another one after the first was lost. */
+  /** The current lease. It changes if the node has to register again. */
   readonly lease: LeaseId;
-  /** A time of this process's clock. Until then the lease cannot have run out, whatever happened meanwhile. */
+  /** The time on this process's clock until which the lease is guaranteed not to have expired. */
   readonly heldUntilMs: number;
-  /** For Health: whether the metadata has confirmed this node within the last ttl. */
+  /** The health check: whether a heartbeat was confirmed within the last TTL. */
   check(): CheckResult;
-  /** Changes what the cluster knows of this node, such as addresses of listeners opened since. */
+  /** Updates the node record, for example with the addresses of newly opened listeners. */
   update(change: Partial<Pick<NodeRecord, 'roles' | 'addresses'>>): Promise<void>;
-  /** Takes the node off the list and ends the heartbeats. */
+  /** Deregisters the node and stops the heartbeats. */
   close(): Promise<void>;
 }
 
 const LEASE_TTL_MS = 10_000;
-/** Heartbeats per ttl: two may be lost. */
+/** With three heartbeats per TTL, two may be lost. */
 const HEARTBEATS_PER_TTL = 3;
-/** Time limit for telling the metadata that this node ends. It does not hold up a stop: the lease ends by itself. */
+/** The timeout for revoking the lease. It is short, because the lease expires anyway. */
 const LEAVE_MS_MAX = 1_000;
 
 /** Resolves when this node is registered. Throws NODE_ID_TAKEN, MetaError, or the signal's reason. */
@@ -66,7 +66,7 @@ export async function registerNode(options: RegisterNodeOptions, deps: RegisterN
 
 type State =
   | { readonly kind: 'registering' }
-  /** `confirmedMs`: when the last heartbeat that was confirmed was sent; the lease runs from then on or later. */
+  /** `confirmedMs` is the send time of the last confirmed heartbeat. The TTL starts no earlier than that. */
   | { readonly kind: 'registered'; readonly confirmedMs: number }
   | { readonly kind: 'replaced'; readonly error: RuntimeError }
   | { readonly kind: 'closed' };
@@ -86,7 +86,7 @@ class Registration implements NodeRegistration {
   #lease: LeaseId = '';
   #timer: Timer | undefined;
   #lastFailure: string | undefined;
-  /** The attempt to register again that is in flight, or the last one. */
+  /** The current or most recent re-registration attempt. */
   #reregistering: Promise<void> = Promise.resolve();
   #closed: Promise<void> | undefined;
 
@@ -135,7 +135,7 @@ class Registration implements NodeRegistration {
         await this.#register({ patienceMs: this.#ttlMs + this.#beatMs, signal });
         return;
       } catch (error) {
-        // Repeating is safe: what an unknown outcome left behind carries our incarnation, and is ours.
+        // Retrying is safe, because a record left by an unknown outcome has this process's incarnation.
         const mayRetry = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
         if (!mayRetry || signal?.aborted) throw error;
         this.#note(errorMessage(error));
@@ -165,7 +165,7 @@ class Registration implements NodeRegistration {
 
   async update(change: Partial<Pick<NodeRecord, 'roles' | 'addresses'>>): Promise<void> {
     assert(this.#state.kind === 'registered', 'only a registered node changes its record');
-    await this.#reregistering; // one that registers again may have written the record as it was
+    await this.#reregistering; // a concurrent re-registration may write the old record
     await this.#claim.rewrite({ ...this.record, ...change }, this.#lease);
   }
 
@@ -187,7 +187,7 @@ class Registration implements NodeRegistration {
     try {
       await this.#renewer.revoke({ signal: limit.signal });
     } catch (error) {
-      // The lease then ends by itself: the cluster learns a few seconds later.
+      // The lease expires a few seconds later instead.
       this.#log.debug({ why: errorMessage(error) }, 'the registration was not taken back');
     } finally {
       limit.end();
@@ -212,7 +212,7 @@ class Registration implements NodeRegistration {
     this.#lastFailure = undefined;
   }
 
-  /** Retries at the heartbeat interval. Never rejects: a failure is a state (check) and a log line. */
+  /** Retries at the heartbeat interval. Never rejects; failures are logged and reported by check(). */
   async #reregister(): Promise<void> {
     const limit = limitedSignal({ afterMs: this.#beatMs, clock: this.#clock, signal: this.#closing.signal });
     try {
