@@ -1,7 +1,7 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 
-/** Closes what was opened, in the opposite order. One that fails to close does not keep the others open. */
+/** Closes resources in the reverse order of opening. A failure to close one resource does not affect the rest. */
 export class CloseStack {
   readonly #logger: Logger;
   readonly #closers: { readonly what: string; readonly close: () => Promise<void> | void }[] = [];
@@ -14,7 +14,7 @@ export class CloseStack {
     this.#closers.push({ what, close });
   }
 
-  /** Closes everything. Never rejects. A second call finds nothing to do. */
+  /** Closes all resources. Idempotent; never rejects. */
   async close(): Promise<void> {
     for (let next = this.#closers.pop(); next; next = this.#closers.pop()) {
       try {

@@ -66,7 +66,7 @@ export const META_ERRORS = {
   CLOSED: { next: 'never', when: 'the client or the service was closed' },
 } as const satisfies ErrorCatalogue;
 
-/** The advice in errors about damaged files. */
+/** Advice appended to errors about damaged files. */
 export const REPAIR_OR_REPLACE =
   'Repair the directory, or replace this node by one with an empty directory and a new id.';
 
@@ -74,13 +74,13 @@ export type MetaErrorCode = keyof typeof META_ERRORS;
 
 export interface MetaErrorOptions extends CodedErrorOptions {
   /**
-   * What the caller does next, where the code alone would say less than is known: a leader lost in mid-flight is
-   * UNAVAILABLE, 'unknown'.
+   * Overrides the code's default advice for the caller. For example, losing the leader mid-request is UNAVAILABLE with
+   * 'unknown'.
    */
   readonly next?: NextStep;
 }
 
-/** The one error class of this package. */
+/** The error class of this package. */
 export class MetaError extends CodedError<MetaErrorCode> {
   constructor(code: MetaErrorCode, message: string, options: MetaErrorOptions = {}) {
     const { next, ...rest } = options;

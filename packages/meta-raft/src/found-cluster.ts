@@ -1,4 +1,4 @@
-// A founder asks the others who they are until the cluster is founded or cannot be (driver/founding.ts).
+// Polls the other founders until the bootstrap succeeds or fails (driver/bootstrap.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -17,23 +17,17 @@ export interface FoundClusterOptions {
   readonly logger: Logger;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** Returns the address of a node, for the messages. */
+  /** Returns a node's address, for error messages. */
   readonly addressOf: (node: NodeId) => string | undefined;
 }
 
-/**
- * Milliseconds between two rounds, because people wait for a founder. The first pauses are shorter: all are started at
- * once.
- */
+/** The delay between rounds. It starts short, because founders are usually started together. */
 const FIRST_PAUSE_MS = 20;
 const PAUSE_MS_MAX = 500;
-/** Milliseconds until the log repeats which founders this node waits for, when they have not changed. */
+/** The interval at which an unchanged list of missing founders is logged again. */
 const SAID_AGAIN_MS = 30_000;
 
-/**
- * Resolves when this node belongs to the cluster it founded. Rejects with UNAVAILABLE, ALREADY_FOUNDED or
- * WRONG_INCARNATION.
- */
+/** Resolves when the cluster is bootstrapped. Rejects with UNAVAILABLE, ALREADY_FOUNDED or WRONG_INCARNATION. */
 export async function foundCluster(options: FoundClusterOptions): Promise<void> {
   const { founding, self, clock, timeoutMs, signal } = options;
   const waiting = new WaitingLog(options);
@@ -52,7 +46,7 @@ export async function foundCluster(options: FoundClusterOptions): Promise<void> 
   }
 }
 
-/** Asks a founder. What this node says of itself may have changed meanwhile: then it says so at once. */
+/** Exchanges introductions with a founder, and repeats immediately if that changed this node's standing. */
 async function ask({ founding, meet, logger }: FoundClusterOptions, peer: NodeId): Promise<void> {
   for (let times = 0; times < 3; times++) {
     const said = founding.introduction;
@@ -69,8 +63,8 @@ async function ask({ founding, meet, logger }: FoundClusterOptions, peer: NodeId
 }
 
 /**
- * A wrong secret, id, address or version: waiting does not help, and somebody has to be told. One that is starting or
- * stopping may come yet.
+ * Returns whether retrying cannot help, as with a wrong secret, id, address or version. A peer that is starting or
+ * stopping may still respond later.
  */
 function isForGood({ next, code }: MetaError): boolean {
   return next === 'never' && code !== 'NOT_SUPPORTED' && code !== 'CLOSED';
@@ -82,7 +76,7 @@ function tooLate({ founding, timeoutMs, addressOf }: FoundClusterOptions): MetaE
   return new MetaError('UNAVAILABLE', message);
 }
 
-/** Logs for whom this node waits: when that changes, and every half minute. */
+/** Logs the missing founders whenever the list changes, and every 30 seconds. */
 class WaitingLog {
   readonly #options: FoundClusterOptions;
   #last = '';
@@ -90,7 +84,7 @@ class WaitingLog {
 
   constructor(options: FoundClusterOptions) {
     this.#options = options;
-    // The other founders are being started too: that they are missing is not worth a log line yet.
+    // Stay quiet for the first second, because the other founders are probably still starting.
     this.#againMs = options.clock.now() + 1_000;
   }
 

@@ -1,13 +1,13 @@
-// Explains to an operator why a node knows no leader.
+// Diagnoses for an operator why a node has no leader.
 
 import type { NodeId } from './core/types.js';
 
 export interface Leaderless {
   readonly self: NodeId;
   readonly voters: readonly NodeId[];
-  /** The other members that this node has a connection to. */
+  /** The members to which this node is connected. */
   readonly heard: readonly NodeId[];
-  /** The node that led last, as far as this node knows. */
+  /** The last known leader. */
   readonly lastLeader: NodeId | undefined;
 }
 

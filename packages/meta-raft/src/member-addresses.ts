@@ -1,7 +1,10 @@
 import { allMembers } from './core/membership.js';
 import type { Membership, NodeId } from './core/types.js';
 
-/** The addresses of the nodes: as the replicated membership says, and for founders that never moved as configured. */
+/**
+ * Resolves member addresses from the replicated membership, falling back to the configuration for founders that never
+ * moved.
+ */
 export class MemberAddresses {
   readonly #configured: ReadonlyMap<NodeId, string>;
   readonly #membership: () => Membership;
@@ -16,9 +19,7 @@ export class MemberAddresses {
     return moved?.address ?? this.#configured.get(node);
   }
 
-  /**
-   * Returns all nodes that this one sends to. Before the first membership is here, they are those of the configuration.
-   */
+  /** Returns this node's peers. Until the first membership is known, they come from the configuration. */
   peersOf(self: NodeId): Map<NodeId, string> {
     const membership = this.#membership();
     const nodes = membership.voters.length > 0 ? allMembers(membership) : [...this.#configured.keys()];

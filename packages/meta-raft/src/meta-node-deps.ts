@@ -9,7 +9,7 @@ import type { MetaError } from './errors.js';
 import type { RpcMount } from './rpc-mount.js';
 import type { LevelDatabase } from './storage/level-database.js';
 
-/** The dependencies of a metadata node: MetaDeps with everything filled in. */
+/** The dependencies of a metadata node: MetaDeps with the defaults applied. */
 export interface MetaNodeDeps {
   readonly disk: Disk;
   readonly clock: Clock;

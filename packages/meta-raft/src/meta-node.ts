@@ -24,10 +24,10 @@ import { ProposalMeasure } from './service/proposal-target.js';
 import type { MemberView, ServiceContext } from './service/service-context.js';
 import { GrpcPeerTransport } from './transport/grpc-peer-transport.js';
 
-/** A node that is turned away may be started again and again. */
+/** The rate-limit window for logging rejected joins, because a rejected node may be restarted in a loop. */
 const REFUSALS_MS = 60_000;
 
-/** One node of the metadata service: everything that runs, put together once. */
+/** One node of the metadata service. It wires up the components and manages their lifecycle. */
 export class MetaNode implements MetaService {
   readonly #parts: NodeParts;
   readonly #served: ReadonlyMap<GroupName, ServedGroup>;
@@ -37,8 +37,8 @@ export class MetaNode implements MetaService {
   #closed: Promise<void> | undefined;
 
   /**
-   * Recovers what the disk holds; a fresh directory is founded or joined with first. Raft sends nothing, and no client
-   * is answered, before start().
+   * Recovers from disk. With a fresh directory, first bootstraps or joins a cluster. The node sends no Raft messages
+   * and serves no clients until start().
    */
   static async open(options: ResolvedMetaOptions, deps: MetaNodeDeps): Promise<MetaNode> {
     const closing = new CloseStack(deps.logger);
@@ -76,16 +76,16 @@ export class MetaNode implements MetaService {
     );
   }
 
-  /** Resolves when clients can be served. */
+  /** Resolves when the node is ready to serve clients. */
   async start(signal: AbortSignal | undefined): Promise<void> {
     const { options, deps, cluster, raft, guard } = this.#parts;
-    // Peers first: they may need this node to elect a leader.
+    // Serve peers first, because they may need this node to elect a leader.
     this.#mountForPeers();
     await guard.start();
     cluster.refreshPeers();
     raft.start();
     await this.#caughtUp(signal);
-    for (const moved of cluster.movedInWords()) deps.logger.warn(moved); // as the cluster knows now
+    for (const moved of cluster.movedInWords()) deps.logger.warn(moved); // based on the up-to-date membership
     this.#mountForClients();
     void cluster.seekVote();
     this.#phase = 'serving';
@@ -120,7 +120,7 @@ export class MetaNode implements MetaService {
     return [`the disks of the metadata are short of space on node ${short.join(', ')}; ${writes}.${own}`];
   }
 
-  /** Resolves when everything is closed; further calls wait for the same closing. */
+  /** Closes the node. Repeated calls return the same promise. */
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -130,7 +130,7 @@ export class MetaNode implements MetaService {
     const wasServing = this.#phase === 'serving';
     this.#phase = 'closed';
     const { closing, cluster } = this.#parts;
-    // The first group is handed over first: the leaders of the other groups follow it.
+    // Transfer the first group first, because the other groups follow its leader.
     if (wasServing) {
       for (const { group } of this.#served.values()) await this.#handOver(group);
       await cluster.giveUpVote();
@@ -145,7 +145,7 @@ export class MetaNode implements MetaService {
   async #handOver(group: OpenGroup['group']): Promise<void> {
     const { options, deps } = this.#parts;
     await group.handOver({ timeoutMs: options.electionMs }).catch((error: unknown) => {
-      // The other nodes elect a leader after a timeout instead.
+      // The peers will elect a leader after a timeout instead.
       deps.logger.debug({ error: errorMessage(error) }, 'leadership was not handed over');
     });
   }
@@ -215,7 +215,7 @@ export class MetaNode implements MetaService {
       }),
       cluster,
       storage: served.storage,
-      // One node leads all groups: the others follow the first.
+      // The other groups follow the first group's leader.
       transferLeadership: (to: number) => this.#first.group.transferLeadership(to),
       secret: options.secret,
       refusals: new LimitedLog(clock, logger, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS }),
@@ -225,7 +225,7 @@ export class MetaNode implements MetaService {
     };
   }
 
-  /** Returns the members that are short of space, as far as this node knows: the leader knows of all that answer it. */
+  /** Returns the members known to be low on disk space. Only the leader knows about its peers. */
   #shortMembers(): readonly NodeId[] {
     const { raft } = this.#parts;
     return allMembers(this.status().membership).filter((node) => raft.space.of(node) === 'short');

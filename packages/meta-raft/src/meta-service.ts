@@ -1,7 +1,7 @@
 import type { MetaClient } from './client/meta-client.js';
 import type { GroupStatus } from './driver/replication.js';
 
-/** One Raft group as a store of its own: its revisions, leases and watches are not those of another. */
+/** One Raft group as an independent store, with its own revisions, leases and watches. */
 export interface MetaGroupService {
   /** A client of the group's state. A transaction never spans groups. */
   readonly client: MetaClient;
@@ -9,23 +9,23 @@ export interface MetaGroupService {
 }
 
 export interface MetaService extends AsyncDisposable {
-  /** A client of this node's own state, without a wire between. */
+  /** An in-process client of this node's state. */
   readonly client: MetaClient;
   /** Returns the status of the group `metadata`. */
   status(): GroupStatus;
   /**
-   * Returns a group as a store of its own; `client` is that of `metadata`. Throws NOT_SUPPORTED for a group this node
+   * Returns a group's store. `client` belongs to the group `metadata`. Throws NOT_SUPPORTED for a group that this node
    * does not run (MetaOptions.groups).
    */
   group(name: string): MetaGroupService;
-  /** Returns true while this node serves: a leader is known, and a quorum follows it as far as this node can tell. */
+  /** Returns whether this node is serving and knows a leader with a quorum. */
   isReady(): boolean;
-  /** Returns why this node knows no leader, and what to do, in words; undefined while it knows one. */
+  /** Returns a diagnosis and advice while this node has no leader; otherwise undefined. */
   whyLeaderless(): string | undefined;
-  /** Returns false while the disks of a quorum are short of space: only what makes room is taken then. */
+  /** Returns false while no quorum has enough disk space. Only writes that free space are then accepted. */
   isWritable(): boolean;
-  /** Returns what an operator should see to, in words; nothing when all is well. */
+  /** Returns the problems that need an operator's attention. Empty if the node is healthy. */
   warnings(): readonly string[];
-  /** Hands leadership over when it can, finishes what was accepted, and releases the directory. */
+  /** Transfers leadership if possible, finishes accepted writes, and releases the directory. */
   close(): Promise<void>;
 }

@@ -6,9 +6,9 @@ import type { ProposalMeasure } from './service/proposal-target.js';
 import type { MetaState } from './state/meta-state.js';
 import type { PeerStatistics } from './transport/grpc-peer-transport.js';
 
-/** The values of one group that are read at every scrape. */
+/** One group's values, read at every scrape. */
 export interface GroupReadings {
-  /** The group's name: the label of its samples. */
+  /** The group's name, used as a label. */
   readonly name: string;
   readonly status: GroupStatus;
   readonly state: MetaState;
@@ -17,17 +17,14 @@ export interface GroupReadings {
   readonly waitingReads: number;
   readonly droppedMessages: number;
   readonly snapshots: SnapshotStatistics;
-  /**
-   * How many entries of this leader each other member does not have yet, as far as it said; empty unless this node
-   * leads.
-   */
+  /** The number of entries by which each peer lags. Empty unless this node is the leader. */
   readonly lags: ReadonlyMap<number, number>;
-  /** How many bytes are applied and not yet written to the state's database. */
+  /** The bytes that are applied but not yet written to the state database. */
   readonly statePendingBytes: number;
 }
 
 export interface DiskReadings {
-  /** The free bytes; undefined when the disk cannot tell. */
+  /** Undefined if the file system does not report free space. */
   readonly freeBytes: number | undefined;
   readonly space: Space;
   readonly logWaitingBytes: number;
@@ -40,7 +37,7 @@ export interface MetaReadings {
   readonly logBytesSinceCheckpoint: number;
   readonly disk: DiskReadings;
   readonly proposals: ProposalMeasure;
-  /** How many pauses of the process were longer than a tick. */
+  /** The number of event-loop stalls longer than a tick. */
   readonly stalls: number;
 }
 

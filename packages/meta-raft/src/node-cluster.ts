@@ -1,4 +1,4 @@
-// The members of the cluster, as a node sees them: their addresses, changing them, joining, and being removed.
+// Manages a node's cluster membership: member addresses, membership changes, joining and removal.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -23,14 +23,14 @@ import type { CommandResult } from './state/command.js';
 export interface NodeClusterParts {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
-  /** The addresses that the members told when this node joined, in this start. */
+  /** The member addresses that this node learned when it joined during this startup. */
   readonly learned: ReadonlyMap<NodeId, string>;
   readonly transport: PeerTransport;
-  /** The groups; the members of the first are the cluster's. */
+  /** All groups. The first group's membership is the cluster's. */
   readonly groups: readonly RaftGroup<CommandResult>[];
 }
 
-/** Milliseconds: a stop does not wait longer for members that do not answer. */
+/** How long a shutdown waits for unresponsive members. */
 const GIVE_UP_VOTE_MS = 2_000;
 
 export class NodeCluster implements ClusterAccess {
@@ -40,9 +40,9 @@ export class NodeCluster implements ClusterAccess {
   readonly #others: readonly RaftGroup<CommandResult>[];
   readonly #alignment: GroupAlignment;
   readonly #closed = new AbortController();
-  /** The node that led last, as far as this node knows; undefined before the first leader. */
+  /** The last known leader; undefined before the first election. */
   #lastLeader: NodeId | undefined;
-  /** The stub for the leader, by its address. */
+  /** The cached gRPC client for the leader. */
   #leader: { readonly address: string; readonly client: ClusterClient } | undefined;
 
   constructor(parts: NodeClusterParts) {
@@ -86,7 +86,7 @@ export class NodeCluster implements ClusterAccess {
 
   async standDown(timeoutMs: number): Promise<'here' | ClusterClient> {
     await this.#group.handOver({ timeoutMs });
-    await this.#group.readBarrier({ timeoutMs }); // by then there is a leader, and it is known here
+    await this.#group.readBarrier({ timeoutMs }); // afterwards this node knows the new leader
     const leader = this.leader();
     if (leader) return leader;
     throw new MetaError('UNAVAILABLE', 'The new leader cannot be reached from here. Nothing was changed; try again.');
@@ -103,7 +103,7 @@ export class NodeCluster implements ClusterAccess {
   progressOf(node: NodeId): 'unheard' | 'behind' | 'caught-up' {
     const group = this.#group;
     if (!group.matchOf(node)) return 'unheard';
-    // A node that is gone may have had everything, and would still count as a voter.
+    // A dead node may have the whole log, but must not be promoted.
     const isThere = group.hears(node) && [group, ...this.#others].every((each) => hasCaughtUp(each, node));
     return isThere ? 'caught-up' : 'behind';
   }
@@ -124,7 +124,7 @@ export class NodeCluster implements ClusterAccess {
   leaderMaintenance(): MaintenanceClient | undefined {
     const leader = this.leader();
     if (leader === undefined || leader === 'here') return undefined;
-    // This client shares the leader's connection, so it has none to close.
+    // This client shares the leader connection, so it need not be closed.
     const channel = { ...CHANNEL_OPTIONS, channelOverride: leader.getChannel() };
     return new MaintenanceClient(this.#leader?.address ?? '', plainText(), channel);
   }
@@ -142,12 +142,12 @@ export class NodeCluster implements ClusterAccess {
   }
 
   /**
-   * Says of each node that has another address in the configuration than the cluster knows what to do. The others look
-   * for a node that has moved where it was, until the cluster is told.
+   * Returns a warning with advice for each node whose configured address differs from the one in the membership. Peers
+   * use the old address until the member is updated.
    */
   movedInWords(): string[] {
     const { addresses } = this.#parts.options;
-    if (addresses.size < 2) return []; // of this node only, perhaps without meta.peers
+    if (addresses.size < 2) return []; // meta.peers may be unset
     return [...addresses].flatMap(([node, address]) => {
       const known = addressIn(this.membership(), node);
       if (known === undefined || known === address) return [];
@@ -156,7 +156,7 @@ export class NodeCluster implements ClusterAccess {
     });
   }
 
-  /** Lets the transport speak with those who are members now. */
+  /** Updates the transport's peers from the current membership. */
   refreshPeers(): void {
     const { options, transport } = this.#parts;
     const { retired } = this.#everybody();
@@ -167,8 +167,8 @@ export class NodeCluster implements ClusterAccess {
   }
 
   /**
-   * Returns the members with those that left the cluster and are still in another group: they may be needed to let them
-   * go there.
+   * Returns the membership plus removed nodes that are still in another group. That group may need them to commit their
+   * removal.
    */
   #everybody(): Membership {
     const membership = this.membership();
@@ -188,7 +188,7 @@ export class NodeCluster implements ClusterAccess {
     };
   }
 
-  /** Asks for this node's vote while it is a learner, however long it takes to catch up. Never rejects. */
+  /** Requests promotion to voter until it succeeds, however long catching up takes. Never rejects. */
   async seekVote(): Promise<void> {
     const { options, deps } = this.#parts;
     const { node } = options;
@@ -207,14 +207,14 @@ export class NodeCluster implements ClusterAccess {
   }
 
   /**
-   * Has the others go on without this node, which is about to stop: of two members, the other one could do nothing
-   * alone. It asks for its vote when it is back (seekVote). Never rejects.
+   * Demotes this node to a learner before shutdown, so that, for example, the other node of a two-node cluster still
+   * has a quorum. After a restart, requestPromotion() restores the vote. Never rejects.
    */
   async giveUpVote(): Promise<void> {
     const { options, deps } = this.#parts;
     if (allMembers(this.membership()).length < 2 || this.#group.status().leader === undefined) return;
     try {
-      await this.#group.readBarrier({ timeoutMs: GIVE_UP_VOTE_MS }); // by then it knows all members
+      await this.#group.readBarrier({ timeoutMs: GIVE_UP_VOTE_MS }); // afterwards the membership is up to date
       if (!isEven(this.membership().voters.length) || (await this.standDown(GIVE_UP_VOTE_MS)) === 'here') return;
       const members = [...this.#addresses.peersOf(options.node).values()];
       const asking = { ...joinOptions(options, deps, this.#closed.signal), members, timeoutMs: GIVE_UP_VOTE_MS };
@@ -239,7 +239,7 @@ function addressIn({ addresses }: Membership, node: NodeId): string | undefined 
   return addresses?.find((member) => member.node === node)?.address;
 }
 
-/** Joins a cluster with a fresh directory. Resolves when it has taken this node in. */
+/** Joins an existing cluster with a fresh directory. Resolves when the node has been added as a learner. */
 export function joinAsLearner(
   options: ResolvedMetaOptions,
   deps: MetaNodeDeps,

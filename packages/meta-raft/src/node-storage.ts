@@ -11,13 +11,13 @@ export interface NodeStorageParts {
   readonly guard: SpaceGuard;
 }
 
-/** Returns the disk of a node as its Maintenance service needs it. */
+/** Returns the storage operations that the Maintenance service needs. */
 export function nodeStorage({ disk, directory, machine, guard }: NodeStorageParts): StorageAccess {
   return {
     snapshot: () => machine.snapshot(),
     sizes: async () => {
       const { all, logs } = await directoryBytes(disk, directory);
-      // What LevelDB's log holds is in force or will be gone with the next table.
+      // Count LevelDB's log as in use: its data is live, or will be dropped at the next flush.
       return { bytes: all, bytesInUse: Math.min(all, logs + (await machine.tableBytes())) };
     },
     compact: () => machine.compactTables(),

@@ -1,5 +1,4 @@
-// Opens what a node has on its disk, and puts it together: who it is, its log, the state of each group, and what
-// connects them.
+// Opens a node's identity, Raft log and group states from disk, and assembles the node.
 
 import { type ClaimedNode, claimNode, clusterNames } from './claim-node.js';
 import type { CloseStack } from './close-stack.js';
@@ -31,7 +30,7 @@ export interface NodeParts {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
   readonly claimed: ClaimedNode;
-  /** The first is `metadata`, whose members are those of the cluster. */
+  /** The first group is `metadata`, whose membership is the cluster's. */
   readonly groups: readonly OpenGroup[];
   readonly logStore: RaftLogStore;
   readonly transport: PeerTransport;
@@ -42,8 +41,8 @@ export interface NodeParts {
 }
 
 /**
- * Opens the directories and puts a node together that does not run yet. What is open goes onto `closing`, also when it
- * fails.
+ * Opens the directories and assembles a node without starting it. Opened resources are pushed onto `closing`, even on
+ * failure.
  */
 export async function openNode(
   options: ResolvedMetaOptions,
@@ -65,7 +64,7 @@ export async function openNode(
   const machines = new Map<GroupName, MetaStateMachine>();
   for (const name of options.groups) machines.set(name, await openMachine(name, { options, deps, closing }));
   const spool = await SnapshotSpool.open(disk, `${directory}/incoming`);
-  // Set below; the callbacks that read it are called only once a group runs.
+  // Assigned below. The callbacks that read it run only after the groups start.
   let cluster: NodeCluster | undefined;
   const incarnations = new PeerIncarnations(claimed.file, () => cluster?.membership());
   const ownAddress = () => cluster?.addressOf(node);
@@ -88,7 +87,7 @@ export async function openNode(
     const recovered = await recoverGroup(name, machine, { options, deps, identity, logStore });
     const copy = new StateCopy(directory, name, { disk, logger });
     machine.copyTo(copy);
-    // A directory of before there were copies, or one that was repaired.
+    // The copy is missing after a repair, or in a directory from a version that wrote none.
     if (recovered.raft.log.firstIndex > 1 && !(await copy.exists())) await machine.keepCopy?.();
     const limits = options.group;
     const group = raft.addGroup<CommandResult>({ ...recovered, stateMachine: machine, spool, logger, limits });
@@ -120,7 +119,7 @@ async function openMachine(
   const db = await open();
   const reopening = { open, freeBytes, clock, logger };
   const machine = await MetaStateMachine.open(db, clock, reopening, onLoaded).catch(async (error: unknown) => {
-    await db.close(); // it may be mended within this process
+    await db.close(); // this process may go on to repair it
     throw error;
   });
   onProgress?.(undefined);
@@ -149,15 +148,15 @@ async function recoverGroup(
 }
 
 /**
- * Refuses other groups than the directory has: they are chosen when the cluster is founded. One that began with an
- * empty log later would vote as if nothing had been.
+ * Throws if the configured groups differ from those in the directory. Groups are fixed at bootstrap, because a group
+ * added later would vote with an empty log.
  */
 function refuseOtherGroups(
   { groups, directory }: ResolvedMetaOptions,
   { begun, joined }: NodeIdentity,
   recovered: readonly GroupId[],
 ): void {
-  const configured = groups.map((name) => GROUP_IDS[name] as GroupId); // wider than its own names
+  const configured = groups.map((name) => GROUP_IDS[name] as GroupId); // widens the literal types
   const unwanted = recovered.filter((id) => !configured.includes(id));
   const missing = begun && !joined ? configured.filter((id) => !recovered.includes(id)) : [];
   if (unwanted.length === 0 && missing.length === 0) return;
@@ -166,10 +165,10 @@ function refuseOtherGroups(
   throw new MetaError('DIRECTORY_MISMATCH', message);
 }
 
-/** Returns the nodes in log entry 1, for a node that has to write it. */
+/** Returns the voters for log entry 1. */
 function foundersOf({ joined, agreed, founders }: NodeIdentity, configured: readonly NodeId[]): readonly NodeId[] {
   if (joined) return [];
-  return agreed ? [...founders.keys()] : configured; // a directory from before there were incarnations
+  return agreed ? [...founders.keys()] : configured; // the directory had format 1
 }
 
 interface PeerNames {
@@ -183,7 +182,7 @@ function openTransport(
   deps: MetaNodeDeps,
   { claimed, incarnations, ownAddress }: PeerNames,
 ): PeerTransport {
-  // Without a server nobody could answer; with one, a node that is alone today may get company.
+  // Without a gRPC server, no peer can connect. With one, a single node may get peers later.
   if (!deps.rpc && options.addresses.size < 2) return noPeers;
   const { node, secret, credentials: given, addresses } = options;
   const configured = new Map([...claimed.learned, ...addresses]);

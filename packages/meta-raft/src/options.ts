@@ -1,4 +1,4 @@
-// Every option of this package: what it means, its default, and why that.
+// The options of this package, with their defaults and the reasons for them.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { DEFAULT_REQUEST_LIMITS, milliseconds, REQUEST_TIMEOUT_MS } from './client/connect-options.js';
@@ -13,117 +13,114 @@ import type { HistoryOptions } from './service/history-compactor.js';
 import type { ProposalWindow } from './service/proposal-target.js';
 
 export interface MetaOptions {
-  /** This node: a whole number of 1 or more, unique in the cluster for ever. */
+  /** This node's id: a positive integer that is never reused in the cluster. */
   readonly nodeId: number;
-  /** The name of the cluster, alike on all nodes; a directory of another cluster is refused. */
+  /** The cluster name, identical on all nodes. A directory from another cluster is rejected. */
   readonly clusterName: string;
-  /** The directory of the data, which belongs to one node only. It is made when missing. */
+  /** The data directory, exclusive to this node. It is created if missing. */
   readonly dataDirectory: string;
   /**
-   * host:port of the gRPC server of every founding node by its id, this one included, the same on all. Alone by
-   * default: such a node founds a cluster of one at once.
+   * The gRPC address (host:port) of every founder by node id, including this node. Must be identical on all nodes.
+   * Without peers, the node bootstraps a single-node cluster immediately.
    */
   readonly peers?: Readonly<Record<string, string>>;
   /**
-   * A fresh directory joins the cluster of the other `peers` instead of founding one with them: it is added as a
-   * learner, catches up, and is promoted. Means nothing once the directory is there. Default false.
+   * Makes a fresh node join the cluster of the other `peers` instead of bootstrapping one. It is added as a learner,
+   * catches up and is promoted. Ignored once the directory is initialized. Default false.
    */
   readonly join?: boolean;
   /**
-   * A fresh directory founds a cluster of this node alone at once, whatever `peers` says; the others join it. Means
-   * nothing once the node belongs to a cluster. Default false: a cluster is founded by all `peers` together, and not
-   * before all have met.
+   * Makes a fresh node bootstrap a single-node cluster immediately, regardless of `peers`, which the other nodes then
+   * join. Ignored once the node belongs to a cluster. Default false: all `peers` bootstrap together, after each has
+   * reached all the others.
    */
   readonly bootstrap?: boolean;
   /**
-   * The Raft groups of the cluster, the same on all nodes, chosen when it is founded. Each is a store of its own behind
-   * `group(name)`. Default `metadata` only, which every cluster has: DESIGN.md says what more of them bring.
+   * The cluster's Raft groups, identical on all nodes and fixed at bootstrap. `group(name)` returns each as an
+   * independent store. Default: only `metadata`, which is required. DESIGN.md describes when more groups help.
    */
   readonly groups?: readonly GroupName[];
-  /** The shared secret, sent with every call to other nodes; their gRPC servers check it. */
+  /** The shared secret, sent with every call to peers and verified by their gRPC servers. */
   readonly secret?: string | undefined;
-  /** The grpc-js channel credentials, for TLS between nodes. Plain text by default. */
+  /** The grpc-js channel credentials for TLS between nodes. Default: plaintext. */
   readonly credentials?: RpcCredentials | undefined;
-  /** Default: ticks of 50 ms, a heartbeat every 2, an election after 12 to 24 without one. */
+  /** Default: 50 ms ticks, a heartbeat every 2 ticks, and an election after 12 to 24 ticks without a heartbeat. */
   readonly timing?: { readonly tickMs?: number; readonly heartbeatTicks?: number; readonly electionTicks?: number };
-  /** Milliseconds for a call with all its attempts. Default 10,000. From 1 to 600,000. */
+  /** The timeout for a call including retries, in milliseconds. Default 10,000; range 1 to 600,000. */
   readonly requestTimeoutMs?: number;
   /**
-   * With less free than this where the directory lies, in bytes, the node is short of space: what makes room is taken,
-   * the rest is refused once a quorum is short. 0 waits until nothing fits. Default 64 MiB.
+   * The disk reserve in bytes. With less free space the node is low on disk. If no quorum has enough space, only writes
+   * that free space are accepted. 0 accepts writes until the disk is full. Default 64 MiB.
    */
   readonly diskReserveBytes?: number;
   /**
-   * How many bytes of the heap old versions of the keys may take, for each group; the oldest go first, and who reads or
-   * watches from there is told COMPACTED. They go after ten minutes or 100,000 revisions in any case. Default 256 MiB:
-   * an eighth of the heap that Node.js takes on a machine of 4 GiB. From 16 MiB.
+   * The heap limit for each group's key history, in bytes. The oldest versions are compacted first, and reading or
+   * watching them fails with COMPACTED. History is also compacted after ten minutes or 100,000 revisions. Default 256
+   * MiB, an eighth of the Node.js heap on a 4 GiB machine; minimum 16 MiB.
    */
   readonly historyBytesMax?: number;
   /**
-   * Milliseconds until a leader is known, and between two parts of what this node then gets to catch up with it.
-   * Default 30,000. From 1 to 600,000.
+   * How long startup waits for a leader, and for each sign of progress while catching up, in milliseconds. Default
+   * 30,000; range 1 to 600,000.
    */
   readonly startTimeoutMs?: number;
 }
 
 /**
- * tickMs          50: the grid of all timers; half a heartbeat.
- * heartbeatTicks  2 (100 ms): as etcd. A lost one must not matter, so an election waits for several.
- * electionTicks   12 (600 to 1,200 ms, drawn anew each time): above the pauses a busy process makes (garbage collection
- *                 stretched a 50 ms interval to 1.1 s at worst), below what a user of the cluster notices as an outage.
+ *   tickMs          50: the resolution of all timers, half a heartbeat interval
+ *   heartbeatTicks  2 (100 ms), as in etcd. An election waits for several heartbeats, so that one may be lost
+ *   electionTicks   12 (randomized to 600 to 1,200 ms): above the pauses of a busy process (garbage collection
+ *                   stretched a 50 ms interval to 1.1 s at worst), and below a noticeable outage
  */
 const TIMING = { tickMs: 50, heartbeatTicks: 2, electionTicks: 12 } as const;
 
 const CORE_LIMITS = {
-  /** 256 KiB: on a loop that also serves clients, encoding one takes a fraction of a millisecond. */
+  /** Encoding 256 KiB blocks the event loop, which also serves clients, for a fraction of a millisecond. */
   appendBytesMax: 256 * KiB,
-  /** 64 messages and 4 MiB on the way to a peer: more than a LAN's round trip holds. */
+  /** The in-flight window per peer exceeds a LAN's bandwidth-delay product. */
   inflight: { messagesMax: 64, bytesMax: 4 * MiB },
-  /** 32 MiB proposed and not committed: beyond it the cluster does not keep up, and callers should know. */
+  /** Beyond this, the cluster is not keeping up, and callers get backpressure. */
   uncommittedBytesMax: 32 * MiB,
-  /** 1 MiB applied at a time: some 4,000 small entries, a few milliseconds. */
+  /** About 4,000 small entries, which take a few milliseconds to apply. */
   applyBytesMax: MiB,
-  /** A driver asks for one at a time, so this is the number of followers that ask at once. */
+  /** Each driver has one request in flight, so this limits the number of concurrent requesters. */
   readsMax: 1024,
 } as const;
 
 const GROUP_LIMITS = {
-  /** 16,384 writes and as many reads in waiting: at 10,000 per second more than a second's worth. */
+  /** More than a second's worth of writes or reads at 10,000 per second. */
   proposalsMax: 16_384,
   readsMax: 16_384,
-  /** Messages taken in one turn; a peer has at most 64 appends on the way. */
+  /** Messages per turn. A peer has at most 64 appends in flight. */
   inboxMax: 4096,
   /** The size of one append request. */
   batchBytesMax: 256 * KiB,
-  /** etcd's numbers: 10,000 entries, of which 5,000 stay; 64 MiB are read in well under a second at a start. */
+  /** The entry counts are etcd's. Replaying 64 MiB at startup takes well under a second. */
   compaction: { entriesMax: 10_000, bytesMax: 64 * MiB, entriesKept: 5_000 },
 } as const;
 
 /**
- * 4,096 proposals and 8 MiB taken from one stream and not answered: several turns' worth of a busy broker, and a
- * quarter of what the group lets wait, so that one stream alone cannot use that up.
+ * The window per proposal stream. It covers several turns of a busy broker, and is a quarter of the group's limits, so
+ * that one stream cannot exhaust them.
  */
 const PROPOSAL_WINDOW: ProposalWindow = { proposalsMax: 4096, bytesMax: 8 * MiB };
 
-/** Long enough for founding nodes that are started by hand, or by a slow machine, one after the other. */
+/** Long enough for founders that are started one by one, manually or on a slow machine. */
 const START_TIMEOUT_MS = 30_000;
-/**
- * The state's database takes up to 5 MiB to be opened again on a full disk, and the log 3 MiB to go on
- * (LOG_GROUP_BYTES).
- */
+/** On a full disk, the state database needs up to 5 MiB to reopen, and the log 3 MiB to resume (LOG_GROUP_BYTES). */
 const BALLAST_BYTES = 8 * MiB;
 /**
- * 64 MiB: the log before it is compacted, which writes what stays of it once more, and the state's database while it
- * does the same. Looked at twice a second: at 20 MB/s, more than a cluster takes, a sixth of the reserve.
+ * The reserve leaves space to compact the log and the state database, both of which rewrite live data. Between two
+ * checks, even 20 MB/s (more than a cluster sustains) uses only a sixth of it.
  */
 const SPACE = { reserveBytes: 64 * MiB, ballastBytes: BALLAST_BYTES, checkMs: 500 } as const;
 /**
- * Ten minutes of history, or 100,000 revisions: a watcher that was away for longer lists again. Devices that wake up
- * now and then leave two versions of their sessions each time. 256 MiB of the heap: more than so many revisions of one
- * small key take, and the offsets that 20,000 busy sessions commit in 80 s.
+ * A watcher that is offline for longer than the history must list the keys again. The byte limit covers 100,000
+ * revisions of one small key, or the offsets that 20,000 busy sessions commit in 80 s. Intermittent devices add two
+ * session versions per wake-up.
  */
 const HISTORY: HistoryOptions = { keepMs: 600_000, revisionsMax: 100_000, bytesMax: 256 * MiB };
-/** With less history a watcher that lost its connection for a moment could not go on where it was. */
+/** With less history, a briefly disconnected watcher could not resume. */
 const HISTORY_BYTES_MIN = 16 * MiB;
 
 export interface ResolvedMetaOptions {
@@ -131,7 +128,7 @@ export interface ResolvedMetaOptions {
   readonly cluster: string;
   readonly directory: string;
   readonly founders: readonly NodeId[];
-  /** host:port by node, this one included when it is known. */
+  /** host:port by node id, including this node if known. */
   readonly addresses: ReadonlyMap<NodeId, string>;
   readonly join: boolean;
   /** The groups, `metadata` first. */
@@ -148,11 +145,11 @@ export interface ResolvedMetaOptions {
   readonly space: { readonly reserveBytes: number; readonly ballastBytes: number; readonly checkMs: number };
   readonly requests: RequestLimits;
   readonly history: HistoryOptions;
-  /** The limits of one stream of proposals. */
+  /** The limits of one proposal stream. */
   readonly proposalWindow: ProposalWindow;
 }
 
-/** Fills in the defaults. Throws MetaError INVALID for options out of range. */
+/** Applies the defaults. Throws MetaError INVALID for an option out of range. */
 export function resolveMetaOptions(given: MetaOptions): ResolvedMetaOptions {
   const node = nodeId('nodeId', given.nodeId);
   const { clusterName, dataDirectory, secret, credentials } = given;

@@ -1,9 +1,9 @@
-// Makes the directory of a new cluster from a snapshot file, when there is nothing else left of the old one.
+// Creates a new cluster's directory from a snapshot file, for disaster recovery.
 //
-//   look at the file  →  state  →  log that begins where the state ends  →  whose directory it is
+//   verify the file  →  restore the state  →  start the log at the state's position  →  write the identity
 //
-// The new cluster has one node, this one, and an id of its own: a node of the old cluster that still runs somewhere is
-// refused by it. Others join it with empty directories. Leases begin anew with their full ttl; revisions go on.
+// The new cluster has only this node. It gets a new cluster id, so it rejects surviving nodes of the old cluster. Other
+// nodes join it with empty directories. Leases restart with their full TTL, and revisions continue.
 
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -21,22 +21,22 @@ import { openSnapshotFile } from './storage/snapshot-file.js';
 import { decodeStateStream } from './storage/state-stream.js';
 
 export interface RestoreOptions {
-  /** The snapshot file, as `etcdctl snapshot save` writes it. */
+  /** A snapshot file written by `etcdctl snapshot save`. */
   readonly file: string;
-  /** The directory of the new node's metadata; empty, or not there yet. */
+  /** The new node's metadata directory. It must be empty or missing. */
   readonly directory: string;
   readonly clusterName: string;
   readonly nodeId: number;
 }
 
 export interface RestoreDeps {
-  /** The source of the directory's incarnation, which must differ between any two. */
+  /** Generates the directory's incarnation, which must be unique. */
   readonly prng: Prng;
   readonly disk?: Disk;
   readonly openDatabase?: (directory: string) => Promise<LevelDatabase>;
 }
 
-/** The log of a group, which begins where its state ends. */
+/** The position at which a group's log starts: the applied position of its state. */
 interface BegunLog {
   readonly group: GroupId;
   readonly at: LogPosition;
@@ -48,9 +48,8 @@ export interface RestoredState {
 }
 
 /**
- * Restores a snapshot into a directory. Rejects with DAMAGED when the file is not whole, and with DIRECTORY_MISMATCH
- * when the directory holds something. When it rejects otherwise, the directory is to be emptied before the next
- * attempt.
+ * Restores a snapshot into a directory. Rejects with DAMAGED if the file is corrupt or incomplete, and with
+ * DIRECTORY_MISMATCH if the directory is not empty. After any other error, empty the directory before retrying.
  */
 export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps): Promise<RestoredState> {
   const { directory, file: path, nodeId } = options;

@@ -1,9 +1,9 @@
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
 
-/** The credentials of a connection to another node: grpc-js channel credentials. */
+/** The grpc-js channel credentials for connections between nodes. */
 export type RpcCredentials = ChannelCredentials;
 
-/** Returns credentials without encryption, for loopback or a network that encrypts. */
+/** Returns plaintext credentials, for loopback or an encrypted network. */
 export function plainText(): RpcCredentials {
   return credentials.createInsecure();
 }

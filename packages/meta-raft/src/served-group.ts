@@ -24,7 +24,7 @@ import { stateDirectoryIn } from './storage/directories.js';
 import type { MetaStateMachine } from './storage/meta-state-machine.js';
 import type { SpaceGuard } from './storage/space-guard.js';
 
-/** One group of a node, recovered. */
+/** A recovered group. */
 export interface OpenGroup {
   readonly name: GroupName;
   readonly machine: MetaStateMachine;
@@ -40,7 +40,7 @@ export interface ServedGroupParts extends OpenGroup {
   readonly closing: CloseStack;
 }
 
-/** One group with what serves it: access to its state, its leases and history, and a client in this process. */
+/** One group with its serving layer: state access, leases, history compaction and an in-process client. */
 export class ServedGroup {
   readonly access: ReplicatedStateAccess;
   readonly client: MetaClient;
@@ -50,7 +50,7 @@ export class ServedGroup {
     this.#parts = parts;
     const { name, options, deps, group, machine, cluster, metrics, closing } = parts;
     const { clock, logger } = deps;
-    // The first group uses the node's own generator, as it did before there were several groups.
+    // The first group uses the node's generator directly, so that its random sequence does not depend on other groups.
     const prng = name === 'metadata' ? deps.prng : deps.prng.fork(`group ${name}`);
     const leader = new GrpcLeaderCalls({
       group: group.group,

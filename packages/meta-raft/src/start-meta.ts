@@ -1,9 +1,9 @@
-// Starts the metadata service of a node.
+// Starts a node's metadata service.
 //
-//   claim the directory  →  recover log and state  →  let peers in  →  run Raft  →  wait for a leader and for this node to
-//   hold what it had committed  →  serve clients
+//   lock the directory  →  recover log and state  →  accept peers  →  start Raft  →  wait for a leader  →  catch up
+//   →  serve clients
 //
-// Closing goes the same way back.
+// Shutdown reverses these steps.
 
 import { randomBytes } from 'node:crypto';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
@@ -26,32 +26,26 @@ export interface MetaDeps {
   readonly prng?: Prng;
   readonly logger?: Logger;
   readonly metrics?: MetricsRegistry;
-  /**
-   * The gRPC server for peers and clients. Without it the service is reached through `client` only, and the node is
-   * alone.
-   */
+  /** The gRPC server for peers and clients. Without it, the node is standalone and reachable only through `client`. */
   readonly rpc?: RpcMount;
-  /** When it aborts, the node waits no longer for a leader. */
+  /** Aborts the wait for a leader. */
   readonly signal?: AbortSignal;
-  /**
-   * Told how far a start is that has much to read or to receive, in words, whenever it has come further. Undefined:
-   * there is nothing to say of it.
-   */
+  /** Receives progress messages during a long startup, and undefined when there is nothing to report. */
   readonly onProgress?: (text: string | undefined) => void;
   /**
-   * Called at most once, when the node can serve no more (a failed sync, a broken invariant): the process should end.
+   * Called at most once, on a fatal error such as a failed fsync or a violated invariant. The process should then exit.
    */
   readonly failed?: (error: MetaError) => void;
-  /** Simulations replace gRPC between nodes, and LevelDB, by these. */
+  /** Simulations use these to replace gRPC and LevelDB. */
   readonly transport?: PeerTransport;
   readonly introductions?: Introductions;
   readonly openDatabase?: (directory: string) => Promise<LevelDatabase>;
 }
 
 /**
- * Starts a node, and resolves when it serves. Rejects with MetaError: INVALID (options), DIRECTORY_MISMATCH, DAMAGED,
- * UNAVAILABLE (no leader, or nothing from it, for startTimeoutMs: too few of the peers can be reached), FAILED, or with
- * the signal's reason. Nothing runs on then.
+ * Starts a node, and resolves when it is serving. Rejects with the signal's reason or a MetaError: INVALID (options),
+ * DIRECTORY_MISMATCH, DAMAGED, FAILED, or UNAVAILABLE (no leader or no progress for startTimeoutMs). After a rejection
+ * nothing is left running.
  */
 export async function startMeta(given: MetaOptions, deps: MetaDeps = {}): Promise<MetaService> {
   const options = resolveMetaOptions(given);

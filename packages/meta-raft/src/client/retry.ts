@@ -4,31 +4,28 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { MetaError } from '../errors.js';
 
-/**
- * The pauses between attempts: long enough not to overload, short enough that the first attempt after an election comes
- * soon.
- */
+/** Retry delays: long enough to avoid overload, short enough to retry promptly after an election. */
 const RETRY_BACKOFF = { firstMs: 20, longestMs: 500 };
 
 export interface RetryOptions {
   readonly clock: Clock;
   readonly prng: Prng;
-  /** No attempt begins after this. */
+  /** No attempt starts after this timeout. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   readonly isRetryable: (error: MetaError) => boolean;
 }
 
 export interface Attempt {
-  /** How many attempts before this one may have been applied. */
+  /** The number of earlier attempts that may have been applied. */
   readonly ambiguous: number;
-  /** The milliseconds that are left of the call's time limit. */
+  /** Milliseconds until the call's deadline. */
   readonly remainingMs: number;
 }
 
 /**
- * Calls until it succeeds, fails for good, the time is over, or the signal aborts. The last error is what the caller
- * gets; once an attempt may have been applied, it says so (`next: 'unknown'`) even if a later one was refused.
+ * Retries `call` until it succeeds, fails permanently, times out or is aborted, and throws the last error. If any
+ * attempt may have been applied, the error has `next: 'unknown'`, even if a later attempt was rejected.
  */
 export async function retrying<T>(options: RetryOptions, call: (attempt: Attempt) => Promise<T>): Promise<T> {
   const { clock, signal } = options;
@@ -53,7 +50,7 @@ export async function retrying<T>(options: RetryOptions, call: (attempt: Attempt
 }
 
 function outcome(last: MetaError, unclear: MetaError | undefined): MetaError {
-  // A mistake in the request itself is certain, whatever came before.
+  // An invalid request fails definitively, regardless of earlier attempts.
   if (!unclear || last.next === 'unknown' || last.next === 'never') return last;
   return new MetaError(last.code, last.message, { next: 'unknown', cause: last.cause ?? unclear });
 }

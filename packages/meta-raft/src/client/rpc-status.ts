@@ -1,5 +1,5 @@
-// Errors across gRPC. Stock etcd clients match on status code and text, so both are etcd's where etcd has the
-// case. Our own client reads the code and the full sentence from the metadata beside it.
+// Maps errors to and from gRPC statuses. Stock etcd clients match on the status code and text, so both are etcd's
+// wherever etcd has the same error. Our client reads the error code and the full message from the gRPC metadata.
 
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
@@ -10,10 +10,7 @@ const CODE_KEY = 'robustmq-error';
 const NEXT_KEY = 'robustmq-next';
 const MESSAGE_KEY = 'robustmq-message-bin';
 
-/**
- * The words of grpc-js for a call that found no connection, at once or until its deadline: it cannot have reached
- * anybody.
- */
+/** grpc-js texts for a call that never got a connection, and so cannot have reached a server. */
 const NEVER_SENT = 'No connection established';
 const NEVER_PICKED = /waiting for (LB pick|name resolution)/i;
 
@@ -22,7 +19,7 @@ interface RpcStatus {
   readonly text: string;
 }
 
-/** The codes in the order in which a text is looked for: one that etcd uses for two of our codes means the first. */
+/** Order matters: if two error codes share an etcd text, the text maps to the first code. */
 const STATUS: Readonly<Record<MetaErrorCode, RpcStatus>> = {
   COMPACTED: { code: status.OUT_OF_RANGE, text: 'etcdserver: mvcc: required revision has been compacted' },
   FUTURE_REVISION: { code: status.OUT_OF_RANGE, text: 'etcdserver: mvcc: required revision is a future revision' },
@@ -75,8 +72,8 @@ export interface RpcFailure {
 }
 
 /**
- * Returns what a handler answers with; anything that is no MetaError is a fault of ours and says INTERNAL. Where etcd
- * has several texts for one of our codes, the error has etcd's text as its cause.
+ * Converts an error to a gRPC failure. Anything but a MetaError is a bug and maps to INTERNAL. If etcd has several
+ * texts for one error code, the error's `cause` holds the text to send.
  */
 export function toRpcFailure(error: unknown): RpcFailure {
   const metadata = new Metadata();
@@ -110,13 +107,13 @@ const ADVICE = {
   },
 } as const;
 
-/** Returns the MetaError behind a failed call, ours or etcd's. `endpoint` is named in the message. */
+/** Converts a failed call to a metadata node or etcd into a MetaError whose message names `endpoint`. */
 export function fromRpcFailure(failure: ServiceError, endpoint: string, backend: Backend = 'nodes'): MetaError {
   const [code] = failure.metadata?.get(CODE_KEY) ?? [];
   if (typeof code === 'string' && code in META_ERRORS) {
     const [text] = failure.metadata.get(MESSAGE_KEY);
     const [next] = failure.metadata.get(NEXT_KEY);
-    const known = code as MetaErrorCode; // `in` just checked it
+    const known = code as MetaErrorCode; // checked by `in` above
     return new MetaError(known, text === undefined ? failure.details : text.toString(), {
       cause: failure,
       ...(isNextStep(next) ? { next } : {}),
@@ -148,7 +145,7 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
           },
         );
       }
-      // A lost connection gives this status as well as a starting server: the request may have been on its way.
+      // A lost connection also yields this status, so the request may have been sent.
       return new MetaError('UNAVAILABLE', `${said} The call may be tried again.`, { cause: failure, next: 'unknown' });
     case status.DEADLINE_EXCEEDED:
       if (NEVER_PICKED.test(failure.details)) {
@@ -165,7 +162,7 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
         cause: failure,
       });
     case status.RESOURCE_EXHAUSTED:
-      // gRPC itself refuses a message beyond a size limit. If that was the answer, the write may have been done.
+      // gRPC rejects oversized messages. If the oversized message was the response, the write may have been applied.
       return new MetaError('OVERLOADED', said, { cause: failure, next: 'unknown' });
     case status.INVALID_ARGUMENT:
     case status.OUT_OF_RANGE:
@@ -180,15 +177,15 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
   }
 }
 
-/** Returns why a call failed, for people: without the terms of grpc-js where there was no connection. */
+/** Returns a readable reason for a failed call, without grpc-js jargon for connection failures. */
 export function reasonOf({ details }: Pick<ServiceError, 'details'>): string {
   return details.startsWith(NEVER_SENT) ? `no connection${whyNot(details, 'nodes')}` : details;
 }
 
-/** Returns what grpc-js says of its last attempt, where it says more than that nobody listens. */
+/** Returns the last connection error that grpc-js reports, if it has one. */
 function whyNot(details: string, backend: Backend): string {
   const [, said = ''] = /Last error: (?:Error: )?([\s\S]*?)\. Resolution note/.exec(details) ?? [];
-  // OpenSSL's line has codes and function names; only its last part says the reason.
+  // Only the last part of an OpenSSL error line gives the reason.
   const last = /SSL routines:[^:]*:([^:]*):/.exec(said)?.[1] ?? said;
   if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(last)) return ` (${last}): ${ADVICE[backend].certificate}`;
   if (last.startsWith('Failed to connect'))

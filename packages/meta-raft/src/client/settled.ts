@@ -1,4 +1,4 @@
-/** Settles as the call does, or rejects with the signal's reason when that comes first. */
+/** Settles like `call`, or rejects with the signal's reason if the signal aborts first. */
 export function settled<T>(call: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return call;
   return new Promise((resolve, reject) => {

@@ -9,28 +9,28 @@ export interface AccessOptions {
 
 export interface ProposedCommand {
   readonly body: CommandBody;
-  /** An identity makes a retry safe: the state applies the request once. */
+  /** Makes retries idempotent: the state machine applies the request only once. */
   readonly identity?: RequestIdentity;
 }
 
 /**
- * The state of one group, as the local client and the gRPC service of this process use it.
- * Whether there is Raft behind it (replicated-state-access.ts) or not (testing/) is not seen here.
+ * Access to one group's state for the local client and the gRPC service. It is backed by Raft
+ * (replicated-state-access.ts) or by memory only (memory/).
  *
- * Errors are MetaError. A rejected command is a result, not an error.
+ * Errors are MetaErrors. A rejected command is a result, not an error.
  */
 export interface StateAccess {
-  /** The state of this node, as far as it has come. Installing a snapshot replaces it: ask for it at each use. */
+  /** This node's applied state. Do not cache it, because installing a snapshot replaces it. */
   readonly state: MetaState;
   readonly watches: WatchHub;
-  /** Proposes a command; a follower hands it to the leader. Resolves when it is applied here. */
+  /** Proposes a command; a follower forwards it to the leader. Resolves when the command is applied locally. */
   propose(command: ProposedCommand, options?: AccessOptions): Promise<CommandResult>;
-  /** Makes one attempt of an encoded command (command-codec.ts), which this takes over; otherwise as propose(). */
+  /** Like propose(), but makes a single attempt and takes ownership of an encoded command (command-codec.ts). */
   submit(command: Buffer, timeoutMs: number): Promise<CommandResult>;
-  /** Resolves when `state` has everything that was acknowledged before the call. */
+  /** Resolves when `state` includes every write acknowledged before the call. */
   readBarrier(options?: AccessOptions): Promise<void>;
-  /** Keeps a lease alive. Rejects with LEASE_NOT_FOUND. */
+  /** Renews a lease. Rejects with LEASE_NOT_FOUND. */
   keepLeaseAlive(id: LeaseId, options?: AccessOptions): Promise<{ readonly ttlMs: number }>;
-  /** Resolves with what is left of the lease, by the leader's count. Rejects with LEASE_NOT_FOUND. */
+  /** Resolves with the lease's remaining time on the leader's clock. Rejects with LEASE_NOT_FOUND. */
   leaseRemaining(id: LeaseId, options?: AccessOptions): Promise<{ readonly remainingMs: number }>;
 }

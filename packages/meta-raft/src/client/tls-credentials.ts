@@ -1,22 +1,22 @@
-// TLS to servers that are called by name or by address.
+// TLS credentials for servers that are addressed by host name or by IP address.
 //
-// grpc-js gives Node the host of every channel as the name the server is to be told (SNI). An address is no name (RFC
-// 6066, section 3): Node warns of it, and from version 26 on refuses to connect. So for addresses we connect ourselves,
-// tell the server no name, and compare its certificate with the address.
+// grpc-js uses every channel's host as the TLS server name (SNI). RFC 6066, section 3, forbids IP addresses there: Node
+// warns about them, and Node 26 and later refuse to connect. For an IP address we therefore open the TLS connection
+// ourselves, send no server name, and verify the certificate against the address.
 
 import { isIP } from 'node:net';
 import { connect, createSecureContext, type SecureContext } from 'node:tls';
 import { CallCredentials, ChannelCredentials, experimental } from '@grpc/grpc-js';
 
 export interface TlsFiles {
-  /** The trusted authorities in PEM. Without it they are those that Node trusts. */
+  /** Trusted CA certificates in PEM format. Defaults to Node's trust store. */
   readonly ca?: Buffer | undefined;
-  /** The certificate that this side shows, with its key; none by default. */
+  /** The client certificate; none by default. */
   readonly cert?: Buffer | undefined;
   readonly key?: Buffer | undefined;
 }
 
-/** Returns credentials for these files. Throws what Node says of certificates that cannot be used. */
+/** Creates channel credentials. Throws Node's error if a certificate is unusable. */
 export function tlsCredentials({ ca, cert, key }: TlsFiles): ChannelCredentials {
   const context = createSecureContext({ ca, cert, key });
   return new TlsCredentials(ChannelCredentials.createSsl(ca ?? null, key ?? null, cert ?? null), context);
@@ -65,6 +65,6 @@ function connectToAddress(options: {
     const secured = connect({ ...options, servername: '', ALPNProtocols: ['h2'] }, () =>
       resolve({ socket: secured, secure: true }),
     );
-    secured.on('error', reject); // also when its certificate is not for this address
+    secured.on('error', reject); // includes a certificate that does not match the address
   });
 }

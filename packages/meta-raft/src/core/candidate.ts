@@ -1,4 +1,4 @@
-// Elections: asking for votes, counting them, and giving one (Raft §5.2, §5.4.1; pre-votes: thesis §9.6).
+// Leader election: requesting, counting and granting votes (Raft §5.2, §5.4.1; pre-votes: thesis §9.6).
 
 import { assert, unreachable } from '@robustmq/stdx/assert';
 import { becomeFollower } from './follower.js';
@@ -9,18 +9,18 @@ import type { Candidate, PreCandidate, RaftState } from './raft-state.js';
 import type { LogPosition, VoteRequest, VoteResponse } from './types.js';
 
 /**
- * Tells whether this node may ask for votes. A learner, a removed node, or one that waits for a snapshot could not lead
- * if it won.
+ * Returns whether this node may campaign. Learners, removed nodes and nodes with a pending snapshot could not lead if
+ * they won.
  */
 export function mayCampaign(state: RaftState): boolean {
   const { log, membership, voting } = state;
   if (voting === 'suspended' || state.role.kind === 'leader' || !isVoter(membership, state.id) || log.pendingSnapshot)
     return false;
-  // Committed changes that are not applied would make it ask, and count, the wrong voters.
+  // With a committed but unapplied membership change, the node would campaign in an outdated voter set.
   return !log.hasMembershipBetween(log.appliedIndex, log.commitIndex);
 }
 
-/** Asks whether this node, which merely heard nothing, could win, before it disturbs the others with a new term. */
+/** Starts a pre-vote, which checks that this node could win before a new term disrupts the cluster. */
 export function preCampaign(state: RaftState): void {
   const votes = new Map([[state.id, true]]);
   state.role = { kind: 'pre-candidate', votes };
@@ -30,13 +30,14 @@ export function preCampaign(state: RaftState): void {
 }
 
 /**
- * Begins a term and asks for votes. With `transfer` the leader wants it, so nobody may refuse for the leader's sake.
+ * Starts a new term and requests votes. For a `transfer`, voters must not reject the request because they have an
+ * active leader.
  */
 export function campaign(state: RaftState, reason: 'election' | 'transfer'): void {
   assert(state.role.kind !== 'leader', 'a leader has won already');
   state.enterTerm(state.term + 1);
   state.voteFor(state.id);
-  // The own vote counts when it is durable (takeOwnVote): a crash must not give a second one.
+  // The node's own vote counts only once it is durable (handleOwnVote), so that a crash cannot lead to a second vote.
   state.role = { kind: 'candidate', votes: new Map() };
   state.restartElectionTimer();
   askForVotes(state, 'vote-request', reason);
@@ -49,20 +50,20 @@ export function takeOwnVote(state: RaftState, candidate: Candidate): void {
 
 export function takeVoteResponse(state: RaftState, role: PreCandidate | Candidate, response: VoteResponse): void {
   if (learnCommit(state, response.committed) && !mayCampaign(state)) {
-    // A change of the membership turned out to be committed: the votes were asked of the wrong voters.
+    // A membership change turned out to be committed, so the campaign used an outdated voter set.
     becomeFollower(state, state.term, undefined);
     return;
   }
   const expected = role.kind === 'candidate' ? 'vote-response' : 'pre-vote-response';
   if (response.type !== expected || role.votes.has(response.from)) return;
-  // A pre-vote is granted for the term campaigned in; one for an earlier round's term says nothing about this one.
+  // A pre-vote is granted for a specific term. Ignore grants from earlier rounds.
   const granted = response.verdict === 'granted';
   if (granted && role.kind === 'pre-candidate' && response.term !== state.term + 1) return;
   role.votes.set(response.from, granted);
   count(state, role);
 }
 
-/** Commits what others have committed, where the logs agree there. Returns whether that was new. */
+/** Adopts a peer's commit index if the logs match at that position. Returns whether the commit index advanced. */
 function learnCommit(state: RaftState, committed: LogPosition): boolean {
   const { log } = state;
   if (committed.index <= log.commitIndex || !log.holds(committed)) return false;
@@ -97,8 +98,8 @@ function askForVotes(state: RaftState, type: VoteRequest['type'], reason: VoteRe
 }
 
 /**
- * Answers a request for this node's vote. Learners answer too: a node may have been made a voter without knowing it
- * yet, and the group may need its vote to tell it. Requests of a passed term do not come here.
+ * Handles a vote request from the current or a later term. Learners respond too: a learner may not yet know that it was
+ * promoted, and the group may need its vote to elect a leader.
  */
 export function takeVoteRequest(state: RaftState, request: VoteRequest): void {
   const isPreVote = request.type === 'pre-vote-request';
@@ -114,7 +115,7 @@ export function takeVoteRequest(state: RaftState, request: VoteRequest): void {
   answerVote(state, request, granted ? 'granted' : 'rejected');
 }
 
-/** Sends the answer. A refusal carries this node's own term, so that a candidate of a passed one learns it. */
+/** Sends the vote response. A rejection carries this node's term, so that a stale candidate learns the current term. */
 export function answerVote(state: RaftState, request: VoteRequest, verdict: VoteResponse['verdict']): void {
   state.promise({
     type: request.type === 'pre-vote-request' ? 'pre-vote-response' : 'vote-response',
@@ -126,10 +127,7 @@ export function answerVote(state: RaftState, request: VoteRequest, verdict: Vote
   });
 }
 
-/**
- * Tells whether this node heard its leader within an election timeout: then it supports no other's wish for an
- * election.
- */
+/** Returns whether the leader was active within the last election timeout. If so, this node supports no election. */
 export function hasFreshLeader(state: RaftState): boolean {
   return state.leader !== undefined && state.electionElapsed < state.config.electionTicks;
 }

@@ -1,19 +1,19 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { InflightLimits } from './inflights.js';
 
-/** The limits of the core. options.ts says where the numbers come from and why. */
+/** Limits of the Raft core. options.ts explains the values. */
 export interface RaftConfig {
-  /** A follower that hears nothing campaigns after [electionTicks, 2 * electionTicks) ticks, drawn anew each time. */
+  /** A follower without leader contact campaigns after a random timeout in [electionTicks, 2 * electionTicks) ticks. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** The largest append request; an entry larger than this travels alone. */
+  /** The maximum size of an append request. A larger entry is sent in a request of its own. */
   readonly appendBytesMax: number;
   readonly inflight: InflightLimits;
-  /** How much may be proposed and not yet committed; beyond it proposals are refused. */
+  /** The maximum size of uncommitted entries. Further proposals are rejected. */
   readonly uncommittedBytesMax: number;
-  /** The largest slice of committed entries that is handed out to be applied. */
+  /** The maximum size of a slice of committed entries to apply. */
   readonly applyBytesMax: number;
-  /** How many reads a leader keeps waiting for their quorum. */
+  /** The maximum number of reads that wait on the leader for quorum confirmation. */
   readonly readsMax: number;
 }
 
@@ -21,7 +21,7 @@ export function checkConfig(config: RaftConfig): RaftConfig {
   for (const [name, value] of Object.entries({ ...config, ...config.inflight, inflight: 1 })) {
     assert(Number.isSafeInteger(value) && value > 0, 'a setting of Raft is a positive whole number', name);
   }
-  // Below this, one lost heartbeat deposes a leader.
+  // Otherwise one lost heartbeat would depose a leader.
   assert(config.electionTicks > 2 * config.heartbeatTicks, 'an election waits for more than two heartbeats');
   return config;
 }

@@ -1,4 +1,4 @@
-// How every node that does not lead takes what a leader sends, and how any role becomes a follower.
+// The follower role: handles the leader's messages, and the transition from any role to follower.
 
 import { assert } from '@robustmq/stdx/assert';
 import { isMember } from './membership.js';
@@ -19,7 +19,7 @@ export function becomeFollower(state: RaftState, term: Term, leader: NodeId | un
   state.enterTerm(term);
   state.restartElectionTimer();
   if (role.kind === 'leader') {
-    // Other nodes that asked for a read notice the new term. Reads of this node would wait for ever.
+    // Fail local reads, which would otherwise wait forever. Remote readers notice the new term.
     for (const read of role.reads.drain()) {
       if (read.from === state.id) state.reads.push({ requestId: read.requestId, index: undefined });
     }
@@ -27,7 +27,7 @@ export function becomeFollower(state: RaftState, term: Term, leader: NodeId | un
   state.role = { kind: 'follower', leader };
 }
 
-/** Takes note that the sender leads this term: nobody else can (election safety, Raft §5.2). */
+/** Records the sender as leader of this term. A term has at most one leader (election safety, Raft §5.2). */
 export function acceptLeader(state: RaftState, leader: NodeId): void {
   const { role } = state;
   assert(role.kind !== 'leader', 'a term has one leader');
@@ -35,7 +35,7 @@ export function acceptLeader(state: RaftState, leader: NodeId): void {
     assert(role.leader === undefined || role.leader === leader, 'a term has one leader');
     role.leader = leader;
     state.electionElapsed = 0;
-    // A wait that a broken connection cut short is over: a learner would forget its leader again between two
+    // Undo a timeout that a disconnect shortened. Otherwise a learner would forget its leader again between two
     // heartbeats.
     state.electionTimeout = Math.max(state.electionTimeout, state.config.electionTicks);
   } else {
@@ -52,21 +52,21 @@ export function takeAppend(state: RaftState, request: AppendRequest): void {
 function mergeEntries(state: RaftState, request: AppendRequest): AppendOutcome {
   const { log } = state;
   const { previous, entries } = request;
-  // Old news: everything up to commit agrees with every leader's log.
+  // A stale request: the log matches every leader's log up to the commit index.
   if (previous.index < log.commitIndex) return { result: 'accepted', matchIndex: log.commitIndex };
   if (!log.holds(previous)) {
     const hint = log.lastAtOrBelow(previous.index, previous.term);
     return { result: 'rejected', rejectedIndex: previous.index, hint };
   }
   log.merge(previous, entries);
-  // Only what this request has verified may be committed: the log may go on with another leader's entries.
+  // Commit only what this request verified, because later entries may come from another leader.
   const verified = previous.index + entries.length;
   log.commitTo(Math.min(request.commitIndex, verified));
   return { result: 'accepted', matchIndex: verified };
 }
 
 export function takeHeartbeat(state: RaftState, heartbeat: Heartbeat): void {
-  // A leader tells at most what it knows this log to hold, so a shorter log has lost what it acknowledged.
+  // The leader caps the commit index at this node's match index, so a shorter log has lost acknowledged entries.
   state.log.commitTo(heartbeat.commitIndex);
   state.send({
     type: 'heartbeat-response',
@@ -88,7 +88,9 @@ export function takeSnapshot(state: RaftState, message: InstallSnapshot): void {
   });
 }
 
-/** Replaces the log by the snapshot. Returns false when the log is as far, or gets there without it. */
+/**
+ * Replaces the log with the snapshot. Returns false if the snapshot is ignored, for example because the log covers it.
+ */
 function restore(state: RaftState, snapshot: SnapshotMetadata): boolean {
   const { log } = state;
   if (snapshot.index <= log.commitIndex) return false;
@@ -96,7 +98,7 @@ function restore(state: RaftState, snapshot: SnapshotMetadata): boolean {
     log.commitTo(snapshot.index);
     return false;
   }
-  // A snapshot of a cluster this node is no part of: a sign of a reused address or id. Nothing is taken from it.
+  // Ignore a snapshot whose membership excludes this node. It indicates a reused address or id.
   if (!isMember(snapshot.membership, state.id)) return false;
   log.restore(snapshot);
   state.membership = snapshot.membership;

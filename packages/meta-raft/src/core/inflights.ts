@@ -12,8 +12,8 @@ interface InflightMessage {
 }
 
 /**
- * The append requests that were sent and not yet answered: a window with a limit in messages and in bytes. The message
- * that reaches the limit in bytes may pass it.
+ * The window of unacknowledged append requests, limited by count and by bytes. The last request may exceed the byte
+ * limit.
  */
 export class Inflights {
   readonly #limits: InflightLimits;
@@ -43,7 +43,7 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** Takes out the messages up to `index`: an answer for one answers everything before it as well. */
+  /** Frees the requests up to `index`. Acknowledgements are cumulative. */
   freeThrough(index: LogIndex): void {
     let freed = 0;
     for (const message of this.#messages) {

@@ -1,4 +1,4 @@
-// What a leader does with proposals, answers and the passing of time.
+// The leader role: handles proposals, responses and ticks.
 
 import { assert } from '@robustmq/stdx/assert';
 import { becomeFollower } from './follower.js';
@@ -40,15 +40,15 @@ export function becomeLeader(state: RaftState): void {
     peers: new Map(),
     reads: new ReadQueue(state.config.readsMax),
     firstIndex,
-    // An earlier leader's change may be among the entries not yet applied. The empty entry lies after all of them, and
-    // being applied it also shows a commit of this term, without which a change of one voter is unsafe.
+    // An earlier leader's membership change may still be unapplied. The empty entry follows all such entries. Applying
+    // it also proves a commit in this term, without which a single-voter change is unsafe.
     pendingMembershipIndex: firstIndex,
     uncommittedBytes: 0,
     transfer: undefined,
   };
   state.role = leader;
   trackMembers(state, leader);
-  // No peer has answered this leader yet, so none is sent a snapshot before it does: it may be gone.
+  // Peers count as inactive until they respond, so that no snapshot is sent to a dead peer.
   for (const progress of leader.peers.values()) progress.heardAtTick = Number.NEGATIVE_INFINITY;
   appendOwn(state, leader, { kind: 'empty', payloads: [NO_PAYLOAD] });
 }
@@ -57,7 +57,7 @@ export function propose(state: RaftState, leader: Leader, payloads: readonly Buf
   if (leader.transfer) return { outcome: 'transferring' };
   let bytes = leader.uncommittedBytes;
   for (const payload of payloads) bytes += payload.length;
-  // With nothing uncommitted a batch of any size is accepted: otherwise a large one could never be.
+  // Accept a batch of any size if nothing is uncommitted. Otherwise a large batch could never be accepted.
   if (leader.uncommittedBytes > 0 && bytes > state.config.uncommittedBytesMax) return { outcome: 'overloaded' };
   const firstIndex = appendOwn(state, leader, { kind: 'command', payloads });
   return { outcome: 'appended', firstIndex, term: state.term };
@@ -79,18 +79,18 @@ function appendMembership(state: RaftState, leader: Leader, change: MembershipCh
   return { outcome: 'appended', firstIndex, term: state.term };
 }
 
-/** Does what applied entries ask of the leader; `before` is the membership until then. */
+/** Updates the leader after entries were applied. `before` is the previous membership. */
 export function afterApplied(state: RaftState, leader: Leader, before: Membership): void {
   const { membership, log } = state;
   if (membership !== before) {
-    // A leader that was removed or demoted would otherwise go on without counting for anything.
+    // A removed or demoted leader steps down.
     if (!isVoter(membership, state.id)) {
       becomeFollower(state, state.term, undefined);
       return;
     }
     trackMembers(state, leader);
     if (leader.transfer && !isVoter(membership, leader.transfer.to)) leader.transfer = undefined;
-    // A smaller quorum may have reached what the larger one had not.
+    // The new quorum may already have replicated entries that the old quorum had not.
     if (advanceCommit(state, leader)) afterCommit(state, leader);
     confirmReads(state, leader);
   }
@@ -109,29 +109,27 @@ export function leaderTick(state: RaftState, leader: Leader): void {
     }
   }
   if (leader.transfer && ++leader.transfer.elapsed >= state.config.electionTicks) leader.transfer = undefined;
-  // Heartbeats are timed by the node's ticks, not by the election: the groups of a node beat together and share their
-  // frames.
+  // Heartbeats are aligned to the node's tick count, so that all groups of a node send them in the same frame.
   if (state.ticks % state.config.heartbeatTicks === 0) sendHeartbeats(state, leader);
 }
 
 export function takeAppendResponse(state: RaftState, leader: Leader, response: AppendResponse): void {
   const progress = leader.peers.get(response.from);
-  if (!progress) return; // removed meanwhile
+  if (!progress) return; // the peer was removed
   progress.heardAtTick = state.ticks;
   const { outcome } = response;
   if (outcome.result === 'rejected') {
-    // Whole terms are skipped on both sides: the follower's last entry of a term at most ours, our last of one at most
-    // its. By the terms of entries 1 to 9:
-    //   leader    1 1 1 4 4 5 5 6 6   offers what follows entry 7, of term 5
-    //   follower  1 1 1 4 4 4 4       has another entry 7, and hints at it: its last of a term up to 5
-    // Our last entry of a term up to 4 is the fifth: the next append begins at the sixth.
+    // Skip whole terms on both sides. For example, given the terms of entries 1 to 9:
+    //   leader    1 1 1 4 4 5 5 6 6   sends the entries after entry 7, which has term 5
+    //   follower  1 1 1 4 4 4 4       rejects them and hints at entry 7, its last entry with a term <= 5
+    // The leader's last entry with a term <= 4 is entry 5, so the next append starts at entry 6.
     const { hint } = outcome;
     const agree = hint.term > 0 ? state.log.lastAtOrBelow(hint.index, hint.term).index : hint.index;
     progress.reject(outcome.rejectedIndex, agree + 1);
     return;
   }
   const advanced = progress.accept(outcome.matchIndex);
-  // Any state at or beyond our log's beginning will do, whichever snapshot it came from.
+  // Replication can resume from any state at or after the start of our log, whichever snapshot provided it.
   if (progress.state.kind === 'snapshot' && progress.match >= state.log.base.index) progress.becomeReplicate();
   if (progress.state.kind === 'replicate' && progress.next > state.log.lastIndex) progress.caughtUp();
   if (advanced && advanceCommit(state, leader)) afterCommit(state, leader);
@@ -142,18 +140,21 @@ export function takeHeartbeatResponse(state: RaftState, leader: Leader, response
   const progress = leader.peers.get(response.from);
   if (!progress) return;
   progress.heard(state.ticks);
-  // Earlier appends may be lost, or the leader may doubt a peer that is not behind: another append settles both.
+  // Send another append if earlier appends may have been lost, or if the peer is still in the probe state.
   progress.probeDue = progress.match < state.log.lastIndex || progress.state.kind === 'probe';
   progress.readToken = Math.max(progress.readToken, response.readToken);
   confirmReads(state, leader);
 }
 
-/** Takes note that the leader's own disk has caught up. */
+/** Handles a completed write to the leader's own disk. */
 export function takeOwnWrite(state: RaftState, leader: Leader): void {
   if (advanceCommit(state, leader)) afterCommit(state, leader);
 }
 
-/** Takes a read that this node or a follower asks for. With heartbeats, those that are due next confirm it. */
+/**
+ * Handles a read request from this node or a follower. With the pace `with heartbeats`, the next scheduled heartbeats
+ * confirm it.
+ */
 export function takeRead(state: RaftState, leader: Leader, request: ReadRequest, pace: ReadPace): void {
   const { log } = state;
   if (leader.reads.isFull) {
@@ -163,7 +164,7 @@ export function takeRead(state: RaftState, leader: Leader, request: ReadRequest,
   } else {
     leader.reads.add(request, log.commitIndex);
     if (pace === 'at once') askForConfirmation(state, leader);
-    else confirmReads(state, leader); // a leader without peers asks nobody
+    else confirmReads(state, leader); // a single-node leader confirms immediately
   }
 }
 
@@ -175,7 +176,7 @@ export function transferTo(state: RaftState, leader: Leader, to: NodeId): Transf
   return { outcome: 'started' };
 }
 
-/** Returns the voter with the most of the log among those that were heard of lately. */
+/** Returns the active, eligible voter with the highest match index. */
 export function bestSuccessor(
   state: RaftState,
   leader: Leader,
@@ -201,7 +202,7 @@ function afterCommit(state: RaftState, leader: Leader): void {
   if (leader.reads.release(commitIndex)) askForConfirmation(state, leader);
 }
 
-/** Sends a round of heartbeats with the newest token; without peers to ask, the read is confirmed at once. */
+/** Sends heartbeats with the latest read token. A single-node leader confirms the reads immediately. */
 function askForConfirmation(state: RaftState, leader: Leader): void {
   if (leader.reads.tokenToConfirm === 0) return;
   confirmReads(state, leader);
@@ -237,7 +238,7 @@ function hasActiveQuorum(state: RaftState, leader: Leader): boolean {
   return quorumVote(state.membership, active) === 'won';
 }
 
-/** Makes the list of peers anew, in the order of their ids. Keeps what is known of those who stay. */
+/** Rebuilds the peer map in id order, preserving the progress of remaining members. */
 function trackMembers(state: RaftState, leader: Leader): void {
   const peers = new Map<NodeId, Progress>();
   for (const node of allMembers(state.membership)) {
@@ -250,7 +251,7 @@ function trackMembers(state: RaftState, leader: Leader): void {
 
 function newProgress(state: RaftState): Progress {
   const progress = new Progress(state.log.lastIndex + 1, state.config.inflight);
-  // A member just added counts as heard now, so that it is not taken for gone before it can answer.
+  // A new member counts as active, so that it has time to respond.
   progress.heardAtTick = state.ticks;
   return progress;
 }

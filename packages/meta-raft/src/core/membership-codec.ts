@@ -1,16 +1,15 @@
-// The payload of a membership entry. It is on disk and on the wire for as long as logs live, so its layout never
-// changes; another layout is another version.
+// The encoding of membership entries. It is stored on disk and sent between nodes, so a new layout needs a new version.
 //
-//   u8   version: 1; 2 when a step is of kind 4 or 5; 3 when one is of kind 6, or the change of kind 6
-//   u8   kind: 1 initial, 2 simple, 3 joint left by the leader, 4 joint left explicitly, 5 leave, 6 forced
+//   u8   version: 1; 2 if a step has kind 4 or 5; 3 if a step or the change has kind 6
+//   u8   kind: 1 initial, 2 simple, 3 joint with auto-leave, 4 joint with explicit leave, 5 leave, 6 forced
 //   u16  number of steps
 //   per step:
 //   u8   1 add voter, 2 add learner, 3 remove, 4 retire, 5 address, 6 incarnation
-//        (in kind 1 only 1, the founding voters, and 6; in kind 6 one step of kind 1, the only voter that is left)
+//        (an initial change has only steps 1 and 6; a forced change has one step 1, the sole remaining voter)
 //   u64  node id
-//   of kind 5 and 6 only: u32 length and the address or the incarnation in UTF-8
+//   steps 5 and 6 only: u32 length, then the address or incarnation in UTF-8
 //
-// Example, the founding of a cluster of node 1:  01 01 0001 01 0000000000000001
+// Example, bootstrapping a cluster with only node 1: 01 01 0001 01 0000000000000001
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
@@ -20,8 +19,8 @@ import type { MemberIncarnation, MembershipChange, MembershipStep, NodeId } from
 const KINDS = ['initial', 'simple', 'joint-auto', 'joint-explicit', 'leave', 'forced'] as const;
 const CHANGES = ['add-voter', 'add-learner', 'remove', 'retire', 'address', 'incarnation'] as const;
 /**
- * How many entries of the lists above each version knows, version 1 first. A step or kind that is added makes another
- * version.
+ * The number of entries in the lists above that each version supports, starting at version 1. A new step or kind needs
+ * a new version.
  */
 const VERSIONS = [
   { changes: 3, kinds: 5 },
@@ -46,9 +45,7 @@ export function encodeMembershipChange(change: MembershipChange): Buffer {
   return writer.finish();
 }
 
-/**
- * Returns undefined when the bytes are no change this version knows: every node then takes it for one without effect.
- */
+/** Returns undefined if this version cannot decode the payload. Every node then treats the entry as a no-op. */
 export function decodeMembershipChange(payload: Buffer): MembershipChange | undefined {
   try {
     return decode(new ByteReader(payload));

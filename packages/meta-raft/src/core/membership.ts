@@ -1,10 +1,10 @@
-// The members of a group, and how they change: pure functions from one membership to the next.
+// Membership changes, as pure functions from one membership to the next.
 //
-// They run at the time an entry is applied, with the same result on every node. A change that is not legal
-// then changes nothing, everywhere: what the leader checks when it proposes is a courtesy to the caller.
+// The functions run when an entry is applied, with the same result on every node. An illegal change is then a no-op
+// everywhere. The leader's check at proposal time only gives the caller an early error.
 //
-// A retired node is no member, and never becomes one again. A member's incarnation never changes: a node that lost its
-// directory comes back under another id.
+// A retired node can never become a member again. A member's incarnation never changes, so a node that lost its data
+// directory must rejoin with a new id.
 
 import { assert } from '@robustmq/stdx/assert';
 import type {
@@ -28,9 +28,9 @@ export const NO_MEMBERSHIP: Membership = {
 export type MembershipOutcome = { readonly outcome: 'changed'; readonly membership: Membership } | RefusedChange;
 
 export type RefusedChange =
-  /** This change would never be legal, as long as the members are these. */
+  /** The change is illegal for the current members. */
   | { readonly outcome: 'illegal'; readonly reason: string }
-  /** The change may be legal once another one, which is under way, is finished. */
+  /** The change may become legal once the pending change completes. */
   | { readonly outcome: 'not-yet'; readonly reason: string };
 
 export function changeMembership(current: Membership, change: MembershipChange): MembershipOutcome {
@@ -52,7 +52,7 @@ export function isJoint(membership: Membership): boolean {
   return membership.votersOutgoing.length > 0;
 }
 
-/** Tells whether the node votes, in either half of a joint configuration. */
+/** Returns whether the node is a voter in either half of a joint configuration. */
 export function isVoter(membership: Membership, node: NodeId): boolean {
   return membership.voters.includes(node) || membership.votersOutgoing.includes(node);
 }
@@ -61,7 +61,7 @@ export function isMember(membership: Membership, node: NodeId): boolean {
   return isVoter(membership, node) || membership.learners.includes(node);
 }
 
-/** Returns everybody who receives the log, sorted. */
+/** Returns all voters and learners, sorted. */
 export function allMembers(membership: Membership): NodeId[] {
   return sorted([...membership.voters, ...membership.votersOutgoing, ...membership.learners]);
 }
@@ -82,7 +82,7 @@ function found(
   return changed(incarnations.reduce(name, { ...NO_MEMBERSHIP, voters: sorted(voters) }));
 }
 
-/** Gives up everybody else, as if removed one after the other. */
+/** Makes `voter` the only member and retires all others. */
 function force(current: Membership, voter: NodeId): MembershipOutcome {
   const { addresses, incarnations } = current;
   const retired = [...allMembers(current), ...(current.retired ?? [])].filter((node) => node !== voter);
@@ -102,7 +102,7 @@ function changeSimply(current: Membership, steps: readonly MembershipStep[]): Me
   if (next.voters.length === 0) return illegal('the last voter cannot be removed');
   const joined = next.voters.filter((node) => !current.voters.includes(node)).length;
   const left = current.voters.filter((node) => !next.voters.includes(node)).length;
-  // Two majorities of voter sets that differ by more than one need not share a node.
+  // If voter sets differ by more than one node, their majorities may not overlap.
   if (joined + left > 1) return illegal('more than one voter changes at once; enter a joint configuration');
   return changed(next);
 }
@@ -150,7 +150,7 @@ function takeStep(from: Membership, step: MembershipStep): Membership {
     case 'remove':
       return { ...from, voters, learners, learnersNext };
     case 'add-learner':
-      // A voter of the outgoing half goes on voting until the joint configuration is left.
+      // An outgoing voter keeps voting until the group leaves the joint configuration.
       return from.votersOutgoing.includes(node)
         ? { ...from, voters, learners, learnersNext: sorted([...learnersNext, node]) }
         : { ...from, voters, learners: sorted([...learners, node]), learnersNext };
@@ -162,7 +162,7 @@ function moveTo(from: Membership, { node, address }: MemberAddress): Membership 
   return { ...from, addresses: [...others, { node, address }].sort((a, b) => a.node - b.node) };
 }
 
-/** Notes whose directory a member has. It keeps the one it had. */
+/** Records a member's incarnation, unless one is already recorded. */
 function name(from: Membership, { node, incarnation }: MemberIncarnation): Membership {
   if (incarnationOf(from, node) !== undefined) return from;
   const all = [...(from.incarnations ?? []), { node, incarnation }];
@@ -175,7 +175,7 @@ function revives({ retired = [] }: Membership, steps: readonly MembershipStep[])
   return steps.some(({ change, node }) => change.startsWith('add-') && retired.includes(node));
 }
 
-/** Forgets the addresses and incarnations of those who are no members. */
+/** Drops the addresses and incarnations of non-members. */
 function withoutStrangers(membership: Membership): Membership {
   const { addresses, incarnations, ...rest } = membership;
   const isHere = ({ node }: { readonly node: NodeId }) => isMember(membership, node);

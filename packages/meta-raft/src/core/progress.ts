@@ -1,15 +1,15 @@
-// What a leader knows about one other member.
+// The leader's view of one peer's replication progress.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type InflightLimits, Inflights } from './inflights.js';
 import type { LogIndex } from './types.js';
 
 /**
- * How a peer is sent the log. The fields of a state exist in that state only: leaving it forgets them.
+ * How the leader replicates to a peer. A state's fields are discarded when the state changes.
  *
- *   probe      where the logs part is unknown: one append at a time, until one is accepted
- *   replicate  the logs agree through `match`: appends are sent ahead of their answers, within a window
- *   snapshot   the peer needs what is compacted: nothing is sent until it has a state at `pendingIndex` or beyond
+ *   probe      the point of divergence is unknown: send one append at a time until one is accepted
+ *   replicate  the logs match through `match`: pipeline appends within the in-flight window
+ *   snapshot   the peer needs compacted entries: send nothing until it has a state at or after `pendingIndex`
  */
 export type ReplicationState =
   | { readonly kind: 'probe'; paused: boolean }
@@ -19,23 +19,23 @@ export type ReplicationState =
 export class Progress {
   readonly #limits: InflightLimits;
   /**
-   * The peer's log agrees through this index. It never falls within a term: a peer that claims less has lost what it
-   * had acknowledged.
+   * The peer's log matches through this index. It never decreases within a term; a peer that reports less has lost
+   * acknowledged entries.
    */
   #match: LogIndex = 0;
   #next: LogIndex;
   #state: ReplicationState = { kind: 'probe', paused: false };
-  /** The highest commit index any append to this peer has carried. */
+  /** The highest commit index sent to this peer. */
   sentCommit: LogIndex = 0;
-  /** The tick (RaftState.ticks) at which the leader last heard from the peer. */
+  /** The tick (RaftState.ticks) of the peer's last response. */
   heardAtTick = Number.NEGATIVE_INFINITY;
-  /** The highest read token the peer has answered. */
+  /** The highest read token that the peer has acknowledged. */
   readToken = 0;
-  /** The snapshot that the peer catches up from; infinite when it does not. */
+  /** The index of the snapshot from which the peer is catching up, or Infinity. */
   #snapshotIndex = Number.POSITIVE_INFINITY;
-  /** The snapshots that failed since one was installed, and the tick at which the last of them did. */
+  /** The number of consecutive snapshot failures, and the tick of the last failure. */
   #failedSnapshots = { inARow: 0, atTick: 0 };
-  /** An append is due even when it carries nothing: an answered heartbeat ends every pause. */
+  /** Forces an append, even an empty one. Set by a heartbeat response, which ends any pause. */
   probeDue = false;
 
   constructor(next: LogIndex, limits: InflightLimits) {
@@ -56,14 +56,14 @@ export class Progress {
   }
 
   /**
-   * The peer gets a snapshot, or catches up from one: without the entries after this index it needs another. Infinite
-   * when it does not.
+   * While the peer catches up from a snapshot, the index after which it needs log entries to avoid another snapshot.
+   * Otherwise Infinity.
    */
   get catchesUpFrom(): LogIndex {
     return Math.max(this.#snapshotIndex, this.#match);
   }
 
-  /** Takes note that the peer was sent all there is. */
+  /** Records that all entries have been sent to the peer. */
   caughtUp(): void {
     this.#snapshotIndex = Number.POSITIVE_INFINITY;
   }
@@ -72,7 +72,7 @@ export class Progress {
     return this.#state.kind === 'snapshot' || this.#state.paused;
   }
 
-  /** Takes an accepted append. Returns false for a repeated or overtaken answer. */
+  /** Handles an accepted append. Returns false for a duplicate or stale response. */
   accept(index: LogIndex): boolean {
     const advanced = index > this.#match;
     const { kind } = this.#state;
@@ -85,18 +85,18 @@ export class Progress {
       this.#state.inflights.freeThrough(index);
       this.#state.paused = this.#state.inflights.isFull;
     }
-    // An append that was accepted at the point probed shows that the logs agree, also when nothing new was in it.
+    // An accepted probe proves that the logs match, even if it carried no new entries.
     if (kind === 'probe' && index === this.#match) this.becomeReplicate();
     this.#check();
     return advanced;
   }
 
-  /** Takes a rejected append. Returns false when the rejection is out of date and changes nothing. */
+  /** Handles a rejected append. Returns false if the rejection is stale. */
   reject(rejectedIndex: LogIndex, nextIndex: LogIndex): boolean {
     if (this.#state.kind === 'snapshot') return false;
     if (this.#state.kind === 'replicate') {
       if (rejectedIndex <= this.#match) return false;
-      // Some append before it was lost: what follows match is sent again, carefully.
+      // An earlier append was lost. Probe again from the match index.
       this.becomeProbe();
       return true;
     }
@@ -107,9 +107,7 @@ export class Progress {
     return true;
   }
 
-  /**
-   * Whether the answer to an append without entries changes anything. Otherwise the append may be lost without harm.
-   */
+  /** Whether the leader needs the response to an empty append. If not, losing the append is harmless. */
   get asks(): boolean {
     return this.probeDue || this.#state.kind !== 'replicate' || this.#state.inflights.isFull;
   }
@@ -126,12 +124,12 @@ export class Progress {
       this.#next += entries;
       this.#state.inflights.add(this.#next - 1, bytes);
     }
-    // An empty append into a full window pauses too: it was the one probe of this pause.
+    // An empty append to a full window also pauses the peer, because each pause allows only one probe.
     this.#state.paused = this.#state.inflights.isFull;
     this.#check();
   }
 
-  /** Takes note that the peer lives: an answer that was waited for may have been lost. */
+  /** Records that the peer is active, and unpauses it because an awaited response may have been lost. */
   heard(tick: number): void {
     this.heardAtTick = tick;
     this.#resume();
@@ -142,8 +140,8 @@ export class Progress {
   }
 
   /**
-   * Takes the outcome of a snapshot. The next append waits until the peer is heard of: it is busy with the snapshot, or
-   * in trouble.
+   * Handles the outcome of a snapshot. Appends stay paused until the peer responds, because it is busy with the
+   * snapshot or unhealthy.
    */
   snapshotEnded(outcome: 'installed' | 'failed', tick: number): void {
     if (this.#state.kind !== 'snapshot') return;
@@ -154,8 +152,8 @@ export class Progress {
   }
 
   /**
-   * Whether the peer may be sent a snapshot. One failure may be chance; who fails again, because its disk is full
-   * perhaps, is tried after 1, 2, 4 and 8 times an election's, and then every 16 times.
+   * Returns whether a snapshot may be sent. The first failure is retried immediately. Further failures (a full disk,
+   * for example) back off for 1, 2, 4, 8 and then 16 election timeouts.
    */
   isSnapshotDue(tick: number, electionTicks: number): boolean {
     const { inARow, atTick } = this.#failedSnapshots;
@@ -180,7 +178,7 @@ export class Progress {
     const probe = { kind: 'probe' as const, paused: false };
     this.#state = probe;
     this.#next = known + 1;
-    // Messages that told the peer of commits may have been lost as well.
+    // Commit notifications may have been lost too.
     this.sentCommit = Math.min(this.sentCommit, known);
     this.#check();
     return probe;

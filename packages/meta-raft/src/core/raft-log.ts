@@ -1,13 +1,13 @@
-// The log of one node, in memory: everything that was not compacted, and how far each stage has come.
+// A node's in-memory Raft log: all uncompacted entries, and the index that each stage has reached.
 //
-//   base <= applied <= applying <= commit <= last     while a snapshot waits to be installed, the two applied marks are behind base
-//                      applying <= durable            so that a state never runs ahead of its log
+//   base <= applied <= applying <= commit <= last     (applied and applying are below base while a snapshot is pending)
+//                      applying <= durable            (the state never gets ahead of the durable log)
 //                                  durable <= written <= last
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Entry, LogIndex, LogPosition, SnapshotMetadata, Term } from './types.js';
 
-/** An entry costs more than its payload; empty ones are not free. */
+/** Per-entry overhead, so that empty entries also count toward size limits. */
 const ENTRY_OVERHEAD_BYTES = 32;
 
 export function entryBytes(entry: Entry): number {
@@ -29,7 +29,7 @@ export interface RestoredLog {
 
 export class RaftLog {
   #base: LogPosition;
-  /** The entry at place i has the index #base.index + 1 + i. */
+  /** Element i has the index #base.index + 1 + i. */
   readonly #entries: Entry[];
   #bytes: number;
   #written: LogIndex;
@@ -92,7 +92,7 @@ export class RaftLog {
     return this.#applied;
   }
 
-  /** The size of all entries that are kept. */
+  /** The total size of all retained entries. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -101,7 +101,7 @@ export class RaftLog {
     return this.#snapshot?.metadata;
   }
 
-  /** Returns the term of the entry; undefined when it is compacted or not there. */
+  /** Returns the entry's term, or undefined if the entry is compacted or missing. */
   termAt(index: LogIndex): Term | undefined {
     if (index === this.#base.index) return this.#base.term;
     return this.#entries[index - this.firstIndex]?.term;
@@ -112,8 +112,8 @@ export class RaftLog {
   }
 
   /**
-   * Tells whether the other log is at least as good: the later last term wins, and with equal terms the longer log
-   * (Raft §5.4.1).
+   * Returns whether the other log is at least as up to date: the later last term wins, then the longer log (Raft
+   * §5.4.1).
    */
   isUpToDate(other: LogPosition): boolean {
     const own = this.last;
@@ -124,7 +124,7 @@ export class RaftLog {
     return this.#entries[index - this.firstIndex];
   }
 
-  /** Returns the entries of [from, through], cut after bytesMax but never none where there is one. */
+  /** Returns the entries in [from, through], up to bytesMax. The first entry is included regardless of its size. */
   slice(from: LogIndex, through: LogIndex, bytesMax: number): Entry[] {
     assert(from >= this.firstIndex && through <= this.lastIndex, 'a slice lies within the log');
     const slice: Entry[] = [];
@@ -139,7 +139,7 @@ export class RaftLog {
     return slice;
   }
 
-  /** Adds a leader's own entries at the end. */
+  /** Appends a leader's own entries. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
       assert(
@@ -152,9 +152,8 @@ export class RaftLog {
   }
 
   /**
-   * Takes what a leader sent: entries that follow `previous`, which the log holds. Replaces from the first entry that
-   * differs; what is already there stays, also when it is longer than what came (a late or repeated request must not
-   * shorten a log).
+   * Merges a leader's entries, which follow `previous`. Truncates only from the first conflicting entry, because a
+   * delayed or duplicate request must not shorten the log.
    */
   merge(previous: LogPosition, entries: readonly Entry[]): void {
     assert(this.holds(previous), 'entries are merged where the logs agree');
@@ -167,13 +166,13 @@ export class RaftLog {
     this.#check();
   }
 
-  /** Returns the highest position at or below `index` whose term is at most `term`, so far as the log reaches back. */
+  /** Returns the highest retained position at or below `index` whose term is at most `term`. */
   lastAtOrBelow(index: LogIndex, term: Term): LogPosition {
     for (let i = Math.min(index, this.lastIndex); i >= this.#base.index; i--) {
       const own = this.termAt(i) ?? 0;
       if (own <= term) return { index: i, term: own };
     }
-    // Compacted: nothing is known of the terms before, and the leader needs to go back at least this far.
+    // The terms of compacted entries are unknown. The leader must go back at least this far.
     return { index: Math.max(0, this.#base.index - 1), term: 0 };
   }
 
@@ -183,7 +182,7 @@ export class RaftLog {
     this.#commit = index;
   }
 
-  /** Returns the entries that were not handed out for writing yet. They count as written from now on. */
+  /** Returns the entries that have not been submitted for writing, and marks them as written. */
   takeUnwritten(): Entry[] {
     const entries = this.#written === this.lastIndex ? [] : this.#entries.slice(this.#written + 1 - this.firstIndex);
     this.#written = this.lastIndex;
@@ -201,7 +200,7 @@ export class RaftLog {
   }
 
   /**
-   * Takes note that everything up to `position` is durable. The caller made sure that no other term overtook the write.
+   * Marks the log as durable up to `position`. The caller has checked that the term did not change during the write.
    */
   durableTo(position: LogPosition): void {
     if (position.index <= this.#durable || !this.holds(position)) return;
@@ -213,7 +212,7 @@ export class RaftLog {
     return this.#applying === this.#applied && this.#applicable() > this.#applying;
   }
 
-  /** Returns the next entries to apply, which are committed and durable here; one slice at a time. */
+  /** Returns the next slice of committed, locally durable entries to apply. Only one slice is outstanding at a time. */
   takeCommitted(bytesMax: number): Entry[] {
     if (!this.hasCommitted) return [];
     const entries = this.slice(this.#applying + 1, this.#applicable(), bytesMax);
@@ -227,7 +226,7 @@ export class RaftLog {
     this.#applied = index;
   }
 
-  /** Tells whether some entry in (from, through] is of kind membership. */
+  /** Returns whether (from, through] contains a membership entry. */
   hasMembershipBetween(from: LogIndex, through: LogIndex): boolean {
     for (let index = from + 1; index <= through; index++) {
       if (this.entryAt(index)?.kind === 'membership') return true;
@@ -235,7 +234,7 @@ export class RaftLog {
     return false;
   }
 
-  /** Empties the log, because a state that holds all of it up to the snapshot takes its place. */
+  /** Discards the log in favor of a snapshot. */
   restore(metadata: SnapshotMetadata): void {
     assert(metadata.index > this.#commit, 'a snapshot replaces a log only when it is ahead of it');
     this.#entries.length = 0;
@@ -248,7 +247,7 @@ export class RaftLog {
     this.#check();
   }
 
-  /** Takes note that the state of the pending snapshot is in force, and durable. */
+  /** Records that the pending snapshot is installed and durable. */
   snapshotInstalled(metadata: SnapshotMetadata): void {
     if (this.#snapshot?.metadata !== metadata) return;
     this.#snapshot = undefined;
@@ -258,8 +257,8 @@ export class RaftLog {
   }
 
   /**
-   * Forgets entries up to `index`, or up to what is applied if that is less. The caller keeps a durable state that
-   * covers them. Returns where the log begins now; undefined when nothing was forgotten.
+   * Discards entries up to `index`, capped at the applied index. The caller must have a durable state that covers them.
+   * Returns the new base, or undefined if nothing was discarded.
    */
   compact(index: LogIndex): LogPosition | undefined {
     const through = Math.min(index, this.#applied, this.#durable);

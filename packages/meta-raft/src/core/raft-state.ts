@@ -1,5 +1,5 @@
-// What one node of a group knows, shared by the files that hold one role each. What belongs to a role lives on the
-// role: leaving it forgets it.
+// One node's Raft state for a group, shared by the role modules. Role-specific state is stored on the role object and
+// discarded with it.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -16,7 +16,7 @@ export interface Follower {
   leader: NodeId | undefined;
 }
 
-/** A node that asks whether it could win before it disturbs anybody with a new term (thesis §9.6). */
+/** A node in the pre-vote phase, which checks that it could win before it increments the term (thesis §9.6). */
 export interface PreCandidate {
   readonly kind: 'pre-candidate';
   readonly votes: Map<NodeId, boolean>;
@@ -29,14 +29,17 @@ export interface Candidate {
 
 export interface Leader {
   readonly kind: 'leader';
-  /** The progress of every other member, in the order of their ids. */
+  /** The progress of each peer, in id order. */
   peers: Map<NodeId, Progress>;
   readonly reads: ReadQueue;
-  /** The empty entry this leader began its term with. */
+  /** The index of the empty entry that started this leader's term. */
   readonly firstIndex: LogIndex;
-  /** A membership change at or below this index may still be unapplied: no other is accepted until it is. */
+  /**
+   * A membership change at or below this index may be unapplied. No further change is accepted until this index is
+   * applied.
+   */
   pendingMembershipIndex: LogIndex;
-  /** The size of the entries of this term that are not committed. */
+  /** The size of this term's uncommitted entries. */
   uncommittedBytes: number;
   transfer: { readonly to: NodeId; elapsed: number } | undefined;
 }
@@ -66,17 +69,14 @@ export class RaftState {
   /** See Raft.setVoting(). */
   voting: Voting = 'open';
   role: Role = { kind: 'follower', leader: undefined };
-  /** How many ticks have passed since the start. */
+  /** Ticks since startup. */
   ticks = 0;
-  /**
-   * Ticks since this node last heard a leader, granted a vote or campaigned; of a leader, since it last checked its
-   * quorum.
-   */
+  /** Ticks since the last leader contact, granted vote or campaign. On a leader, ticks since the last quorum check. */
   electionElapsed = 0;
   electionTimeout = 0;
-  /** These messages leave with the next Ready. */
+  /** Messages to send with the next Ready. */
   messages: Message[] = [];
-  /** These messages promise something that the next write makes true, and leave after it. */
+  /** Messages to send once the next write is durable, such as votes and append responses. */
   promises: Message[] = [];
   reads: ReadState[] = [];
 
@@ -116,15 +116,15 @@ export class RaftState {
     this.#votedFor = candidate;
   }
 
-  /** Draws the timeout anew every time, so that two nodes that once collided do not collide for ever. */
+  /** Picks a new random timeout, so that two nodes do not split the vote repeatedly. */
   restartElectionTimer(): void {
     this.electionElapsed = 0;
     this.electionTimeout = this.config.electionTicks + this.#prng.between(0, this.config.electionTicks - 1);
   }
 
   /**
-   * Lets this node campaign after one to a few ticks, by chance: not all nodes at once. A timer that is due sooner is
-   * left alone.
+   * Shortens the election timeout to a few ticks, with jitter so that nodes do not all campaign at once. Never extends
+   * the timeout.
    */
   campaignSoon(): void {
     const ticks = this.#prng.between(1, Math.max(1, Math.floor(this.config.electionTicks / 4)));

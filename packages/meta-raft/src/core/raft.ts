@@ -1,11 +1,11 @@
-// Raft of one group on one node: a deterministic function of what it is given.
+// The Raft state machine for one group on one node.
 //
-// It reads no clock, draws no chance of its own, waits for nothing and touches neither disk nor network. Messages,
-// ticks, proposals and completions go in; a Ready comes out (ready.ts names its taker's duties). The roles are in
-// follower.ts, candidate.ts and leader.ts; take-message.ts finds whose a message is.
+// It is deterministic and synchronous: it has no clock, no randomness of its own and no I/O. Its inputs are messages,
+// ticks, proposals and completions. Its output is a Ready (ready.ts lists the driver's obligations). The roles are in
+// follower.ts, candidate.ts and leader.ts, and handle-message.ts routes messages to them.
 //
 // Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)" (Raft §n);
-// Ongaro's thesis (thesis §n). The division into core and driver, and asynchronous storage, follow etcd-io/raft.
+// Ongaro's thesis (thesis §n). The split into core and driver, and asynchronous storage, follow etcd-io/raft.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -39,7 +39,7 @@ export interface RaftOptions {
   readonly prng: Prng;
   readonly log: RestoredLog;
   readonly hardState: HardState;
-  /** The membership in force after the applied index. */
+  /** The membership as of the applied index. */
   readonly membership: Membership | undefined;
 }
 
@@ -122,7 +122,7 @@ export class Raft {
     return this.#log;
   }
 
-  /** Called once per tick. Several missed ticks count as one: a stalled process must not depose its leader. */
+  /** Advances time by one tick. Missed ticks count as one, so that a stalled process does not depose its leader. */
   tick(): void {
     this.#state.ticks++;
     const { role } = this.#state;
@@ -133,19 +133,19 @@ export class Raft {
     this.#state.electionElapsed++;
     if (this.#state.electionElapsed < this.#state.electionTimeout) return;
     if (mayCampaign(this.#state)) preCampaign(this.#state);
-    else this.forgetLeader(); // a learner, or a node that was removed, would name it for ever
+    else this.forgetLeader(); // otherwise a learner or removed node would report a stale leader forever
   }
 
-  /** Campaigns now, with a pre-vote first. A node that is the only voter leads as soon as its vote is durable. */
+  /** Campaigns immediately, starting with a pre-vote. A sole voter becomes leader as soon as its vote is durable. */
   campaign(): void {
     if (mayCampaign(this.#state)) preCampaign(this.#state);
   }
 
   /**
-   * Says whether this node takes part in elections. Its driver suspends that while a vote could not be kept because
-   * disks are full: here, or, when this node leads, at a quorum. The node then neither asks for votes nor hears who
-   * does, because its term would rise past that of a leader who lives. And a leader does not step down when it does not
-   * hear its quorum: nobody could succeed it.
+   * Suspends or resumes this node's part in elections. The driver suspends voting while a full disk prevents persisting
+   * votes: the local disk or, on a leader, the disks of a quorum. A suspended node neither sends nor handles vote
+   * requests, because its term would overtake that of a live leader. A suspended leader does not step down without a
+   * quorum, because no successor could be elected.
    */
   setVoting(voting: Voting): void {
     this.#state.voting = voting;
@@ -168,9 +168,8 @@ export class Raft {
   }
 
   /**
-   * Asks for an index that a linearizable read may be served at. The answer comes in a Ready; where it may be lost on
-   * the way to a leader elsewhere, the caller asks again. Only a leader has patience: elsewhere the request leaves at
-   * once.
+   * Requests a read index for a linearizable read. The result arrives in a Ready. A request to a remote leader can be
+   * lost, so the caller must retry. `pace` applies only on the leader; a follower forwards the request immediately.
    */
   readIndex(requestId: number, pace: ReadPace = 'at once'): void {
     const { role, id, leader, term } = this.#state;
@@ -189,7 +188,7 @@ export class Raft {
     return leading.transferTo(this.#state, role, to);
   }
 
-  /** The node that could take over soonest; undefined when this one does not lead or nobody else lives. */
+  /** The voter that could take over soonest. Undefined if this node is not the leader or no other voter is active. */
   get successor(): NodeId | undefined {
     return this.successorAmong(() => true);
   }
@@ -199,15 +198,18 @@ export class Raft {
     return role.kind === 'leader' ? leading.bestSuccessor(this.#state, role, isEligible) : undefined;
   }
 
-  /** The leader is known to be gone (its connection was refused, say): pre-votes need not wait for the timeout. */
+  /**
+   * Forgets a leader that is known to be down (for example, it refused a connection), so that pre-votes are granted
+   * before the timeout.
+   */
   forgetLeader(): void {
     const { role } = this.#state;
     if (role.kind === 'follower') role.leader = undefined;
   }
 
   /**
-   * The connection to the peer broke. If it led, it is likely gone: this node asks the others within a few ticks,
-   * instead of an election timeout. Where only the connection is gone, those who still hear the leader refuse the
+   * Handles a broken connection. If the peer was the leader, it is probably down, so this node campaigns within a few
+   * ticks instead of an election timeout. If only the connection failed, nodes that still reach the leader reject the
    * pre-vote.
    */
   peerDisconnected(peer: NodeId): void {
@@ -218,31 +220,29 @@ export class Raft {
     this.#state.campaignSoon();
   }
 
-  /**
-   * Returns how far this node, leading, knows the member's log to agree with its own; undefined when it does not lead.
-   */
+  /** Returns the peer's match index, or undefined if this node is not the leader. */
   matchOf(peer: NodeId): LogIndex | undefined {
     const { role } = this.#state;
     return role.kind === 'leader' ? role.peers.get(peer)?.match : undefined;
   }
 
   /**
-   * The least Progress.catchesUpFrom of the members for whom the log is worth keeping; infinite when there is none, or
-   * this node does not lead.
+   * The lowest Progress.catchesUpFrom among the peers for which the log is retained. Infinity if there is none, or on a
+   * non-leader.
    */
   get membersCatchUpFrom(): LogIndex {
     const { role } = this.#state;
     return role.kind === 'leader' ? peersCatchUpFrom(this.#state, role) : Number.POSITIVE_INFINITY;
   }
 
-  /** Tells whether this node, leading, has heard of the member within the time of an election. */
+  /** Returns whether this node is the leader and the peer responded within the last election timeout. */
   hears(peer: NodeId): boolean {
     const { role } = this.#state;
     const progress = role.kind === 'leader' ? role.peers.get(peer) : undefined;
     return progress !== undefined && isActive(this.#state, progress);
   }
 
-  /** Takes note that what was sent to the peer may be lost. */
+  /** Records that messages to the peer may have been lost. */
   peerUnreachable(peer: NodeId): void {
     const { role } = this.#state;
     const progress = role.kind === 'leader' ? role.peers.get(peer) : undefined;
@@ -254,12 +254,12 @@ export class Raft {
     if (role.kind === 'leader') role.peers.get(peer)?.snapshotEnded(outcome, ticks);
   }
 
-  /** Whether messages wait for the next Ready. */
+  /** Whether messages are queued for the next Ready. */
   get hasMessages(): boolean {
     return this.#state.messages.length > 0;
   }
 
-  /** Returns what is to be done now; undefined when nothing is. */
+  /** Returns the pending work, or undefined if there is none. */
   ready(): Ready | undefined {
     const { role } = this.#state;
     if (role.kind === 'leader') sendAppends(this.#state, role);
@@ -272,21 +272,19 @@ export class Raft {
     return { messages, write, committed, reads };
   }
 
-  /**
-   * Takes note that the oldest write handed out is durable. What it promised is among the messages of the next Ready.
-   */
+  /** Records that the oldest outstanding write is durable. The messages that depended on it are in the next Ready. */
   written(write: StorageWrite): void {
     if (write.snapshot) {
       assert(!this.#applying, 'a snapshot is installed when nothing is being applied');
       this.#log.snapshotInstalled(write.snapshot);
     }
     this.#writes.written(write);
-    // The entries of a write of a passed term may have been replaced and put back since:
-    //   write 1  entry 5 of term 2     is durable now
-    //   write 2  entry 5 of term 3     replaces it on the disk
-    //   write 3  entry 5 of term 2     from a leader of term 4, who never saw the one of term 3
-    // The log has what write 1 had, and a crash before write 3 would lose it. The write of the present term vouches for
-    // the log as it is now.
+    // Ignore a write from an earlier term, because its entries may since have been replaced and restored:
+    //   write 1  entry 5 of term 2     is now durable
+    //   write 2  entry 5 of term 3     replaces it on disk
+    //   write 3  entry 5 of term 2     from a leader of term 4 that never saw the entry of term 3
+    // The log now equals write 1, but a crash before write 3 would lose the entry. Only a write from the current term
+    // proves that the current log is durable.
     if (write.term !== this.#state.term) return;
     this.#log.durableTo(write.last);
     const { role } = this.#state;
@@ -294,12 +292,12 @@ export class Raft {
     else if (role.kind === 'candidate' && write.hardState?.votedFor === this.#state.id) takeOwnVote(this.#state, role);
   }
 
-  /** Takes note that the slice is applied: its membership changes take effect now. */
+  /** Records that the slice is applied. Its membership changes take effect now. */
   applied(slice: CommittedSlice): void {
     assert(slice === this.#applying, 'what is applied is the slice that was handed out');
     this.#applying = undefined;
     this.#log.appliedTo(slice.entries.at(-1)?.index ?? 0);
-    // A snapshot that waits to be installed brought a later membership with it.
+    // A pending snapshot has already set a newer membership.
     if (this.#log.pendingSnapshot) return;
     const before = this.#state.membership;
     this.#state.membership = slice.membership;

@@ -1,13 +1,13 @@
-// The reads a leader keeps until a quorum has confirmed that it still leads (ReadIndex, thesis §6.4).
+// Reads that wait until a quorum confirms the leadership (ReadIndex, thesis §6.4).
 //
-// A read is confirmed by answers to heartbeats that were sent after it arrived. Heartbeats carry a token of the
-// leader's own, which rises with every read; the asker's request id never does, so that a late answer to an earlier
-// heartbeat cannot confirm a later read. The tokens belong to one term: every leader has a queue of its own.
+// A read is confirmed by responses to heartbeats sent after the read arrived. Heartbeats carry a token that the leader
+// increments for every read. They do not carry the requester's id, so that a late response to an earlier heartbeat
+// cannot confirm a later read. Tokens are valid for one term, because every new leader has a new queue.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { LogIndex, NodeId } from './types.js';
 
-/** Whether heartbeats are sent for the sake of the read, or it is confirmed by the next that are due. */
+/** Whether a read triggers heartbeats immediately or waits for the next scheduled ones. */
 export type ReadPace = 'at once' | 'with heartbeats';
 
 export interface ReadRequest {
@@ -37,14 +37,14 @@ export class ReadQueue {
     return this.#waiting.length + this.#pending.length >= this.#readsMax;
   }
 
-  /** The token that heartbeats carry; 0 when nobody waits for an answer. */
+  /** The token to send in heartbeats, or 0 if no read is pending. */
   get tokenToConfirm(): number {
     return this.#pending.length > 0 ? this.#token : 0;
   }
 
   /**
-   * Keeps the read until release(): before the leader has committed an entry of its own term it cannot know what was
-   * committed before.
+   * Defers the read until release(). A leader does not know the commit index until it has committed an entry in its own
+   * term.
    */
   hold(request: ReadRequest): void {
     assert(!this.isFull, 'a read is refused when too many wait');
@@ -52,8 +52,8 @@ export class ReadQueue {
   }
 
   /**
-   * Lets the held reads wait for their quorum at `index`, which the leader has committed in its own term. Returns
-   * whether there were any.
+   * Queues the deferred reads for confirmation at `index`, which was committed in this term. Returns whether there were
+   * any.
    */
   release(index: LogIndex): boolean {
     const waiting = this.#waiting;
@@ -67,7 +67,7 @@ export class ReadQueue {
     this.#pending.push({ index, token: this.#token, ...request });
   }
 
-  /** Takes out and returns the reads whose token is at or below the one that a quorum has answered. */
+  /** Removes and returns the reads whose token is at most `token`, which a quorum has acknowledged. */
   confirmThrough(token: number): readonly ConfirmedRead[] {
     if (this.#pending.length === 0 || (this.#pending[0]?.token ?? 0) > token) return [];
     const confirmed = this.#pending.filter((read) => read.token <= token);
@@ -75,7 +75,7 @@ export class ReadQueue {
     return confirmed;
   }
 
-  /** Takes out and returns all reads, because the leader leads no more and will confirm none. */
+  /** Removes and returns all reads when the leader steps down. */
   drain(): readonly ReadRequest[] {
     const all = [...this.#waiting, ...this.#pending];
     this.#waiting = [];

@@ -1,23 +1,21 @@
-// What the core hands out, and the duties of whoever takes it.
+// The output of the Raft core, and the driver's obligations.
 //
-//   1. `messages` may be sent at once, in any order; losing them is allowed.
-//   2. `write` is made durable: the snapshot's state first (with the log reset to it), then entries, then the hard
-//      state. Writes are made in the order they were handed out; when one is durable, Raft.written() is told. Several
-//      may be under way at once.
-//   3. `committed` is applied to the state in order; then Raft.applied() is told. One slice is out at a time. A slice
-//      that is under way when a write brings a snapshot is finished before the snapshot's state is put in its place.
-//   4. `reads` are answered when the state has reached their index.
+//   1. `messages` may be sent immediately, in any order, and may be lost.
+//   2. Persist `write`: first the snapshot (resetting the log to it), then the entries, then the hard state. Perform
+//      writes in order, and call Raft.written() when each is durable. Several writes may be in flight.
+//   3. Apply `committed` in order, then call Raft.applied(). Only one slice is outstanding at a time. Finish that slice
+//      before installing a snapshot.
+//   4. Serve each of `reads` once the state has reached its index.
 //
-// In return the core lets a message that promises something (a vote, an accepted append) leave only after the write
-// that makes it true: it is held back until Raft.written() and comes with a later Ready. Append requests of a leader do
-// not wait for its own disk.
+// In return, the core withholds votes and append responses until Raft.written() confirms the write that they depend on.
+// They appear in a later Ready. A leader's append requests do not wait for its own disk.
 
 import type { Entry, HardState, LogIndex, LogPosition, Membership, Message, SnapshotMetadata, Term } from './types.js';
 
 export interface StorageWrite {
-  /** The term the write was made in: when it has passed, what the write would have acknowledged is void. */
+  /** The term in which the write was issued. Once that term has ended, the write acknowledges nothing. */
   readonly term: Term;
-  /** The end of the log, this write included. */
+  /** The last log position, including this write. */
   readonly last: LogPosition;
   readonly snapshot: SnapshotMetadata | undefined;
   readonly entries: readonly Entry[];
@@ -25,17 +23,17 @@ export interface StorageWrite {
 }
 
 export interface CommittedSlice {
-  /** The entries follow one another, and there is at least one. */
+  /** One or more consecutive entries. */
   readonly entries: readonly Entry[];
-  /** The membership in force after the last of them. */
+  /** The membership after the last entry. */
   readonly membership: Membership;
 }
 
 export interface ReadState {
-  /** The id that was given to Raft.readIndex(). */
+  /** The id passed to Raft.readIndex(). */
   readonly requestId: number;
   /**
-   * The read is served at this index or later; undefined when no leader could confirm it, and the caller asks again.
+   * The minimum applied index for the read. Undefined if no leader could confirm it, in which case the caller retries.
    */
   readonly index: LogIndex | undefined;
 }

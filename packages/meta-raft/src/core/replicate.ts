@@ -1,4 +1,4 @@
-// The leader's side of replication: what is sent to whom, and what is committed.
+// Log replication on the leader: sends appends, snapshots and heartbeats, and advances the commit index.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Progress } from './progress.js';
@@ -7,7 +7,9 @@ import { entryBytes, totalBytes } from './raft-log.js';
 import type { Leader, RaftState } from './raft-state.js';
 import type { Entry, EntryKind, LogIndex, NodeId } from './types.js';
 
-/** The log is kept for a silent peer for so many election timeouts; a restart takes less. */
+/**
+ * The number of election timeouts for which the log is retained for an unresponsive peer. A restart takes less time.
+ */
 const GONE_AFTER_ELECTIONS = 50;
 
 export interface OwnEntries {
@@ -16,8 +18,8 @@ export interface OwnEntries {
 }
 
 /**
- * Adds to the leader's own log, which it never changes otherwise (Raft §5.3). The followers get the entries with the
- * next Ready. Returns the first new index.
+ * Appends to the leader's log, which is append-only (Raft §5.3). The entries are sent with the next Ready. Returns the
+ * first new index.
  */
 export function appendOwn(state: RaftState, leader: Leader, own: OwnEntries): LogIndex {
   const firstIndex = state.log.lastIndex + 1;
@@ -28,14 +30,15 @@ export function appendOwn(state: RaftState, leader: Leader, own: OwnEntries): Lo
   return firstIndex;
 }
 
-/** Moves the commit index as far as a quorum has the log. Returns whether it moved. */
+/** Advances the commit index to what a quorum has replicated. Returns whether it advanced. */
 export function advanceCommit(state: RaftState, leader: Leader): boolean {
   const { log, id } = state;
-  // The leader counts itself as far as its own disk has confirmed, and only while it is a voter.
+  // The leader counts only its durable entries, and only while it is a voter.
   const reached = quorumReached(state.membership, (voter) =>
     voter === id ? log.durableIndex : (leader.peers.get(voter)?.match ?? 0),
   );
-  // Only an entry of the leader's own term is committed by counting; those before it follow (Raft §5.4.2).
+  // Only entries of the current term are committed by counting replicas. Earlier entries are committed with them (Raft
+  // §5.4.2).
   if (reached <= log.commitIndex || log.termAt(reached) !== state.term) return false;
   for (let index = Math.max(log.commitIndex + 1, leader.firstIndex); index <= reached; index++) {
     const entry = log.entryAt(index);
@@ -47,14 +50,14 @@ export function advanceCommit(state: RaftState, leader: Leader): boolean {
   return true;
 }
 
-/** Sends everything that may be sent now, to everybody. */
+/** Sends each peer as many appends as its window allows. */
 export function sendAppends(state: RaftState, leader: Leader): void {
   for (const [peer, progress] of leader.peers) {
     while (sendAppend(state, peer, progress));
   }
 }
 
-/** Sends one request. Returns false when there was nothing to send, or nothing more may be sent yet. */
+/** Sends one append. Returns false if there is nothing to send or the peer is paused. */
 function sendAppend(state: RaftState, peer: NodeId, progress: Progress): boolean {
   if (progress.isPaused) return false;
   const { log } = state;
@@ -86,7 +89,7 @@ function nextEntries(state: RaftState, progress: Progress): readonly Entry[] {
 }
 
 function sendSnapshot(state: RaftState, peer: NodeId, progress: Progress): false {
-  // A state is large: not for a peer that may not be there.
+  // Snapshots are large, so send them only to active peers.
   if (!isActive(state, progress)) return false;
   const { log, ticks, config } = state;
   if (!progress.isSnapshotDue(ticks, config.electionTicks)) return false;
@@ -104,17 +107,17 @@ function sendSnapshot(state: RaftState, peer: NodeId, progress: Progress): false
   return false;
 }
 
-/** Tells whether the peer was heard of within the time of an election. */
+/** Returns whether the peer responded within the last election timeout. */
 export function isActive({ ticks, config }: RaftState, progress: Progress): boolean {
   return ticks - progress.heardAtTick <= config.electionTicks;
 }
 
-/** Returns the least Progress.catchesUpFrom of the peers that may still catch up by the log; infinite without one. */
+/** Returns the lowest Progress.catchesUpFrom among peers that can still catch up from the log, or Infinity. */
 export function peersCatchUpFrom({ log, ticks, config }: RaftState, leader: Leader): LogIndex {
   let from = Number.POSITIVE_INFINITY;
   for (const { next, heardAtTick, catchesUpFrom } of leader.peers.values()) {
     const isGone = ticks - heardAtTick > config.electionTicks * GONE_AFTER_ELECTIONS;
-    // A peer that needs entries that were cut already gets another snapshot.
+    // A peer that needs compacted entries gets another snapshot anyway.
     if (!isGone && next > log.base.index) from = Math.min(from, catchesUpFrom);
   }
   return from;

@@ -1,4 +1,4 @@
-// Takes a message by its term first, then by the role of this node.
+// Checks a message's term, then dispatches the message according to this node's role.
 
 import { answerVote, campaign, hasFreshLeader, mayCampaign, takeVoteRequest, takeVoteResponse } from './candidate.js';
 import {
@@ -28,14 +28,14 @@ function asksForVote({ type }: Message): boolean {
   return type === 'vote-request' || type === 'pre-vote-request';
 }
 
-/** Enters the message's term where that is due. Returns false when the message is to be ignored. */
+/** Advances to the message's term if required. Returns false if the message must be ignored. */
 function admitsHigherTerm(state: RaftState, message: Message): boolean {
   switch (message.type) {
     case 'pre-vote-request':
     case 'vote-request':
-      // A node that was cut off, or removed, must not depose a leader the others are content with (thesis §4.2.3).
+      // A partitioned or removed node must not depose an active leader (thesis §4.2.3).
       if (message.reason === 'election' && hasFreshLeader(state)) return false;
-      // A pre-vote asks about a term nobody is in yet.
+      // A pre-vote refers to a future term, so it does not advance ours.
       if (message.type === 'vote-request') becomeFollower(state, message.term, undefined);
       return true;
     case 'pre-vote-response':
@@ -56,7 +56,7 @@ function answerPassedTerm(state: RaftState, message: Message): void {
   switch (message.type) {
     case 'append-request':
     case 'heartbeat':
-      // With pre-votes nothing else would tell a leader that came back that it was succeeded.
+      // With pre-vote enabled, only this response tells a returning leader that it has been replaced.
       state.promise({
         type: 'append-response',
         from: state.id,

@@ -1,33 +1,32 @@
-// The data of Raft: what the core takes in, keeps, and hands out.
+// The data types of the Raft core.
 //
-// Terms and indexes are plain numbers: the core adds to them in every second line, and 2^53 entries at
-// 100,000 per second last 2,800 years. Whoever decodes one from disk or wire asserts a safe integer.
+// Terms and indexes are plain numbers, because the core does arithmetic on them constantly, and 2^53 entries last 2,800
+// years at 100,000 per second. Decoders assert that they are safe integers.
 
-/** A positive safe integer, unique for ever: the id of a node with a lost disk is never used again. */
+/** A positive safe integer. The id of a node that lost its disk is never reused. */
 export type NodeId = number;
 
-/** The number of an election; 0 before the first. */
+/** An election term; 0 before the first election. */
 export type Term = number;
 
 /** The position of an entry. The first entry has index 1; 0 is "before the log". */
 export type LogIndex = number;
 
-/** A place in the log. Equal positions in two logs mean equal logs up to there (Raft §5.3). */
+/** A position in the log. Two logs that contain the same position are identical up to it (Raft §5.3). */
 export interface LogPosition {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
 /**
- *   empty       what a new leader writes to commit the entries of earlier terms (Raft §5.4.2); no payload
- *   command     opaque to Raft, meant for the state machine
+ *   empty       appended by a new leader to commit the entries of earlier terms (Raft §5.4.2); no payload
+ *   command     a state machine command, opaque to Raft
  *   membership  a MembershipChange, encoded by membership-codec.ts
  */
 export type EntryKind = 'empty' | 'command' | 'membership';
 
 /**
- * An entry of the log; it never changes. The payload must not share memory with a network buffer that is used again or
- * kept alive by it.
+ * An immutable log entry. The payload must not share memory with a network buffer, which could be reused or retained.
  */
 export interface Entry {
   readonly index: LogIndex;
@@ -36,42 +35,42 @@ export interface Entry {
   readonly payload: Buffer;
 }
 
-/** The part of a node's state that must be durable before anything that follows from it is told to anybody. */
+/** The state that must be durable before the node sends any message that depends on it. */
 export interface HardState {
   readonly term: Term;
-  /** Whom this node voted for in `term`. */
+  /** The candidate that this node voted for in `term`. */
   readonly votedFor: NodeId | undefined;
-  /** This index may lag behind: it never needs a sync of its own. */
+  /** May lag, because it never needs its own fsync. */
   readonly commitIndex: LogIndex;
 }
 
 /**
- * The members of a group. All lists are sorted and without repeats.
+ * The members of a group. All lists are sorted and have no duplicates.
  *
- * While `votersOutgoing` is not empty the configuration is joint: elections and commits need a majority of
- * `voters` and one of `votersOutgoing` (Raft §6).
+ * While `votersOutgoing` is not empty, the configuration is joint: elections and commits need a majority of both
+ * `voters` and `votersOutgoing` (Raft §6).
  */
 export interface Membership {
   readonly voters: readonly NodeId[];
   readonly votersOutgoing: readonly NodeId[];
-  /** Learners receive the log and do not vote. None is a voter at the same time. */
+  /** Members that receive the log but do not vote. Disjoint from the voters. */
   readonly learners: readonly NodeId[];
-  /** Voters of the outgoing half that become learners when the joint configuration is left. */
+  /** Outgoing voters that become learners when the group leaves the joint configuration. */
   readonly learnersNext: readonly NodeId[];
-  /** The leader leaves the joint configuration by itself as soon as it is committed. */
+  /** Whether the leader leaves the joint configuration automatically once it is committed. */
   readonly autoLeave: boolean;
-  /**
-   * The addresses of members that were added, or moved, since the founding. They mean nothing to the core. Absent when
-   * empty.
-   */
+  /** The addresses of members that were added or moved after bootstrap. Opaque to the core. Absent when empty. */
   readonly addresses?: readonly MemberAddress[];
-  /** Ids that were given up for ever. Absent when empty. */
+  /** Permanently removed ids. Absent when empty. */
   readonly retired?: readonly NodeId[];
-  /** The data directory that each member's id belongs to. It means nothing to the core. Absent when empty. */
+  /** The incarnation bound to each member id. Opaque to the core. Absent when empty. */
   readonly incarnations?: readonly MemberIncarnation[];
 }
 
-/** A text drawn when a node's directory was made: the same id with another incarnation is another node. */
+/**
+ * A random id generated when a node's directory is created. The same node id with another incarnation is a different
+ * node.
+ */
 export type Incarnation = string;
 
 export interface MemberIncarnation {
@@ -81,7 +80,7 @@ export interface MemberIncarnation {
 
 export interface MemberAddress {
   readonly node: NodeId;
-  /** host:port of its gRPC server. */
+  /** The host:port of the member's gRPC server. */
   readonly address: string;
 }
 
@@ -89,21 +88,21 @@ export type MembershipStep =
   | { readonly change: 'add-voter'; readonly node: NodeId }
   | { readonly change: 'add-learner'; readonly node: NodeId }
   | { readonly change: 'remove'; readonly node: NodeId }
-  /** Removes the node, whose id is never a member again. */
+  /** Removes the node permanently; its id cannot be reused. */
   | { readonly change: 'retire'; readonly node: NodeId }
   /** Sets the node's address; the same change may add the node. */
   | { readonly change: 'address'; readonly node: NodeId; readonly address: string }
-  /** Says which directory the id belongs to. The first one that was said stays. */
+  /** Binds the node id to an incarnation. The first binding is permanent. */
   | { readonly change: 'incarnation'; readonly node: NodeId; readonly incarnation: Incarnation };
 
 /**
- * A change of the membership, of one of these kinds:
+ * A membership change of one of these kinds:
  *
- *   initial the first entry of every log: who founds the cluster; legal only where there is no voter yet
- *   simple  at most one voter changes; in force as soon as it is applied
- *   joint   any number; enters the joint configuration, which is left by `leave` or, with `autoLeave`, by the leader
- *   leave   leaves the joint configuration
- *   forced  written into a stopped node's log by the repair of a lost quorum, never proposed: `voter` is all that is left
+ *   initial the first entry of every log, listing the founders; legal only while there are no voters
+ *   simple  changes at most one voter; takes effect when applied
+ *   joint   changes any number of voters by entering a joint configuration
+ *   leave   leaves the joint configuration; with `autoLeave` the leader proposes it automatically
+ *   forced  makes `voter` the only member; quorum repair writes it to a stopped node's log, and it is never proposed
  */
 export type MembershipChange =
   | {
@@ -116,7 +115,7 @@ export type MembershipChange =
   | { readonly kind: 'leave' }
   | { readonly kind: 'forced'; readonly voter: NodeId };
 
-/** A state at `index`, with everything that is needed to go on from there without the log before it. */
+/** Describes the state at `index`, with everything needed to continue without the earlier log. */
 export interface SnapshotMetadata extends LogPosition {
   readonly membership: Membership;
 }
@@ -124,18 +123,16 @@ export interface SnapshotMetadata extends LogPosition {
 interface MessageHeader {
   readonly from: NodeId;
   readonly to: NodeId;
-  /** The sender's term; of a pre-vote request the term it would campaign in, and of its grant the same. */
+  /** The sender's term. In a pre-vote request or grant, the term in which the candidate would campaign. */
   readonly term: Term;
 }
 
-/**
- * Asks for a vote (Raft §5.2); `pre-vote-request` asks whether the same vote request would be granted (thesis §9.6).
- */
+/** Requests a vote (Raft §5.2). A `pre-vote-request` checks whether that vote would be granted (thesis §9.6). */
 export interface VoteRequest extends MessageHeader {
   readonly type: 'vote-request' | 'pre-vote-request';
   readonly lastLog: LogPosition;
   /**
-   * With `transfer` the leader itself asked for it, so a leader that was just heard is no reason to refuse (thesis
+   * `transfer` means that the leader requested the election, so an active leader is no reason to reject it (thesis
    * §3.10).
    */
   readonly reason: 'election' | 'transfer';
@@ -145,21 +142,20 @@ export interface VoteResponse extends MessageHeader {
   readonly type: 'vote-response' | 'pre-vote-response';
   readonly verdict: 'granted' | 'rejected';
   /**
-   * How far the responder knows the log to be committed. A candidate that has to win in an outdated configuration,
-   * because it never heard that the next one is committed, learns it here; the only node that could lead otherwise may
-   * be one that was removed, and refuses its vote.
+   * The responder's commit position. It lets a candidate with an outdated configuration learn that the next one is
+   * committed. Without it, the only electable node could be a removed node, which withholds its vote.
    */
   readonly committed: LogPosition;
 }
 
 export interface AppendRequest extends MessageHeader {
   readonly type: 'append-request';
-  /** The entry just before `entries`; the follower's log must hold it. */
+  /** The position just before `entries`. The follower's log must contain it. */
   readonly previous: LogPosition;
   readonly entries: readonly Entry[];
   readonly commitIndex: LogIndex;
   /**
-   * `spared`: the request only tells what is committed. The follower answers it only when its log does not hold
+   * `spared` marks a request that only carries the commit index. The follower responds only if its log lacks
    * `previous`.
    */
   readonly answer?: 'spared';
@@ -168,8 +164,8 @@ export interface AppendRequest extends MessageHeader {
 export type AppendOutcome =
   | { readonly result: 'accepted'; readonly matchIndex: LogIndex }
   /**
-   * The log does not hold `rejected`. `hint` is the last position of the follower's log at which both logs can still
-   * agree: its term lets the leader skip whole terms (thesis §5.3).
+   * The follower's log does not match at `rejectedIndex`. `hint` is its last position at which the logs may match, and
+   * lets the leader skip whole terms (thesis §5.3).
    */
   | { readonly result: 'rejected'; readonly rejectedIndex: LogIndex; readonly hint: LogPosition };
 
@@ -181,37 +177,37 @@ export interface AppendResponse extends MessageHeader {
 export interface Heartbeat extends MessageHeader {
   readonly type: 'heartbeat';
   /**
-   * The leader's commit index, but no more than it knows the follower's log to hold: nothing else may be committed
-   * there.
+   * The leader's commit index, capped at the follower's match index, because later entries of the follower are
+   * unverified.
    */
   readonly commitIndex: LogIndex;
-  /** The token of the newest read the leader wants confirmed; 0 when there is none. It only rises within a term. */
+  /** The token of the latest read to confirm, or 0 if there is none. It increases within a term. */
   readonly readToken: number;
 }
 
 export interface HeartbeatResponse extends MessageHeader {
   readonly type: 'heartbeat-response';
   readonly readToken: number;
-  /** The sender's disk has no room for more. This means nothing to the core. */
+  /** Set if the sender is low on disk space. Opaque to the core. */
   readonly space?: 'short';
 }
 
 /**
- * Tells a follower to take the leader's state, because the leader's log begins after the follower's ends. Only the
- * metadata goes through the core. The driver streams the state beside it, and the receiving driver steps this message
- * when it holds all of it, verified.
+ * Instructs a follower to install a snapshot, because the entries that it needs are compacted. Only the metadata passes
+ * through the core. The driver streams the state separately, and the receiving driver steps this message once the state
+ * is complete and verified.
  */
 export interface InstallSnapshot extends MessageHeader {
   readonly type: 'install-snapshot';
   readonly snapshot: SnapshotMetadata;
 }
 
-/** Tells a voter to campaign now: the last step of a leadership transfer (thesis §3.10). */
+/** Instructs a voter to campaign immediately. This is the last step of a leadership transfer (thesis §3.10). */
 export interface TimeoutNow extends MessageHeader {
   readonly type: 'timeout-now';
 }
 
-/** A follower asks the leader for a read index. `requestId` is the asker's and comes back unchanged. */
+/** A follower's request for a read index. The response echoes `requestId`. */
 export interface ReadIndexRequest extends MessageHeader {
   readonly type: 'read-index-request';
   readonly requestId: number;
@@ -220,10 +216,7 @@ export interface ReadIndexRequest extends MessageHeader {
 export interface ReadIndexResponse extends MessageHeader {
   readonly type: 'read-index-response';
   readonly requestId: number;
-  /**
-   * Undefined when the leader cannot serve it, because it is stepping down or has too many waiting: the follower asks
-   * again.
-   */
+  /** Undefined if the leader is stepping down or has too many pending reads. The follower then retries. */
   readonly readIndex: LogIndex | undefined;
 }
 

@@ -1,5 +1,4 @@
-// What this node has to write, from the moment it is handed out until it is durable, and what is promised to others
-// with it.
+// Tracks writes from submission until they are durable, together with the messages that wait for them.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { RaftState } from './raft-state.js';
@@ -13,7 +12,7 @@ interface WriteInFlight {
 
 export class WriteQueue {
   readonly #state: RaftState;
-  /** The term and the vote of the last write that was handed out. */
+  /** The term and vote of the last submitted write. */
   #term: Term;
   #vote: NodeId | undefined;
   readonly #inFlight: WriteInFlight[] = [];
@@ -24,7 +23,7 @@ export class WriteQueue {
     this.#vote = votedFor;
   }
 
-  /** Returns the next write; undefined when there is nothing new. */
+  /** Returns the next write, or undefined if nothing has changed. */
   take(): StorageWrite | undefined {
     const { term, votedFor, log, promises } = this.#state;
     this.#state.promises = [];
@@ -35,7 +34,7 @@ export class WriteQueue {
     }
     const snapshot = log.takeSnapshot();
     const entries = log.takeUnwritten();
-    // The commit index rides along with what has to be written anyway.
+    // The commit index is piggybacked on writes that are needed anyway.
     const hardState = { term, votedFor, commitIndex: log.commitIndex };
     const write: StorageWrite = { term, last: log.last, snapshot, entries, hardState };
     this.#term = term;
@@ -44,14 +43,14 @@ export class WriteQueue {
     return write;
   }
 
-  /** Takes note that the oldest write is durable, and so are all before it: what it promised may leave. */
+  /** Records that the oldest write is durable, and releases the messages that waited for it. */
   written(write: StorageWrite): void {
     const head = this.#inFlight.shift();
     assert(head?.write === write, 'writes become durable in the order they were handed out');
     this.#state.messages.push(...head.promises);
   }
 
-  /** Sends promises that need nothing new written; they still wait for what is on its way to the disk. */
+  /** Releases messages that need no new write. They still wait for any write in flight. */
   #releaseOrWait(promises: readonly Message[]): void {
     const newest = this.#inFlight.at(-1);
     if (newest) newest.promises.push(...promises);

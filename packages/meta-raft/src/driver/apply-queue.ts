@@ -1,6 +1,6 @@
 /**
- * Does the jobs of one group's state machine one after the other, as a state machine asks for: slices, snapshots to
- * install, flushes. The first failure ends it.
+ * Serializes the jobs of one group's state machine: applying entries, installing snapshots and flushing. The first
+ * failure stops the queue.
  */
 export class ApplyQueue {
   readonly #onFailure: (error: unknown) => void;
@@ -11,7 +11,7 @@ export class ApplyQueue {
     this.#onFailure = onFailure;
   }
 
-  /** Adds a job. One that comes after the end is dropped. */
+  /** Adds a job. The job is dropped if the queue has stopped. */
   add(job: () => Promise<void>): void {
     this.#tail = this.#tail.then(async () => {
       if (this.#state === 'ended') return;
@@ -24,7 +24,7 @@ export class ApplyQueue {
     });
   }
 
-  /** Resolves when everything added so far is done or dropped. Never rejects. */
+  /** Resolves when all jobs added so far have finished or been dropped. Never rejects. */
   drained(): Promise<void> {
     return this.#tail;
   }

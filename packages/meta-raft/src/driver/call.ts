@@ -2,8 +2,8 @@ import { MetaError } from '../errors.js';
 import type { ReplicationCallOptions } from './replication.js';
 
 /**
- * A call that somebody waits for. It is settled exactly once, by an outcome, its deadline, or its signal.
- * A deadline is looked at once per tick; a timer for each would cost more than the call.
+ * A pending call, settled exactly once by its outcome, deadline or abort signal. Deadlines are checked once per tick,
+ * because a timer per call would cost more than the call itself.
  */
 export class Call<Value> {
   readonly promise: Promise<Value>;
@@ -34,7 +34,7 @@ export class Call<Value> {
     this.#take()?.reject(reason);
   }
 
-  /** Rejects the call when its time is over. Returns whether the caller waits no longer. */
+  /** Rejects the call if its deadline has passed. Returns whether the call is settled. */
   expire(nowMs: number, what: string): boolean {
     if (this.#settle && nowMs >= this.deadlineMs) {
       this.reject(

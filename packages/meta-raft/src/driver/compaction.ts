@@ -2,26 +2,26 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { LogIndex, Membership } from '../core/types.js';
 
 /**
- * A node without followers keeps at most so many applied entries: it sends them to nobody, and they fill memory. A cut
- * costs a sync of the state.
+ * The entry limit for a single-node group. No follower needs applied entries, so they only use memory. Each compaction
+ * costs an fsync of the state.
  */
 const ALONE_ENTRIES_MAX = 2000;
-/** A node without followers keeps at most so many bytes of entries: a few thousand sessions written together. */
+/** The byte limit for a single-node group: enough for a few thousand sessions written at once. */
 const ALONE_BYTES_MAX = 2 * MiB;
 
 /**
- * So many times `bytesMax` is kept for a follower that catches up from a snapshot. 150 MB at 20 Mbit/s take a minute,
- * in which a busy cluster writes 64 MiB.
+ * The multiple of `bytesMax` retained for a follower that is catching up from a snapshot. Sending 150 MB at 20 Mbit/s
+ * takes a minute, during which a busy cluster writes 64 MiB.
  */
 const CATCH_UP_TIMES = 4;
 
 export interface CompactionLimits {
-  /** The log is cut when it has more applied entries than this, or more bytes. */
+  /** The log is compacted when it exceeds this many applied entries, or `bytesMax`. */
   readonly entriesMax: number;
   readonly bytesMax: number;
   /**
-   * So many of the newest applied entries stay, for followers that lag a little: sending them is cheaper than the
-   * state.
+   * The number of applied entries retained for slightly lagging followers. Sending entries is cheaper than sending a
+   * snapshot.
    */
   readonly entriesKept: number;
 }
@@ -45,9 +45,9 @@ export function limitsFor(
 }
 
 /**
- * Returns the last index that may be forgotten; undefined when the log is short enough. While a follower catches up
- * from a snapshot, and lacks what comes after `neededFrom`, that stays: the follower would need another snapshot, and
- * so on while many writes come. Only a log that is several times too large is cut all the same.
+ * Returns the last index to discard, or undefined if the log is small enough. Entries after `neededFrom` are retained
+ * for a follower that is catching up from a snapshot. Otherwise, under heavy writes, that follower would need one
+ * snapshot after another. A log that is several times too large is compacted regardless.
  */
 export function compactionPoint(
   limits: CompactionLimits,
@@ -57,7 +57,7 @@ export function compactionPoint(
   const applied = log.appliedIndex - log.firstIndex + 1;
   const isLarge = log.bytes > limits.bytesMax;
   if (applied <= 0 || (applied <= limits.entriesMax && !isLarge)) return undefined;
-  // When bytes are what is too much, half of them go, however many entries that is.
+  // If the byte limit is exceeded, discard at least half of the applied entries.
   const half = Math.floor(applied / 2);
   let kept = isLarge ? Math.min(limits.entriesKept, half) : limits.entriesKept;
   if (neededFrom < log.appliedIndex - kept) {

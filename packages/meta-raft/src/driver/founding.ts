@@ -1,15 +1,15 @@
-// How fresh nodes with the same list of peers become one cluster.
+// Bootstraps a cluster from fresh nodes (founders) that have the same peer list.
 //
-// Each founder asks every other who it is, and writes down which incarnation it met under each id. Who has met all of
-// them is agreed: it takes no other incarnation of any founder from then on. Who hears that all others are agreed on
-// the same incarnations founds the cluster with them, and so does who hears of one that has. Nobody founds because
-// others cannot be reached.
+// Each founder introduces itself to every other founder and persists the incarnation that it sees for each id. Once it
+// has seen all founders, it is *agreed* and accepts no other incarnation for any of them. A founder creates the cluster
+// when all founders are agreed on the same incarnations, or when it learns that another founder has done so.
+// Unreachable peers never cause a bootstrap.
 //
-// What an introduction says is durable: a founder that says it is agreed is so after any crash. As all have agreed on
-// the same, log entry 1 is the same on all of them.
+// An introduction reports only durable state, so an agreed founder is still agreed after a crash. Because all founders
+// agree on the same incarnations, log entry 1 is identical on all of them.
 //
-// A founder that loses its directory before it is agreed on is met again; after that the founding stands still: nothing
-// was promised by anybody, and all begin again with empty directories.
+// A founder that loses its directory before any agreement simply introduces itself again. After that point, a lost
+// directory blocks the bootstrap. No data exists yet, so all founders must restart with empty directories.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { NodeId } from '../core/types.js';
@@ -21,24 +21,24 @@ import { wrongIncarnation } from './peer-incarnations.js';
 
 export type FoundingState =
   | { readonly state: 'meeting' | 'founded' }
-  /** This node can never found the cluster: the process should end. */
+  /** This node can never bootstrap the cluster, and the process should exit. */
   | { readonly state: 'refused'; readonly error: MetaError };
 
 export class Founding {
   readonly #file: IdentityFile;
   readonly #founders: readonly NodeId[];
   readonly #logger: Logger;
-  /** The founders that are known to be agreed on the same as this node. They are asked again after a crash. */
+  /** The founders known to be agreed on the same incarnations as this node. They are queried again after a crash. */
   readonly #agreeing = new Set<NodeId>();
-  /** The reasons why founders that answer do not count, by their ids. */
+  /** The reason why each responding founder cannot be counted, by node id. */
   readonly #complaints = new Map<NodeId, string>();
   #refusal: MetaError | undefined;
 
-  /** `founders` are those of the configuration, this node included, sorted. */
+  /** `founders` is the sorted list from the configuration, including this node. */
   constructor(file: IdentityFile, founders: readonly NodeId[], logger: Logger) {
     const { agreed, founders: met } = file.identity;
     this.#file = file;
-    // The list that was agreed on goes before a configuration that was changed since.
+    // The agreed list takes precedence over later configuration changes.
     this.#founders = agreed ? [...met.keys()].sort((a, b) => a - b) : founders;
     this.#logger = logger;
   }
@@ -56,7 +56,7 @@ export class Founding {
     return introductionOf(this.#file, this.#founders);
   }
 
-  /** Returns the founders that this node waits for, each with the reason, in words. */
+  /** Describes each founder that this node is waiting for, with the reason. */
   waitingFor(): string[] {
     const { node } = this.#file.identity;
     return this.#founders
@@ -69,7 +69,7 @@ export class Founding {
       });
   }
 
-  /** Begins with this node itself, before it meets anybody, and forgets who is no founder any more. */
+  /** Records this node's own incarnation, and drops nodes that are no longer founders. */
   async begin(): Promise<void> {
     await this.#file.change(({ agreed, founders, node, incarnation }) => {
       if (agreed) return undefined;
@@ -79,7 +79,7 @@ export class Founding {
     await this.#foundIfAgreed();
   }
 
-  /** Takes what another node says of itself. Resolves when what follows from it is durable. */
+  /** Handles a peer's introduction. Resolves when the resulting changes are durable. */
   async hear(other: Introduction): Promise<void> {
     if (this.state.state !== 'meeting') return;
     const complaint = this.#complaintAbout(other);
@@ -99,7 +99,7 @@ export class Founding {
     await this.#foundIfAgreed();
   }
 
-  /** Notes that a founder answers and turns this node away. */
+  /** Records that a founder rejected this node. */
   hearRefusal(node: NodeId, reason: string): void {
     this.#complain(node, reason);
   }
@@ -120,8 +120,8 @@ export class Founding {
   }
 
   /**
-   * Takes what a member says. A node whose incarnation is not among those that founded the cluster founds nothing, and
-   * votes nowhere.
+   * Handles the introduction of an existing member. A node whose incarnation is not among the cluster's founders must
+   * neither bootstrap nor vote.
    */
   async #hearMember({ node: member, met, clusterId }: Introduction): Promise<void> {
     const { node, incarnation, agreed, founders } = this.#file.identity;
@@ -161,8 +161,8 @@ export class Founding {
   }
 
   /**
-   * Founds the cluster once all founders are agreed on the same incarnations. So from then on every founder refuses any
-   * other incarnation of every founder: none can be replaced unseen before its first vote.
+   * Creates the cluster once all founders are agreed on the same incarnations. From then on every founder rejects other
+   * incarnations, so no founder can be replaced unnoticed before its first vote.
    */
   async #foundIfAgreed(): Promise<void> {
     const { node, agreed } = this.#file.identity;
@@ -175,7 +175,7 @@ export class Founding {
     );
   }
 
-  /** Notes why a founder does not count, and logs each reason once. */
+  /** Records why a founder cannot be counted, and logs each reason once. */
   #complain(node: NodeId, complaint: string): void {
     if (this.#complaints.get(node) === complaint) return;
     this.#complaints.set(node, complaint);

@@ -1,16 +1,16 @@
-// Several groups are one cluster: the same members in all of them, and one node that leads them all.
+// Keeps a cluster's Raft groups aligned, so that they have the same members and the same leader.
 //
-// The first group leads the way. Its membership is the cluster's; the others are changed by the node that leads both,
-// one step after the other, and a node that comes to lead later goes on where an earlier one stopped. Leaders are
-// gathered for that, and because heartbeats, forwarded writes and syncs then share their way.
+// The first group's membership is the cluster's membership. A node that leads both the first group and another group
+// updates the other group step by step, and a later leader resumes that work. Leadership is co-located for this
+// purpose, and so that the groups share heartbeats, forwarded writes and fsyncs.
 //
-// Every member of any group is a member of the first: it comes there first, and leaves there last. So the node that
-// leads a group hears who leads the first, and who was removed from the cluster is needed by nobody any more. A removal
-// that ends half-way is taken back, for the first group still has the node.
+// Every member of any group is a member of the first group: a node joins that group first and leaves it last. So the
+// leader of any group knows the first group's leader, and no group depends on a node that was removed from the cluster.
+// An interrupted removal is rolled back, because the first group still contains the node.
 //
-// The logs of two groups have no common order, so there is a gap: leadership of another group may be lost just before
-// the first group lets a node go, and whoever leads there may have let it in again. Should it come to lead there, it
-// hears of no leader of the first group any more, and lets another have its place.
+// There is one race, because the logs of two groups have no common order. Another group can change leader just before
+// the first group removes a node, and that leader may add the node back. If the removed node then becomes leader of
+// that group, it sees no leader in the first group and transfers its leadership.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -23,7 +23,7 @@ import { MetaError } from '../errors.js';
 import { factsAbout, nextSteps } from './membership-path.js';
 import type { RaftGroup } from './raft-group.js';
 
-/** A Raft group, as far as it is needed here. */
+/** The part of a Raft group that alignment uses. */
 export type AlignedGroup = Pick<
   RaftGroup<unknown>,
   'group' | 'status' | 'matchOf' | 'hears' | 'onLeadership' | 'changeMembership' | 'transferLeadership' | 'handOver'
@@ -34,19 +34,19 @@ export interface GroupAlignmentDeps {
   readonly others: readonly AlignedGroup[];
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Milliseconds until a pass that could not finish is tried again: an election timeout. */
+  /** The retry delay for an incomplete pass, in milliseconds: one election timeout. */
   readonly retryMs: number;
 }
 
-/** A learner that lacks no more entries than this is promoted: it has them in a few round trips. */
+/** A learner that lags by at most this many entries is promoted, because it catches up in a few round trips. */
 const CAUGHT_UP_ENTRIES = 1_000;
 
-/** Milliseconds between two looks at what a change waits for. */
+/** The polling interval while a membership change waits for a condition. */
 const LOOK_AGAIN_MS = 20;
 
 /**
- * Election timeouts without a leader of the first group until another group is handed on: longer than an election
- * takes.
+ * The number of election timeouts without a leader in the first group after which this node gives up leading another
+ * group. An election takes less time.
  */
 const LEADERLESS_TIMEOUTS = 6;
 
@@ -55,7 +55,7 @@ export class GroupAlignment {
   readonly #unsubscribe: (() => void)[];
   #pass: 'none' | 'running' | 'again' = 'none';
   #timer: Timer | undefined;
-  /** Nodes that the other groups let go before the first does. */
+  /** Nodes being removed. They leave the other groups before the first group. */
   readonly #leaving = new Set<NodeId>();
   #leaderlessSinceMs: number | undefined;
   #phase: 'open' | 'closed' = 'open';
@@ -66,8 +66,8 @@ export class GroupAlignment {
   }
 
   /**
-   * Makes a pass over the groups, because leadership or a membership has changed. One that fails is made again, until
-   * all agree.
+   * Schedules an alignment pass after a leadership or membership change. A failed pass is retried until all groups are
+   * aligned.
    */
   look(): void {
     if (this.#phase === 'closed' || this.#deps.others.length === 0) return;
@@ -82,11 +82,12 @@ export class GroupAlignment {
   }
 
   /**
-   * Changes the members of the cluster; resolves when that is applied here. Rejects with UNAVAILABLE when this node
-   * does not come to lead all groups in the time, another change is under way, or one of the groups cannot do without a
-   * node that is to leave: what was begun is taken back, and the caller, who decided on the members of that moment,
-   * looks at them again before it tries again. Rejects with UNHEALTHY when the change would leave the cluster without a
-   * quorum that lives: it could not even be taken back.
+   * Changes the cluster's membership, and resolves when the change is applied locally.
+   *
+   * Rejects with UNAVAILABLE if this node does not become leader of all groups in time, another change is in progress,
+   * or a group still needs a departing node. Partial changes are rolled back, and the caller must re-read the
+   * membership before it retries. Rejects with UNHEALTHY if the change would leave no live quorum, because it could
+   * then not be rolled back.
    */
   async change(steps: readonly MembershipStep[], timeoutMs: number): Promise<Membership> {
     const { first, others, retryMs, clock } = this.#deps;
@@ -98,9 +99,10 @@ export class GroupAlignment {
     );
     const change = { kind: 'simple', steps } as const;
     const outcome = changeMembership(before, change);
-    if (outcome.outcome !== 'changed') return first.changeMembership(change, { basis: before }); // which says why
+    // rejects with the reason
+    if (outcome.outcome !== 'changed') return first.changeMembership(change, { basis: before });
     const after = outcome.membership;
-    // A leader of a moment ago has not heard of everybody yet.
+    // A newly elected leader may not have had a response from every peer yet.
     if (`${after.voters}` !== `${before.voters}`) await this.#until(() => lives(first, after), 2 * retryMs, unhealthy);
     const leaving = others.length === 0 ? [] : allMembers(before).filter((node) => !isMember(after, node));
     if (leaving.includes(self)) throw unavailable(`Node ${self} leads, and no other node can yet`);
@@ -117,8 +119,7 @@ export class GroupAlignment {
       const demoted = made.learners.filter((node) => isVoter(before, node));
       const votesElsewhere = () =>
         others.some((group) => demoted.some((node) => isVoter(group.status().membership, node)));
-      // The node that asks for the change is about to stop, and the other groups need its answer to let it have no vote
-      // there.
+      // The requesting node is about to stop, but the other groups need its acknowledgement to demote it.
       if (demoted.length > 0)
         await this.#until(
           () => !votesElsewhere(),
@@ -138,7 +139,7 @@ export class GroupAlignment {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
   }
 
-  /** Resolves when the condition holds. Passes are made meanwhile. */
+  /** Runs alignment passes until the condition holds. */
   async #until(holds: () => boolean, timeoutMs: number, failure: () => MetaError): Promise<void> {
     const { clock } = this.#deps;
     const untilMs = clock.now() + timeoutMs;
@@ -166,13 +167,13 @@ export class GroupAlignment {
   }
 
   async #align(group: AlignedGroup): Promise<'done' | 'later'> {
-    if (!isLedHere(group)) return 'done'; // who leads it sees to it
+    if (!isLedHere(group)) return 'done'; // the group's leader aligns it
     const { first, logger, clock, retryMs } = this.#deps;
     const { leader, node } = first.status();
     try {
       if (leader === undefined) {
         const leaderlessMs = clock.now() - (this.#leaderlessSinceMs ?? clock.now());
-        // it is no member of the cluster any more
+        // This node has been removed from the cluster.
         if (leaderlessMs > LEADERLESS_TIMEOUTS * retryMs) await group.handOver();
         return 'later';
       }
@@ -186,7 +187,7 @@ export class GroupAlignment {
     }
   }
 
-  /** Gives the first group's leader a vote in another group: it could not come to lead there otherwise. */
+  /** Makes the first group's leader a voter in another group, so that it can become leader there. */
   async #letIn(group: AlignedGroup, leader: NodeId): Promise<void> {
     const { membership } = group.status();
     if (isVoter(membership, leader)) return;
@@ -195,14 +196,14 @@ export class GroupAlignment {
       const steps: MembershipStep[] = [{ change: 'add-learner', node: leader }, ...factsAbout(wanted, leader)];
       await group.changeMembership({ kind: 'simple', steps });
     }
-    // Until it has the log the change is refused, or the transfer that follows: both are tried again.
+    // The promotion or the subsequent transfer fails until the node has caught up. Both are retried.
     if (!hasCaughtUp(group, leader)) return;
     await group.changeMembership({ kind: 'simple', steps: [{ change: 'add-voter', node: leader }] });
   }
 
   /**
-   * Brings another group to the applied membership of the first. Only a node that leads both does that, so that no two
-   * nodes pull in two directions.
+   * Moves another group toward the first group's applied membership. Only the leader of both groups does this, so that
+   * changes cannot conflict.
    */
   async #follow(group: AlignedGroup): Promise<'done' | 'later'> {
     for (;;) {
@@ -218,13 +219,13 @@ export class GroupAlignment {
   }
 }
 
-/** Tells whether the node has almost all of the log, as far as this node, leading the group, knows. */
+/** Returns whether the node has nearly all committed entries, according to this node as leader. */
 export function hasCaughtUp(group: AlignedGroup, node: NodeId): boolean {
   const match = group.matchOf(node) ?? 0;
   return match > 0 && group.status().commitIndex - match <= CAUGHT_UP_ENTRIES;
 }
 
-/** Tells whether a quorum of the voters was heard of lately. */
+/** Returns whether a quorum of the voters was recently active. */
 function lives(group: AlignedGroup, membership: Membership): boolean {
   const self = group.status().node;
   const alive = membership.voters.map((node) => [node, node === self || group.hears(node)] as const);

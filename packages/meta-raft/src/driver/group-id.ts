@@ -1,9 +1,7 @@
-/**
- * The number of a Raft group, from 1 to 255. It goes to disk and onto the wire, and never changes its meaning.
- */
+/** A Raft group id from 1 to 255. Ids are stored on disk and sent between nodes, so their meaning never changes. */
 export type GroupId = number;
 
-/** The groups a system may have. Each has its own log, state, revisions and snapshots; `metadata` is always there. */
+/** The possible groups. Each has its own log, state, revisions and snapshots. The `metadata` group always exists. */
 export const GROUP_IDS = { metadata: 1, mqtt: 2, offset: 3 } as const satisfies Record<string, GroupId>;
 
 export type GroupName = keyof typeof GROUP_IDS;

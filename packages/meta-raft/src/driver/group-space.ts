@@ -1,5 +1,5 @@
-// What a group does about full disks: which proposals are refused, which entries are not taken, who votes, and when a
-// leader lets another one lead. Why: DESIGN.md, "A full disk is no failure".
+// A group's policy for full disks: when to reject proposals, drop entries, suspend voting and transfer leadership.
+// DESIGN.md, "Full disks", gives the reasons.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Raft } from '../core/raft.js';
@@ -8,11 +8,11 @@ import type { GroupId } from './group-id.js';
 import type { MemberSpace, Space } from './member-space.js';
 import type { ProposeOptions } from './replication.js';
 
-/** The disk under the log, as the node knows it. */
+/** The state of the disk that stores the log. */
 export interface LogSpace {
-  /** Tells whether nothing can be kept until there is space again. */
+  /** Returns whether writes are blocked until space is freed. */
   isFull(): boolean;
-  /** Returns false when so much waits for space on the disk that entries of a leader are better not taken. */
+  /** Returns false if so many bytes are waiting for disk space that a leader's entries should be dropped. */
   takesEntries(): boolean;
   readonly space: MemberSpace;
 }
@@ -25,17 +25,17 @@ export interface GroupSpaceOptions {
 }
 
 /**
- * Milliseconds until a leader whose disk is short lets another lead: by then the others have looked at theirs as well,
- * and said so. Where all became full at the same time nobody could lead in a new term.
+ * The delay before a leader that is low on disk transfers leadership. It gives peers time to check and report their own
+ * disks. If all disks filled up at once, no node could lead a new term.
  */
 const YIELD_AFTER_MS = 1_000;
-/** A transfer that fails holds proposals up for an election timeout: it is not tried all the time. */
+/** The delay between transfer attempts. A failed transfer blocks proposals for an election timeout. */
 const YIELD_AGAIN_MS = 5_000;
 
 export class GroupSpace {
   readonly #options: GroupSpaceOptions;
   #entries: 'taken' | 'refused' = 'taken';
-  /** The time at which another node is to lead; undefined while the disk is not short. */
+  /** The time of the next leadership transfer, or undefined while the disk has enough space. */
   #yieldAtMs: number | undefined;
 
   constructor(options: GroupSpaceOptions) {
@@ -51,7 +51,7 @@ export class GroupSpace {
     return disk.space.ofQuorum(raft.membership);
   }
 
-  /** Tells the core whether votes could be kept (Raft.setVoting()). Called before the core is entered. */
+  /** Suspends voting while votes cannot be persisted (Raft.setVoting()). Call it before entering the core. */
   suspendVotingWhenFull(): void {
     const { raft } = this.#options;
     const isFutile = raft.role.kind === 'leader' ? this.ofQuorum === 'short' : this.isFull;
@@ -59,8 +59,8 @@ export class GroupSpace {
   }
 
   /**
-   * Returns the error for a proposal that finds no room. One that makes room may use the reserve, as long as there is
-   * one.
+   * Returns the error for a proposal that must be rejected for lack of space. A proposal that frees space may use the
+   * disk reserve.
    */
   refusalFor({ effect = 'grows' }: ProposeOptions): MetaError | undefined {
     if (this.#options.raft.role.kind !== 'leader') return undefined;
@@ -86,7 +86,7 @@ export class GroupSpace {
     return takes;
   }
 
-  /** Lets another node lead when this one, leading, has no room and the other has. */
+  /** Transfers leadership if this leader is low on disk and another voter is not. */
   yieldWhenShort(nowMs: number): void {
     const { group, raft, disk, logger } = this.#options;
     const { role, log } = raft;
@@ -95,7 +95,7 @@ export class GroupSpace {
       return;
     }
     this.#yieldAtMs ??= nowMs + YIELD_AFTER_MS;
-    // While an entry waits to be committed, the other nodes may be as full as this one.
+    // While entries are uncommitted, the peers' disks may be full too.
     if (this.isFull && log.commitIndex < log.lastIndex) return;
     if (nowMs < this.#yieldAtMs) return;
     this.#yieldAtMs = nowMs + YIELD_AGAIN_MS;

@@ -1,4 +1,4 @@
-// The text of meta.json (its fields: node-identity.ts).
+// Encodes and decodes meta.json. node-identity.ts documents the fields.
 
 import type { Disk } from '@robustmq/wal';
 import type { Incarnation, NodeId } from '../core/types.js';
@@ -10,10 +10,10 @@ export interface NodeIdentity {
   readonly cluster: string;
   readonly node: NodeId;
   readonly incarnation: Incarnation;
-  /** The id of the cluster; undefined while the node belongs to none. */
+  /** Undefined until the node belongs to a cluster. */
   readonly clusterId: string | undefined;
   readonly joined: boolean;
-  /** The founders that this node has met; none when it joined, or was founded before there were incarnations. */
+  /** The founders that this node has seen. Empty if it joined an existing cluster, or if the directory had format 1. */
   readonly founders: Incarnations;
   readonly agreed: boolean;
   readonly peers: Incarnations;
@@ -26,7 +26,7 @@ const FORMAT = 2;
 const FORMAT_WITHOUT_INCARNATION = 1;
 const BYTES_MAX = 1024 * 1024;
 
-/** Resolves with undefined when there is no such file. */
+/** Resolves with undefined if the file does not exist. */
 export async function readIdentityText(disk: Disk, path: string): Promise<string | undefined> {
   if (!(await disk.exists(path))) return undefined;
   const file = await disk.open(path, 'read');
@@ -57,7 +57,7 @@ export function encodeIdentity(identity: NodeIdentity): string {
   return `${JSON.stringify(fields)}\n`;
 }
 
-/** Reads the text. In format 1 there was no incarnation: it is empty then, and has to be drawn. */
+/** Decodes meta.json. Format 1 has no incarnation, so the field is empty and the caller must generate it. */
 export function decodeIdentity(path: string, text: string): NodeIdentity {
   const fields = parse(path, text);
   const { format } = fields;

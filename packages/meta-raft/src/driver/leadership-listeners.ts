@@ -2,7 +2,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Leadership } from './replication.js';
 
-/** Tells the listeners who leads: each change once, in order. */
+/** Notifies listeners of each leadership change once, in order. */
 export class LeadershipListeners {
   readonly #logger: Logger;
   readonly #listeners = new Set<(leadership: Leadership) => void>();
@@ -28,7 +28,7 @@ export class LeadershipListeners {
     for (const listener of [...this.#listeners]) this.#tell(listener);
   }
 
-  /** Calls one listener. An error that it throws is reported, and the other listeners are called all the same. */
+  /** Calls one listener. A thrown error is logged and does not affect other listeners. */
   #tell(listener: (leadership: Leadership) => void): void {
     try {
       listener(this.#current);

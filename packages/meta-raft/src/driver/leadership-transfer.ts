@@ -1,6 +1,6 @@
-// How leadership is handed over: a call waits here, the core waits until the other node has all of the log and sends it
-// `timeout-now`, and that node campaigns without a pre-vote. A leader whose disk is full does the same without a call
-// (GroupSpace.yieldWhenShort).
+// Leadership transfer. The core waits until the target has the whole log and sends it `timeout-now`. The target then
+// campaigns without a pre-vote. A leader that is low on disk starts a transfer by itself
+// (GroupSpace.transferIfLowOnDisk).
 
 import type { Raft } from '../core/raft.js';
 import type { NodeId } from '../core/types.js';
@@ -13,11 +13,11 @@ interface RequestedTransfer {
   readonly call: Call<void>;
 }
 
-/** The callers who want another node to lead: a call is settled when that node leads, or did not take over in time. */
+/** Tracks transfer requests. A call is settled when another node becomes leader or the transfer times out. */
 export class LeadershipTransfer {
   readonly #raft: Raft;
   #requested: RequestedTransfer[] = [];
-  /** The call whose transfer is under way. */
+  /** The call whose transfer is in progress. */
   #current: Call<void> | undefined;
 
   constructor(raft: Raft) {
@@ -32,12 +32,12 @@ export class LeadershipTransfer {
     this.#requested.push(transfer);
   }
 
-  /** Gives the requested transfers to the core. Of several, the last one takes place. */
+  /** Passes the requested transfers to the core. If there are several, the last one wins. */
   enter(): void {
     for (const { to, call } of this.#requested.splice(0)) this.#begin(to, call);
   }
 
-  /** Settles the call once the core knows how the transfer ended. */
+  /** Settles the call once the transfer has succeeded or failed. */
   observe(): void {
     const call = this.#current;
     if (!call) return;

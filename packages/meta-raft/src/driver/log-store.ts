@@ -1,61 +1,63 @@
-// The durable log, as the driver needs it. One store serves all groups of a node, so that one sync covers what all of
-// them wrote in a turn.
+// The driver's interface to the durable log. One store serves all groups of a node, so that one fsync covers all their
+// writes in a turn.
 //
-// Recovery gives back, for every group, at least everything durable, in a state the sequence of writes went through: a
-// prefix of the writes, each whole or absent (a write that was not yet durable may be there). A damaged log (anything
-// but an incomplete last write) is an error of open(), never a shorter log.
+// For each group, recovery returns a prefix of the writes that includes every durable write. Each write is atomic, and
+// a write that was not yet durable may be included. Any damage other than an incomplete last write makes open() fail;
+// it never yields a shorter log.
 //
-// The store need not serve reads while running: the core keeps the entries that were not compacted in memory.
+// The store serves no reads while running, because the core caches all uncompacted entries in memory.
 
 import type { Entry, HardState, LogPosition } from '../core/types.js';
 import type { GroupId } from './group-id.js';
 
-/** One group's part of a turn's write. The fields take effect in the order they are listed here, all or nothing. */
+/** One group's part of a write. The fields take effect atomically, in the order listed. */
 export interface LogWrite {
   readonly group: GroupId;
-  /** When a snapshot was installed, the log is replaced by an empty one that begins after this position. */
+  /** Set after a snapshot was installed. Replaces the log with an empty one that starts after this position. */
   readonly reset: LogPosition | undefined;
   /**
-   * Entries that follow one another. What the log holds at or after the first one's index is replaced: a shorter log
-   * can be the result (Raft §5.3). Payloads must not change until durable; they are not copied.
+   * Consecutive entries. They replace all entries at or after the first index, which can shorten the log (Raft §5.3).
+   * Payloads are not copied, and must not change until they are durable.
    */
   readonly entries: readonly Entry[];
-  /** Term, vote and commit index; undefined when they have not changed. */
+  /** Undefined if unchanged. */
   readonly hardState: HardState | undefined;
 }
 
 export interface RecoveredLog {
-  /** The log before and up to here is gone (compacted, or replaced by a snapshot); index 0 when nothing is. */
+  /** The last position that was compacted or replaced by a snapshot; index 0 if there is none. */
   readonly base: LogPosition;
-  /** The entries that follow one another from base.index + 1 on. */
+  /** Consecutive entries, starting at base.index + 1. */
   readonly entries: readonly Entry[];
   readonly hardState: HardState;
 }
 
 export interface LogStore {
   /**
-   * Returns what open() found for the group, once: the store drops its copy. Undefined when nothing was ever written
-   * for it.
+   * Returns the group's recovered log and releases the store's copy, so it can be called only once. Undefined if the
+   * group has no log.
    */
   takeRecovered(group: GroupId): RecoveredLog | undefined;
   /**
-   * Queues all parts of one turn as one unit. Throws when the store has failed, is closed, or holds too many pending
-   * bytes; nothing was queued then. `onDurable` is called once per write, in the order of the write() calls, never
-   * synchronously, and with no argument only after everything in this write and in all earlier ones survives power
-   * loss. The first failed write or sync is final: this write, all pending and all later ones are told so.
+   * Queues the parts as one atomic write. Throws without queueing if the store has failed, is closed or has too many
+   * pending bytes.
+   *
+   * `onDurable` is called once per write, asynchronously and in write order. Without an error, this write and all
+   * earlier ones survive power loss. The first failed write or fsync is permanent: all pending and later writes fail
+   * too.
    */
   write(parts: readonly LogWrite[], onDurable: (error?: Error) => void): void;
   /**
-   * Says that entries up to and including `through` are no longer needed, because a durable state covers them. It takes
-   * effect after earlier writes. Resolves when the store has noted it; the space may be reused later.
+   * Marks the entries up to and including `through` as obsolete, because a durable state covers them. Takes effect
+   * after earlier writes. Resolves when the store has recorded it; the space may be reclaimed later.
    */
   compact(group: GroupId, through: LogPosition): Promise<void>;
-  /** How many bytes of log a restart would replay. The driver bounds them by compacting. */
+  /** The number of bytes that a restart would replay. The driver bounds it by compacting. */
   readonly bytesSinceCheckpoint: number;
-  /** True while what was written waits for space on the disk; it becomes durable, in order, when there is some. */
+  /** True while writes wait for disk space. They become durable, in order, once space is freed. */
   readonly isFull?: boolean;
-  /** How many bytes wait for space. */
+  /** The number of bytes waiting for disk space. */
   readonly waitingBytes?: number;
-  /** Makes durable what was accepted, and takes nothing more. */
+  /** Flushes the accepted writes and rejects new ones. */
   close(): Promise<void>;
 }

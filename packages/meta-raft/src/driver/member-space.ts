@@ -1,7 +1,7 @@
-// Which nodes have room on their disks.
+// Tracks which members are low on disk space.
 //
-// A node that is short of space says so in every response to a heartbeat. A leader refuses what needs space when a
-// quorum could not keep it; when it is only its own disk that is short, it hands leadership to a voter that has room.
+// A node that is low on space reports it in every heartbeat response. If no quorum has space, the leader rejects writes
+// that need space. If only the leader is low on space, it transfers leadership to a voter that has space.
 
 import { quorumReached } from '../core/quorum/joint.js';
 import type { HeartbeatResponse, Membership, NodeId } from '../core/types.js';
@@ -22,15 +22,16 @@ export class MemberSpace {
     return this.#own();
   }
 
-  /** Returns what the node said last of its disk. */
+  /** Returns the node's last reported disk state. */
   of(node: NodeId): Space {
     if (node === this.#node) return this.#own();
     return this.#shortPeers.has(node) ? 'short' : 'enough';
   }
 
-  /** Tells whether a quorum has room. */
+  /** Returns whether a quorum has enough space. */
   ofQuorum(membership: Membership): Space {
-    if (this.#shortPeers.size === 0 && this.own === 'enough') return 'enough'; // each turn and each proposal asks
+    // fast path: called for every turn and proposal
+    if (this.#shortPeers.size === 0 && this.own === 'enough') return 'enough';
     return quorumReached(membership, (voter) => (this.of(voter) === 'enough' ? 1 : 0)) > 0 ? 'enough' : 'short';
   }
 
@@ -39,7 +40,7 @@ export class MemberSpace {
     else this.#shortPeers.delete(from);
   }
 
-  /** Returns the response with what this node says of its disk. */
+  /** Adds this node's disk state to the response. */
   told(response: HeartbeatResponse): HeartbeatResponse {
     return this.#own() === 'short' ? { ...response, space: 'short' } : response;
   }

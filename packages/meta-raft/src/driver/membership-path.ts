@@ -1,11 +1,9 @@
-// The way from one membership to another, in simple changes that are legal one after the other.
+// Plans the transition from one membership to another as a sequence of legal simple changes.
 
 import { allMembers, incarnationOf, isMember, isVoter } from '../core/membership.js';
 import type { Membership, MembershipStep, NodeId } from '../core/types.js';
 
-/**
- * Returns the next legal simple change that brings `current` nearer to `wanted`; no steps when none can be made now.
- */
+/** Returns the next legal simple change from `current` toward `wanted`, or no steps if none is possible now. */
 export function nextSteps(
   current: Membership,
   wanted: Membership,
@@ -32,7 +30,7 @@ export function nextSteps(
   return [];
 }
 
-/** Returns the steps that set addresses and incarnations of the members that stay, and that retire nodes. */
+/** Returns the steps that update the addresses and incarnations of remaining members, and that retire removed nodes. */
 function factsOf(current: Membership, wanted: Membership): MembershipStep[] {
   const common = allMembers(wanted).filter((node) => isMember(current, node));
   const facts = common.flatMap((node) =>

@@ -1,9 +1,9 @@
-// All Raft groups of one node: one ticker, one turn, one log, one connection per peer.
+// Drives all Raft groups of a node with one ticker, one log and one connection per peer.
 //
-// Inputs only enqueue and ask for a turn. While the oldest write has waited for longer than an election timeout nothing
-// ticks, and nothing leaves that only a leader says, whoever asked for it: a leader whose disk hangs falls silent and
-// is succeeded, instead of leading without being able to keep anything. A disk that is full does not hang: the leader
-// hands over when others have room, and goes on when they have none, for then nobody could be elected; so reads go on.
+// Inputs are only queued. They are processed in a *turn*, one pass over all groups. If the oldest write has been
+// pending for longer than an election timeout, ticks stop and no heartbeats or appends are sent. A leader with a
+// stalled disk therefore goes silent and is replaced. A full disk does not count as stalled: the leader transfers
+// leadership if peers have space. Otherwise no node could be elected, so it stays leader and keeps serving reads.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -24,8 +24,8 @@ import { Ticker } from './ticker.js';
 import { TurnScheduler } from './turn-scheduler.js';
 
 /**
- * How many bytes may wait for space in a log that is full: more than the entries that are on the way to a follower (4
- * MiB). Beyond it entries are not taken, as if the wire had lost them; the leader sends them again.
+ * The maximum number of bytes that wait for space in a full log. It exceeds a follower's in-flight window (4 MiB).
+ * Further entries are dropped like lost messages, and the leader resends them.
  */
 const FULL_LOG_BYTES_MAX = 8 * MiB;
 
@@ -36,17 +36,17 @@ export interface MultiRaftOptions {
   readonly logStore: LogStore;
   readonly transport: PeerTransport;
   readonly tickMs: number;
-  /** Milliseconds that a write may take before the disk counts as hanging: an election timeout. */
+  /** The write latency above which the disk counts as stalled: one election timeout. */
   readonly diskStallMs: number;
-  /** Called once per group, when it can serve no more; the node should end. */
+  /** Called once when a group fails. The node should then shut down. */
   readonly failed: (group: GroupId, error: MetaError) => void;
-  /** Tells whether the disk has room beyond its reserve. It always has when this is absent. */
+  /** Returns whether the disk has space beyond its reserve. Defaults to `enough`. */
   readonly space?: () => Space;
-  /** Called when another membership is in force in the group, here. The owner of the transport then sets its peers. */
+  /** Called when a group's applied membership changes, so that the transport's owner can update its peers. */
   readonly membershipChanged?: (group: GroupId, membership: Membership) => void;
 }
 
-/** A group, as far as the driver needs it, whatever its state's results are. */
+/** The part of a group that does not depend on its result type. */
 type AnyGroup = Omit<RaftGroup<unknown>, 'propose' | 'changeMembership'>;
 
 interface PendingWrite {
@@ -59,12 +59,12 @@ export class MultiRaft implements GroupHost {
   readonly #groups = new Map<GroupId, AnyGroup>();
   readonly #turns: TurnScheduler;
   readonly space: MemberSpace;
-  /** The times at which the units that are not durable yet were handed to the log store. */
+  /** The start times of the writes in flight. */
   readonly #writingSinceMs: number[] = [];
   #ticker: Ticker | undefined;
   #disk: 'healthy' | 'stalled' = 'healthy';
   #stalls = 0;
-  /** The groups, at most 255, that peers have and this node has not. */
+  /** Groups that peers run but this node does not; at most 255. */
   readonly #unknownGroups = new Set<GroupId>();
 
   constructor(options: MultiRaftOptions) {
@@ -74,7 +74,7 @@ export class MultiRaft implements GroupHost {
     this.space = new MemberSpace(node, () => (logStore.isFull || space?.() === 'short' ? 'short' : 'enough'));
   }
 
-  /** How many pauses of the process were longer than a tick. */
+  /** The number of event-loop stalls longer than a tick. */
   get stalls(): number {
     return this.#stalls;
   }
@@ -107,10 +107,11 @@ export class MultiRaft implements GroupHost {
   }
 
   /**
-   * Closes the groups: what they have accepted is applied and kept. Their owner closes the log store and the transport.
+   * Closes the groups after applying and persisting what they have accepted. The caller closes the log store and the
+   * transport.
    */
   async close(): Promise<void> {
-    // Accepted proposals are finished, if they can be in the time of an election.
+    // Give accepted proposals up to one election timeout to finish.
     await Promise.all([...this.#groups.values()].map((group) => group.drain(this.#options.diskStallMs)));
     this.#ticker?.stop();
     for (const group of this.#groups.values()) await group.close();
@@ -168,7 +169,7 @@ export class MultiRaft implements GroupHost {
     else if ([...this.#groups.values()].some((group) => !group.isQuiet)) this.requestTurn();
   }
 
-  /** Tells whether ticks would change nothing, because the node is alone and has no calls to serve. */
+  /** Returns whether ticks can be suspended, because this is an idle single node. */
   #isAtRest(): boolean {
     if (this.#turns.isDue || this.writesInFlight > 0 || this.space.own === 'short') return false;
     for (const group of this.#groups.values()) if (!group.isAtRest) return false;
@@ -176,8 +177,8 @@ export class MultiRaft implements GroupHost {
   }
 
   /**
-   * Steps what has gathered for all groups, sends one frame per peer, and writes one unit to the log store: heartbeats
-   * of all groups travel together, and one sync covers all.
+   * Processes the queued input of all groups, sends one frame per peer and issues one log write. The groups thereby
+   * share heartbeat frames and fsyncs.
    */
   #turn(): void {
     const outgoing = new Map<NodeId, GroupMessage[]>();
@@ -211,7 +212,7 @@ export class MultiRaft implements GroupHost {
         else for (const { group, write } of pending) group.written(write);
       });
     } catch (error) {
-      // The core has handed the write out and will not do so again: without it the group cannot go on.
+      // The core does not reissue a write, so the groups cannot continue.
       this.#failAll(error);
     }
   }
@@ -220,7 +221,7 @@ export class MultiRaft implements GroupHost {
     for (const group of this.#groups.values()) group.fail(error);
   }
 
-  /** Reports a group that only a peer has. It does so once: messages of the group come with every heartbeat. */
+  /** Logs a group that only a peer runs. Logs it only once, because its messages arrive with every heartbeat. */
   #unknownGroup(group: GroupId, from: NodeId): void {
     if (this.#unknownGroups.has(group)) return;
     this.#unknownGroups.add(group);
@@ -233,7 +234,7 @@ export class MultiRaft implements GroupHost {
     return {
       receive: (messages) => {
         for (const { group, message } of messages) {
-          // A message for another node, or for a group this version does not know, is the sender's mistake.
+          // Drop messages for another node or an unknown group.
           if (message.to !== this.#options.node) continue;
           if (message.type === 'heartbeat-response') this.space.heard(message);
           const known = this.#groups.get(group);
@@ -261,7 +262,7 @@ export class MultiRaft implements GroupHost {
   }
 }
 
-/** Tells whether the message shows a follower that its leader lives. It may be lost, as on any wire. */
+/** Returns whether the message tells a follower that its leader is alive. Such messages are safe to drop. */
 function isLeadersWord({ type }: Message): boolean {
   return type === 'heartbeat' || type === 'append-request';
 }

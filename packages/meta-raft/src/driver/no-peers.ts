@@ -1,7 +1,7 @@
 import { MetaError } from '../errors.js';
 import type { PeerTransport } from './peer-transport.js';
 
-/** The transport of a node that is alone: it sends nothing. */
+/** The no-op transport of a standalone node. */
 export const noPeers: PeerTransport = {
   start: () => {},
   setPeers: () => {},

@@ -1,21 +1,21 @@
-// The node that a metadata directory belongs to: meta.json, written before anything else in it.
+// Manages meta.json, which identifies the node that owns a metadata directory. It is the first file written there.
 //
-// One JSON object in UTF-8 with a newline at its end:
-//   format       2: the version of the layout of the whole directory. 1 had no incarnation; it is drawn when such a
-//                directory is next opened, and the file rewritten
-//   cluster      the cluster's name, as configured when the directory was made
-//   node         the node's id
-//   incarnation  16 hexadecimal digits, drawn when the directory was made: tells it from any other of the same node id
-//   cluster_id   decimal text of a 64-bit number, from the name and the founders with their incarnations: two clusters that were
-//                founded with the same name by other directories differ. Absent: this node belongs to no cluster yet
-//   joined       true when the node joined a cluster that was there: it founds none, whatever its configuration says later
-//   founders     object, by node id the incarnations of the founders this node has met, itself included
-//   agreed       true when `founders` is complete: from then on it never changes (founding.ts)
-//   peers        object, by node id the incarnations of others as they first came (peer-incarnations.ts)
-//   begun        true once the Raft log was there: a directory without one has lost it
-//   former_ids   what the cluster's id was before a lost quorum was repaired
-// It is written to meta.json.tmp, synced, renamed, and the directory synced: after a crash it is whole as it was or as
-// it became, or absent. Absent means that nothing was promised yet.
+// The file is one JSON object in UTF-8, followed by a newline:
+//   format       2, the layout version of the whole directory. Format 1 had no incarnation; opening such a directory
+//                generates one and rewrites the file
+//   cluster      the cluster name that was configured when the directory was created
+//   node         the node id
+//   incarnation  16 random hexadecimal digits that distinguish this directory from others with the same node id
+//   cluster_id   a 64-bit decimal number, derived from the cluster name and the founders' incarnations, so that clusters
+//                with the same name differ. Absent until the node belongs to a cluster
+//   joined       true if the node joined an existing cluster; it then never bootstraps, regardless of its configuration
+//   founders     the incarnations of the founders seen so far, including this node, by node id
+//   agreed       true once `founders` is complete and immutable (bootstrap.ts)
+//   peers        the first incarnation seen for each other peer, by node id (peer-incarnations.ts)
+//   begun        true once the Raft log exists; a missing log then means data loss
+//   former_ids   the cluster's ids before quorum repairs
+// Updates are atomic: write meta.json.tmp, fsync, rename, fsync the directory. If the file is absent, the node has not
+// yet acknowledged anything.
 
 import { createHash } from 'node:crypto';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -35,11 +35,11 @@ export interface IdentityOptions {
   readonly directory: string;
   readonly cluster: string;
   readonly node: NodeId;
-  /** Draws the incarnation of a fresh directory. */
+  /** Generates the incarnation of a new directory. */
   readonly prng: Prng;
 }
 
-/** The open file meta.json: reads what it says, and changes that. */
+/** Reads and updates meta.json. */
 export class IdentityFile {
   readonly #disk: Disk;
   readonly #directory: string;
@@ -47,8 +47,8 @@ export class IdentityFile {
   #writing: Promise<void> = Promise.resolve();
 
   /**
-   * Rejects with DIRECTORY_MISMATCH when the directory is of another cluster, node or format, with DAMAGED when it
-   * cannot be told.
+   * Rejects with DIRECTORY_MISMATCH if the directory has another cluster, node or format, and with DAMAGED if the file
+   * is unreadable.
    */
   static async open(disk: Disk, options: IdentityOptions): Promise<IdentityFile> {
     const { directory, cluster, node, prng } = options;
@@ -58,7 +58,7 @@ export class IdentityFile {
     if (found && found.cluster !== cluster) throw mismatch(directory, `cluster "${found.cluster}", not "${cluster}"`);
     if (found && found.node !== node) throw mismatch(directory, `node ${found.node}, not ${node}`);
     const file = new IdentityFile(disk, directory, { ...freshIdentity(cluster, node), ...found });
-    // Durable before anybody hears of it.
+    // Persist the incarnation before any peer sees it.
     if (file.#identity.incarnation === '') await file.change(() => ({ incarnation: drawIncarnation(prng) }));
     return file;
   }
@@ -69,13 +69,13 @@ export class IdentityFile {
     this.#identity = identity;
   }
 
-  /** The identity that is on the disk. */
+  /** The persisted identity. */
   get identity(): NodeIdentity {
     return this.#identity;
   }
 
   /**
-   * Changes the identity, one change after the other; `change` sees what the one before it left. Resolves when it is
+   * Updates the identity. Updates are serialized, so `change` sees the previous result. Resolves when the update is
    * durable.
    */
   change(change: (identity: NodeIdentity) => Partial<NodeIdentity> | undefined): Promise<void> {

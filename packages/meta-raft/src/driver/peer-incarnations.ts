@@ -1,16 +1,16 @@
-// Which incarnation of each peer this node speaks to.
+// Pins each peer id to one incarnation.
 //
-// A node that lost its directory has forgotten what it voted for and what it acknowledged. Under its old id it could
-// vote twice in a term, or make up a majority without an entry that was committed. So an id belongs to one directory
-// for ever: before the first Raft message to or from a peer its incarnation is known here, durably, and who comes with
-// another is refused on every stream.
+// A node that lost its directory has forgotten its votes and acknowledgements. Under its old id, it could vote twice in
+// a term, or complete a majority that lacks a committed entry. An id is therefore permanently bound to one directory. A
+// peer's incarnation is persisted before the first Raft message is exchanged, and every stream rejects a different
+// incarnation.
 
 import { incarnationOf } from '../core/membership.js';
 import type { Incarnation, Membership, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
 import type { IdentityFile } from './node-identity.js';
 
-/** How many peers are remembered beside the founders and the membership: more than any cluster had in its life. */
+/** The maximum number of peers recorded in addition to the founders and the membership. No real cluster reaches it. */
 const PEERS_MAX = 1_000;
 
 export class PeerIncarnations {
@@ -26,25 +26,22 @@ export class PeerIncarnations {
     return this.#file.identity.incarnation;
   }
 
-  /** Returns undefined when this node has not met the peer. */
+  /** Returns the peer's pinned incarnation, or undefined for an unknown peer. */
   expected(peer: NodeId): Incarnation | undefined {
     const { founders, peers } = this.#file.identity;
     const membership = this.#membership();
-    // What the replicated membership says goes before what this node has seen by itself.
+    // The replicated membership takes precedence over local observations.
     return (membership && incarnationOf(membership, peer)) ?? founders.get(peer) ?? peers.get(peer);
   }
 
-  /**
-   * Tells whether messages may pass between this node and the peer at once. Throws WRONG_INCARNATION when it is another
-   * than this node knows.
-   */
+  /** Returns whether the peer's incarnation is already pinned. Throws WRONG_INCARNATION on a mismatch. */
   isKnown(peer: NodeId, incarnation: Incarnation): boolean {
     const expected = this.expected(peer);
     if (expected !== undefined && expected !== incarnation) throw wrongIncarnation(peer, { expected, incarnation });
     return expected !== undefined;
   }
 
-  /** Resolves when the peer's incarnation is known durably. Rejects with WRONG_INCARNATION or OVERLOADED. */
+  /** Pins the peer's incarnation durably. Rejects with WRONG_INCARNATION or OVERLOADED. */
   async learn(peer: NodeId, incarnation: Incarnation): Promise<void> {
     if (this.isKnown(peer, incarnation)) return;
     await this.#file.change(({ peers }) => {

@@ -1,9 +1,9 @@
-// The connections to the other nodes, as the driver needs them.
+// The driver's interface to the peer network.
 //
-// A transport may lose, delay, repeat and reorder messages, but never alters one or invents one: what arrives was sent
-// by the node it names, of the same cluster and with the shared secret or certificate. It never blocks and never
-// retries a message. What does not fit its bounded queue is dropped and reported. A received payload does not share
-// memory with a buffer that will be used again.
+// A transport may lose, delay, duplicate and reorder messages, but never corrupts or forges them. A received message
+// comes from the node that it names, in the same cluster, authenticated by the shared secret or a certificate. A
+// transport never blocks or retries. It drops and reports messages that overflow its queue. A received payload does not
+// share memory with a reusable buffer.
 
 import type { InstallSnapshot, Message, NodeId } from '../core/types.js';
 import type { GroupId } from './group-id.js';
@@ -14,41 +14,41 @@ export interface GroupMessage {
   readonly message: Message;
 }
 
-/** The driver, as the transport calls it. The calls only enqueue; they return at once and never throw. */
+/** The driver's callbacks for the transport. They only enqueue, return immediately and never throw. */
 export interface PeerReceiver {
-  /** Takes all messages of one received frame. */
+  /** Receives the messages of one frame. */
   receive(messages: readonly GroupMessage[]): void;
   /**
-   * Takes a snapshot that begins to arrive. Resolves when it was taken over whole (or found to be unneeded), rejects
-   * when not: the sender's sendSnapshot() settles likewise.
+   * Receives a snapshot stream. Resolves when the snapshot is complete or not needed, and rejects otherwise. The
+   * sender's sendSnapshot() settles the same way.
    */
   receiveSnapshot(group: GroupId, message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void>;
-  /** Called when a peer, a member, says that this node is one no more. */
+  /** Called when a member reports that this node was removed from the cluster. */
   removed(by: NodeId): void;
-  /** Called when a connection that stood has broken. */
+  /** Called when an established connection breaks. */
   disconnected(peer: NodeId): void;
-  /** Called when a connection cannot be made, or messages to the peer were dropped. */
+  /** Called when connecting fails, or messages to the peer were dropped. */
   unreachable(peer: NodeId): void;
 }
 
 export interface PeerTransport {
-  /** Starts the transport; called once, before anything is sent. Messages that arrived earlier are dropped. */
+  /** Starts the transport. Call it once, before sending. Messages that arrive earlier are dropped. */
   start(receiver: PeerReceiver): void;
   /**
-   * Says which other nodes there are, and where (host:port); `retired` are turned away and told so. Replaces the
-   * earlier set.
+   * Replaces the set of peers and their addresses (host:port). `retired` nodes are rejected and notified of their
+   * removal.
    */
   setPeers(peers: ReadonlyMap<NodeId, string>, retired?: readonly NodeId[]): void;
   /**
-   * Where the peer answers, which may be another address than setPeers() named; undefined while it does not. A
-   * transport without addresses has no such method.
+   * Returns the address at which the peer is connected, which may differ from the one in setPeers(). Undefined while it
+   * is unreachable. Absent in transports without addresses.
    */
   addressOf?(peer: NodeId): string | undefined;
-  /** Sends all that one turn has for the peer, as one frame where it fits. */
+  /** Sends one turn's messages to the peer, in one frame if they fit. */
   send(to: NodeId, messages: readonly GroupMessage[]): void;
   /**
-   * Streams a state on a connection of its own. Resolves when the receiver holds it whole; rejects otherwise, at the
-   * latest when nothing has moved for the transport's time limit. Does not release the snapshot.
+   * Streams a snapshot on a dedicated connection. Resolves when the receiver has all of it. Rejects on failure or after
+   * the transport's idle timeout. Does not release the snapshot.
    */
   sendSnapshot(group: GroupId, message: InstallSnapshot, snapshot: StateSnapshot): Promise<void>;
   close(): Promise<void>;

@@ -1,7 +1,7 @@
-// Proposals from the call to the result.
+// Tracks proposals from submission to result.
 //
-// Every proposal is settled: by the result of the entry at its index, by another entry there, by the loss of
-// leadership, by a failure, by its deadline or its signal. Their number is bounded here, their bytes by the core.
+// Every proposal is settled by one of: its entry's result, another entry at its index, loss of leadership, a failure,
+// its deadline or its abort signal. This class limits the number of proposals, and the core limits their size.
 
 import type { Raft } from '../core/raft.js';
 import type { CommittedSlice } from '../core/ready.js';
@@ -15,12 +15,12 @@ export interface QueuedProposal<Result> {
   readonly call: AppendedCall<Result>;
 }
 
-/** A call that waits for a command's result, or for the membership in force after a change. */
+/** A call that waits for a command's result, or for the membership after a change. */
 export type AppendedCall<Result> = Call<Result | Membership>;
 
 export interface RequestedChange<Result> {
   readonly change: MembershipChange;
-  /** The membership that the change was decided on: it is made to no other. */
+  /** The membership on which the change is based. The change is rejected if the membership differs. */
   readonly basis: Membership | undefined;
   readonly call: AppendedCall<Result>;
 }
@@ -33,10 +33,10 @@ interface AppendedProposal<Result> {
 export class Proposals<Result> {
   readonly #max: number;
   #queued: QueuedProposal<Result>[] = [];
-  /** Changes of the membership that the next turn gives to the core; rare. */
+  /** Membership changes to submit in the next turn. */
   #changes: RequestedChange<Result>[] = [];
   readonly #appended = new Map<LogIndex, AppendedProposal<Result>>();
-  /** The term in which this node leads, as it was when the core was last looked at. */
+  /** The term in which this node was leader at the last observe(). */
   #leadingTerm: Term | undefined;
 
   constructor(max: number) {
@@ -60,7 +60,7 @@ export class Proposals<Result> {
     this.#changes.push(change);
   }
 
-  /** Gives all that is queued to the core, in batches: it sends each to the followers as one. */
+  /** Submits the queued proposals to the core in batches. Each batch is replicated as a unit. */
   giveTo(raft: Raft, batchBytesMax: number): void {
     for (const change of this.#changes.splice(0)) this.#giveMembership(raft, change);
     if (this.#queued.length === 0) return;
@@ -84,11 +84,11 @@ export class Proposals<Result> {
     if (batch.length > 0) this.#giveBatch(raft, batch);
   }
 
-  /** Settles the proposals of a slice that is applied; `results` has one for each command in it. */
+  /** Settles the proposals of an applied slice. `results` has one element per command. */
   applied(slice: CommittedSlice, results: readonly Result[]): void {
     let next = 0;
     for (const entry of slice.entries) {
-      // The state machine gives one result per command.
+      // The state machine returns one result per command.
       const result = entry.kind === 'command' ? (results[next++] as Result) : slice.membership;
       const proposal = this.#appended.get(entry.index);
       if (!proposal) continue;
@@ -97,7 +97,7 @@ export class Proposals<Result> {
     }
   }
 
-  /** Rejects what this node appended as a leader when it leads no more, or in another term. */
+  /** Rejects the appended proposals if this node lost leadership or the term changed. */
   observe({ role, term }: Pick<Raft, 'role' | 'term'>): void {
     const before = this.#leadingTerm;
     this.#leadingTerm = role.kind === 'leader' ? term : undefined;
@@ -111,7 +111,7 @@ export class Proposals<Result> {
     for (const proposal of this.#queued) proposal.call.expire(nowMs, 'the command was taken');
   }
 
-  /** Rejects everything. Nothing was done about what is queued; what was appended may be in the log of others. */
+  /** Rejects all proposals. Queued ones had no effect, but appended ones may have been replicated. */
   fail(error: MetaError): void {
     const unknown =
       error.next === 'unknown'
@@ -124,7 +124,7 @@ export class Proposals<Result> {
     this.#appended.clear();
   }
 
-  /** Rejects the proposals of `term`: whether their entries survive is another leader's to decide. */
+  /** Rejects the proposals up to `term`. The next leader determines whether their entries survive. */
   #leadershipLost(term: Term): void {
     for (const [index, proposal] of this.#appended) {
       if (proposal.term > term) continue;
@@ -163,7 +163,7 @@ export class Proposals<Result> {
   }
 }
 
-/** Returns the error for a change that may be made in a moment, unlike one that is illegal. */
+/** Returns the retryable error for a change that conflicts with another change. */
 function changesMeanwhile(reason: string): MetaError {
   const message = `The members of the cluster are being changed: ${reason}. Nothing was done; try again in a moment.`;
   return new MetaError('UNAVAILABLE', message);
@@ -191,7 +191,7 @@ function refusal(refused: Refusal): MetaError {
 }
 
 function settle<Result>(proposal: AppendedProposal<Result>, entry: Entry, result: Result | Membership): void {
-  // An entry with this index in another term is another entry.
+  // An entry with the same index but another term is a different entry.
   if (proposal.term === entry.term) {
     proposal.call.resolve(result);
   } else {

@@ -1,7 +1,7 @@
-// One Raft group on one node: executes what the core hands out (core/ready.ts), and serves those who propose and read.
+// One Raft group on one node. It executes the core's output (core/ready.ts) and serves proposals and reads.
 //
-// A call only waits here. The core is entered from turns and from completions, never from within a call: a turn gives
-// the core all that has gathered. Proposals, ReadBarriers and LeadershipTransfer say how every call is settled.
+// Calls are only queued. The core is entered from turns and completions, never from within a call, and each turn
+// submits everything queued. Proposals, ReadBarriers and LeadershipTransfer settle the calls.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -46,19 +46,19 @@ export interface GroupLimits {
   readonly callTimeoutMs: number;
   readonly proposalsMax: number;
   readonly readsMax: number;
-  /** How many bytes of proposals are given to the core at a time. */
+  /** The maximum size of a proposal batch. */
   readonly batchBytesMax: number;
-  /** How many messages are taken in one turn; more are dropped, as a transport may. */
+  /** The maximum number of messages per turn. Further messages are dropped, which Raft tolerates. */
   readonly inboxMax: number;
   readonly compaction: CompactionLimits;
 }
 
-/** The node, as far as its groups need it. */
+/** The services that the node provides to its groups. */
 export interface GroupHost extends LogSpace {
   requestTurn(): void;
-  /** Called once, when the group can serve no more. */
+  /** Called once when the group fails. */
   failed(group: GroupId, error: MetaError): void;
-  /** Called when another membership is in force here. */
+  /** Called when the applied membership changes. */
   membershipChanged(group: GroupId, membership: Membership): void;
   compact(group: GroupId, through: LogPosition): Promise<void>;
   sendSnapshot(group: GroupId, message: InstallSnapshot, snapshot: StateSnapshot): Promise<void>;
@@ -95,7 +95,7 @@ export class RaftGroup<Result> implements Replication<Result> {
   #droppedMessages = 0;
   #toldMembership: Membership | undefined;
   #knownLeader: NodeId | undefined;
-  /** The error that answers new calls once the group takes none. */
+  /** The error for new calls once the group is closing or has failed. */
   #refusal: MetaError | undefined;
   #drained: (() => void) | undefined;
 
@@ -124,7 +124,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     });
   }
 
-  // What others ask of the group.
+  // Client API.
 
   status(): GroupStatus {
     const { id, role, term, leader, membership, commitIndex, appliedIndex, firstIndex, lastLog } = this.#raft.status;
@@ -149,7 +149,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     return this.#droppedMessages;
   }
 
-  /** Why the group serves no more; undefined while it runs, and after an orderly end. */
+  /** The error that stopped the group. Undefined while it runs, and after a graceful shutdown. */
   get failure(): MetaError | undefined {
     return this.#phase.kind === 'failed' ? this.#phase.error : undefined;
   }
@@ -181,7 +181,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     const call = this.#call<Result | Membership>(options, (waiting) =>
       this.#proposals.enqueue({ payload, onlyInTerm, call: waiting }),
     );
-    return call as Promise<Result>; // a command's entry has a result, not a membership
+    return call as Promise<Result>; // a command entry yields a result
   }
 
   readBarrier(options: ReadOptions = {}): Promise<void> {
@@ -197,7 +197,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     const call = this.#call<Result | Membership>(options, (waiting) =>
       this.#proposals.requestChange({ change, basis, call: waiting }),
     );
-    return call as Promise<Membership>; // a membership entry has a membership
+    return call as Promise<Membership>; // a membership entry yields a membership
   }
 
   transferLeadership(to: NodeId, options: ReplicationCallOptions = {}): Promise<void> {
@@ -209,23 +209,23 @@ export class RaftGroup<Result> implements Replication<Result> {
     return this.#raft.matchOf(peer);
   }
 
-  /** See Raft.hears(). */
+  /** See Raft.isPeerActive(). */
   hears(peer: NodeId): boolean {
     return this.#raft.hears(peer);
   }
 
   /**
-   * Lets another node lead, the one that can take over soonest. Resolves at once when this node does not lead or is
-   * alone.
+   * Transfers leadership to the most up-to-date voter. Resolves immediately if this node is not the leader or has no
+   * successor.
    */
   handOver(options: ReplicationCallOptions = {}): Promise<void> {
     const { successor } = this.#raft;
     return successor === undefined ? Promise.resolve() : this.transferLeadership(successor, options);
   }
 
-  // What the node tells the group.
+  // Inputs from the node.
 
-  /** Lets the next turn take the message; `dropped`: it is not taken, as one that a transport lost. */
+  /** Queues the message for the next turn. A `dropped` message is equivalent to a lost one. */
   step(message: Message): 'taken' | 'dropped' {
     const { limits } = this.#options;
     const brings = message.type === 'append-request' && message.entries.length > 0;
@@ -248,16 +248,16 @@ export class RaftGroup<Result> implements Replication<Result> {
   async receiveSnapshot(message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void> {
     this.#checkRunning();
     await this.#executor.receiveSnapshot(message, chunks);
-    if (this.step(message) === 'dropped') this.#executor.snapshotStepped(message); // no turn will step it
+    if (this.step(message) === 'dropped') this.#executor.snapshotStepped(message); // no turn will process it
     this.#options.host.requestTurn();
   }
 
-  /** Lets the only voter campaign at once: no other node can lead, so it need not wait for an election timeout. */
+  /** Campaigns immediately if this node is the only voter, instead of waiting for an election timeout. */
   campaignIfAlone(): void {
     if (this.#raft.role.kind === 'follower' && this.#isOnlyVoter) this.#raft.campaign();
   }
 
-  /** Whether ticks would change nothing: this node leads alone, has nothing to finish, and no call waits. */
+  /** Whether ticks can be suspended: this node is the leader and only member, and has no pending work. */
   get isAtRest(): boolean {
     if (this.#phase.kind !== 'running') return true;
     const { role, log, membership } = this.#raft;
@@ -265,7 +265,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     return isDone && role.kind === 'leader' && this.#isOnlyVoter && membership.learners.length === 0;
   }
 
-  /** Whether a tick has left nothing for a turn: the leader is the same, no call waits, no message is to be sent. */
+  /** Whether no turn is needed after a tick: the leader is unchanged, and no calls or messages are pending. */
   get isQuiet(): boolean {
     const { leader, hasMessages } = this.#raft;
     return leader !== undefined && leader === this.#knownLeader && !hasMessages && this.#isIdle;
@@ -282,7 +282,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     this.expire(nowMs);
   }
 
-  /** Rejects the calls whose time is over. */
+  /** Rejects the calls whose deadline has passed. */
   expire(nowMs: number): void {
     this.#proposals.expire(nowMs);
     this.#reads.expire(nowMs);
@@ -290,9 +290,9 @@ export class RaftGroup<Result> implements Replication<Result> {
   }
 
   /**
-   * Gives the core what came since the last turn, and does what it asks for. The core hears whether votes can be kept
-   * before the messages, one of which may ask for a vote. A snapshot that came is dropped behind execute(): only then
-   * it is known whether the core has taken it.
+   * Passes the queued input to the core and executes its output. Voting is suspended before the messages are stepped,
+   * because they may include a vote request. Received snapshots are discarded after execute(), which determines whether
+   * the core accepted them.
    */
   turn(output: TurnOutput): void {
     this.#guarded(() => {
@@ -316,7 +316,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     this.#complete(() => this.#raft.written(write));
   }
 
-  /** Ends the group. From now on it tells nothing to anybody: no vote, no acknowledgement, no result. */
+  /** Stops the group after a failure. It sends no further votes, acknowledgements or results. */
   fail(cause: unknown): void {
     if (this.#phase.kind !== 'running') return;
     const message = `Group ${this.group} of this node failed and serves no more: ${errorMessage(cause)}. Restart the node.`;
@@ -325,7 +325,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     this.#options.host.failed(this.group, error);
   }
 
-  /** Takes no more calls. Resolves when the proposals under way are settled, or have had their time. */
+  /** Rejects new calls. Resolves when the pending proposals are settled or the timeout expires. */
   async drain(timeoutMs: number): Promise<void> {
     if (this.#phase.kind !== 'running') return;
     this.#refusal ??= new MetaError('CLOSED', 'The node is closing; it takes no more calls.');
@@ -335,7 +335,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     await pause(this.#options.clock, timeoutMs, drained.signal);
   }
 
-  /** Takes nothing more. Resolves when everything committed so far is in the state, durably. */
+  /** Stops the group. Resolves when all committed entries are durably applied. */
   async close(): Promise<void> {
     await this.drain(0);
     if (this.#phase.kind !== 'running') return;
@@ -353,10 +353,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;
   }
 
-  /**
-   * Begins a call, and lets it wait for the next turn. A call that is settled already, by its signal say, waits for
-   * nothing.
-   */
+  /** Creates a call and queues it for the next turn, unless it is already settled (for example, aborted). */
   #call<Value>(options: ReplicationCallOptions, enqueue: (call: Call<Value>) => void): Promise<Value> {
     const { clock, limits, host } = this.#options;
     const call = new Call<Value>(options, { nowMs: clock.now(), timeoutMs: limits.callTimeoutMs });
@@ -384,8 +381,8 @@ export class RaftGroup<Result> implements Replication<Result> {
   }
 
   /**
-   * A leader tells at most what this node acknowledged to it. A log that is shorter has lost it: this node must vote no
-   * more, and a leader that went on would wait for ever.
+   * Detects lost entries. A heartbeat's commit index never exceeds what this node acknowledged, so a shorter log has
+   * lost data. This node must then stop voting, and the leader would otherwise wait for it forever.
    */
   #checkComplete(message: Message): void {
     if (message.type !== 'heartbeat' || message.term < this.#raft.term) return;
@@ -403,7 +400,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     this.#options.host.membershipChanged(this.group, membership);
   }
 
-  /** Tells those who wait what the core's state means for them. */
+  /** Propagates the core's state to pending calls and listeners. */
   #observe(): void {
     this.#tellMembership();
     const { role, term, leader, log } = this.#raft;
@@ -421,13 +418,13 @@ export class RaftGroup<Result> implements Replication<Result> {
     else this.#leadership.update({ role: 'follower', term, leader: role.kind === 'leader' ? undefined : leader });
   }
 
-  /** Gives the core an input that comes between turns. */
+  /** Passes an input to the core between turns. */
   #complete(enter: () => void): void {
     this.#guarded(enter);
     this.#options.host.requestTurn();
   }
 
-  /** Runs what enters the core. A broken invariant of the core ends the group, not the process. */
+  /** Runs a function that enters the core. A violated invariant fails the group instead of crashing the process. */
   #guarded(enter: () => void): void {
     if (this.#phase.kind !== 'running') return;
     try {

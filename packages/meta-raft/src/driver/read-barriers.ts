@@ -1,8 +1,7 @@
-// Linearizable reads: confirm that there is still a leader, learn how far it had committed, wait until the state is
-// there.
+// Linearizable reads: confirm the leadership, get the leader's commit index, and wait until that index is applied.
 //
-// One request is out at a time; reads that come meanwhile wait for the next. An unanswered one is sent again under a
-// new id. Patient reads are asked for beside it, and hold nobody up.
+// One request is in flight at a time, and later reads wait for the next request. A request that times out is resent
+// with a new id. Deferred reads use separate requests and do not delay other reads.
 
 import type { ReadPace } from '../core/read-queue.js';
 import type { ReadState } from '../core/ready.js';
@@ -10,20 +9,17 @@ import type { LogIndex } from '../core/types.js';
 import { MetaError } from '../errors.js';
 import type { Call } from './call.js';
 
-/**
- * Ticks until an unanswered request is sent again: a heartbeat to the leader's followers and back takes far less, or
- * was lost.
- */
+/** The initial request timeout in ticks. A heartbeat round trip takes far less, unless a message was lost. */
 const FIRST_TIMEOUT_TICKS = 4;
-/** The timeout doubles with each attempt, up to so many ticks. */
+/** The timeout doubles with each attempt, up to this limit. */
 const LONGEST_TIMEOUT_TICKS = 32;
 
-/** How many ids belong to a millisecond: far more than are sent, as one request is out at a time. */
+/** Request ids reserved per millisecond. Far fewer are used, because one request is in flight at a time. */
 const IDS_PER_MS = 1024;
 
 interface WaitingRead {
   readonly call: Call<void>;
-  /** The first request that was sent after the read had come. */
+  /** The id of the first request sent after the read arrived. */
   since: number | undefined;
 }
 
@@ -45,16 +41,13 @@ export class ReadBarriers {
   readonly #firstId: number;
   #requestId: number;
   #timeoutTicks = FIRST_TIMEOUT_TICKS;
-  /**
-   * Ticks until the next request. After a refusal it is one: who refused knows no leader, and will not know one at
-   * once.
-   */
+  /** Ticks until the next request. One tick after a rejection, because a leader is unlikely to be known immediately. */
   #pause = 0;
 
-  /** `startedMs` is the wall time of now. */
+  /** `startedMs` is the current wall-clock time. */
   constructor(max: number, startedMs: number) {
     this.#max = max;
-    // Ids begin at the start time, so that a restarted process takes no answer that was meant for the one before.
+    // Ids derive from the start time, so that a restarted process ignores responses meant for its predecessor.
     this.#firstId = Math.floor(startedMs) * IDS_PER_MS + 1;
     this.#requestId = this.#firstId - 1;
   }
@@ -74,7 +67,7 @@ export class ReadBarriers {
     else this.#waiting.push({ call, since: undefined });
   }
 
-  /** Returns what to ask the core with; undefined when there is nothing to ask, or an answer is awaited. */
+  /** Returns the next read-index request, or undefined if none is needed or a response is pending. */
   nextRequest(): { readonly id: number; readonly pace: ReadPace } | undefined {
     if (!this.hasRequests) return undefined;
     this.#waiting = this.#waiting.filter(({ call }) => !call.isSettled);
@@ -97,8 +90,8 @@ export class ReadBarriers {
       return;
     }
     this.#timeoutTicks = FIRST_TIMEOUT_TICKS;
-    // The answer counts for every read that was there when its request was sent, and for no other. It counts also when
-    // another request was sent since: else reads would never be answered where the way takes longer than the timeout.
+    // A response confirms exactly the reads that arrived before its request was sent. It counts even after a retry.
+    // Otherwise reads would never complete when the round trip exceeds the timeout.
     const counts = ({ since }: WaitingRead) => since !== undefined && since <= requestId;
     const calls = [...this.#waiting, ...this.#deferred].filter(counts).map(({ call }) => call);
     if (calls.length === 0) return;
@@ -108,7 +101,7 @@ export class ReadBarriers {
     this.applied(appliedIndex);
   }
 
-  /** Ends the pause after a refusal, because a leader is known now. */
+  /** Ends the retry delay, because a leader is now known. */
   leaderKnown(): void {
     this.#pause = 0;
   }
@@ -130,13 +123,13 @@ export class ReadBarriers {
     this.#timeoutTicks = Math.min(2 * this.#timeoutTicks, LONGEST_TIMEOUT_TICKS);
   }
 
-  /** Has the leader asked for the reads that heartbeats did not confirm in time. */
+  /** Turns deferred reads into immediate reads if heartbeats did not confirm them in time. */
   #askForDeferred(): void {
     for (const read of this.#deferred) read.ticks++;
     while ((this.#deferred[0]?.ticks ?? 0) >= FIRST_TIMEOUT_TICKS) this.#waiting.push(...this.#deferred.splice(0, 1));
   }
 
-  /** Rejects the reads that wait for the state, which stands still: they are better off at another member. */
+  /** Rejects the reads that wait for a stalled state machine, so that clients retry on another member. */
   refuseBehind(): void {
     const message = 'The disk of this node is full, and its state is behind. Nothing was read; ask another member.';
     for (const { calls } of this.#confirmed.splice(0))
@@ -156,8 +149,7 @@ export class ReadBarriers {
   }
 
   /**
-   * Whether nextRequest() would ask now. A turn for reads that have to wait would be followed by the next at once, and
-   * so on.
+   * Whether nextRequest() would return a request. Scheduling turns for reads that must wait would cause a busy loop.
    */
   get hasRequests(): boolean {
     return this.#pause === 0 && ((!this.#asked && this.#waiting.length > 0) || this.#hasNewDeferred);

@@ -1,4 +1,4 @@
-// Executes what the core hands out: writes in order, committed entries into the state, snapshots in both directions.
+// Executes the core's output: issues writes in order, applies committed entries, and sends and installs snapshots.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -13,7 +13,7 @@ import { SnapshotExchange, type SnapshotStatistics } from './snapshot-exchange.j
 import type { SnapshotSpool } from './snapshot-spool.js';
 import type { StateMachine, StateSnapshot } from './state-machine.js';
 
-/** The messages and writes that a turn has for other nodes and the disk. */
+/** The messages and log writes that a turn produces. */
 export interface TurnOutput {
   readonly messages: Message[];
   readonly writes: StorageWrite[];
@@ -30,7 +30,7 @@ export interface ReadyExecutorOptions<Result> {
   readonly failed: (error: unknown) => void;
   readonly compact: (through: LogPosition) => Promise<void>;
   readonly sendSnapshot: (message: InstallSnapshot, snapshot: StateSnapshot) => Promise<void>;
-  /** Called when the state holds the slice and the core knows it. */
+  /** Called after the slice is applied and the core is notified. */
   readonly applied: (slice: CommittedSlice, results: readonly Result[]) => void;
 }
 
@@ -38,7 +38,7 @@ export class ReadyExecutor<Result> {
   readonly #options: ReadyExecutorOptions<Result>;
   readonly #apply: ApplyQueue;
   readonly #snapshots: SnapshotExchange;
-  /** The write with a snapshot that is being installed, and all that follow it. */
+  /** The write whose snapshot is being installed, and all later writes. */
   #held: StorageWrite[] | undefined;
   #released: StorageWrite[] = [];
   #compaction: 'idle' | 'running' = 'idle';
@@ -75,19 +75,19 @@ export class ReadyExecutor<Result> {
     if (ready.committed) this.#applySlice(ready.committed);
   }
 
-  /** Takes a snapshot. Resolves when the state is here whole; the message is to be stepped then. */
+  /** Receives a snapshot. Resolves when it is complete; the caller then steps the message. */
   receiveSnapshot(message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void> {
     return this.#snapshots.receive(message, chunks);
   }
 
-  /** Drops a snapshot that the core did not take. Called when its message was stepped, and what came of it executed. */
+  /** Discards a snapshot that the core did not accept. Call it after stepping the message and executing the result. */
   snapshotStepped(message: InstallSnapshot): void {
-    // The snapshot waits behind another that is being installed.
+    // The snapshot is queued after another one that is being installed.
     if (this.#held?.some(({ snapshot }) => snapshot === message.snapshot)) return;
     this.#snapshots.dropArrived(message.snapshot).catch(this.#options.failed);
   }
 
-  /** Resolves when everything handed out so far is in the state, durably, and nothing more will be. */
+  /** Durably applies all submitted entries, then stops the apply queue. */
   async close(): Promise<void> {
     this.#apply.add(async () => {
       await this.#options.stateMachine.flush();
@@ -101,8 +101,8 @@ export class ReadyExecutor<Result> {
   }
 
   /**
-   * Lets writes leave in the order the core handed them out. Behind a snapshot they wait until its state is in force: a
-   * state ahead of its log is repaired at the next start (recovery.ts), a log without its state could not be.
+   * Issues writes in order. Writes that follow a snapshot wait until it is installed. Recovery can repair a state that
+   * is ahead of its log (recovery.ts), but not a log that is ahead of its snapshot.
    */
   #pass(writes: readonly StorageWrite[], output: TurnOutput): void {
     for (const write of writes) {
@@ -131,7 +131,7 @@ export class ReadyExecutor<Result> {
 
   #applyEnded(error: unknown): void {
     if (!waitsForSpace(error)) this.#options.failed(error);
-    // A state machine rejects for lack of space only when the node closes.
+    // A state machine rejects with NO_SPACE only during shutdown.
     else
       this.#options.logger.warn(
         {},
@@ -159,11 +159,11 @@ export class ReadyExecutor<Result> {
     else cut();
   }
 
-  /** Lets the log give up what is durable in the state, up to here. */
+  /** Compacts the log up to `point`, but not beyond the durable state. */
   #cut(point: LogIndex): void {
     const { raft, stateMachine, compact, failed } = this.#options;
     this.#apply.add(async () => {
-      // A full disk must not hold up this queue: reads wait in it too.
+      // A full disk must not block this queue, because reads depend on it too.
       const durable = await stateMachine.flush().catch((error: unknown) => {
         if (!waitsForSpace(error)) throw error;
         return undefined;

@@ -1,10 +1,10 @@
-// From what log and state hold after a start to the core that goes on from there.
+// Rebuilds the Raft core from the log and the state found at startup.
 //
-//   fresh              neither has anything. A founder writes the founding entry, the same on every founder; anybody else
-//                      waits to be sent the log.
-//   log and state      the state is at some point of the log: the rest is applied again.
-//   state beyond log   a snapshot's state was put in force and the log had not been reset to it yet: now it is.
-//   state before log   the log was cut behind a state that is not there: damaged. Nothing can make up for it.
+//   both empty         a founder writes the bootstrap entry, which is identical on all founders; other nodes wait for
+//                      the leader's log
+//   state within log   the remaining entries are replayed
+//   state after log    a snapshot was installed, but the log was not yet reset; it is reset now
+//   state before log   the log was compacted, but the state that covered it is missing; the directory is damaged
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { RaftConfig } from '../core/config.js';
@@ -20,9 +20,9 @@ import type { AppliedState } from './state-machine.js';
 export interface RecoveryOptions {
   readonly group: GroupId;
   readonly node: NodeId;
-  /** The nodes that found the cluster; this one is a founder when it is among them. */
+  /** The cluster's founders, which may include this node. */
   readonly founders: readonly NodeId[];
-  /** The founders' incarnations, as they have met; empty in a directory from before there were incarnations. */
+  /** The founders' incarnations. Empty if the directory had format 1. */
   readonly incarnations?: Incarnations;
   readonly logStore: LogStore;
   readonly applied: AppliedState;
@@ -41,7 +41,7 @@ export async function recoverRaft(options: RecoveryOptions): Promise<Raft> {
   const recovered = logStore.takeRecovered(group);
   const log = recovered ? await reconcile(options, recovered) : await begin(options);
   const last = log.entries.at(-1)?.index ?? log.base.index;
-  // The commit index is written along with other things only; what is applied was committed.
+  // The stored commit index may lag, but every applied entry is committed.
   const commitIndex = Math.min(last, Math.max(log.hardState.commitIndex, applied.index));
   return new Raft({
     id: node,
@@ -83,7 +83,7 @@ async function reconcile(options: RecoveryOptions, log: RecoveredLog): Promise<R
   if (termInLog === term) return log;
   const base = { index, term };
   const hardState: HardState = {
-    // A snapshot comes from a leader of at least its term.
+    // The leader that sent the snapshot had at least the snapshot's term.
     term: Math.max(log.hardState.term, term),
     votedFor: log.hardState.term >= term ? log.hardState.votedFor : undefined,
     commitIndex: index,

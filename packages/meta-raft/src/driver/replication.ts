@@ -1,8 +1,8 @@
-// What the driver offers to those who keep a replicated state: the service, the leases, the in-process client.
-// RaftGroup is the implementation.
+// The driver's API for users of a replicated state: the gRPC service, leases and the in-process client. RaftGroup
+// implements it.
 //
-// Errors are MetaError: NOT_LEADER (nothing was done; `leader` of status() may say who is), UNAVAILABLE (no leader, or
-// leadership was lost before the outcome was known: then `next` is 'unknown'), DEADLINE, OVERLOADED, FAILED, CLOSED.
+// Errors are MetaErrors: NOT_LEADER (no effect; status() may name the leader), UNAVAILABLE (no leader, or leadership
+// was lost before the outcome was known, in which case `next` is 'unknown'), DEADLINE, OVERLOADED, FAILED and CLOSED.
 
 import type { ReadPace } from '../core/read-queue.js';
 import type { LogIndex, LogPosition, Membership, MembershipChange, NodeId, Term } from '../core/types.js';
@@ -10,38 +10,43 @@ import type { GroupId } from './group-id.js';
 import type { Space } from './member-space.js';
 
 export interface ReplicationCallOptions {
-  /** Gives up when it aborts; what was proposed may still be applied. */
+  /** Aborts the call. A proposal may still be applied. */
   readonly signal?: AbortSignal;
-  /** Gives up after this time; the group's own limit (options.ts) when absent. */
+  /** Defaults to the group's call timeout (options.ts). */
   readonly timeoutMs?: number;
 }
 
 export interface ReadOptions extends ReplicationCallOptions {
-  /** A deferred read costs no message where this node leads, and takes up to a heartbeat longer. Default `at once`. */
+  /**
+   * On the leader, a deferred read needs no extra message but takes up to one heartbeat interval longer. Default `at
+   * once`.
+   */
   readonly pace?: ReadPace;
 }
 
 export interface ProposeOptions extends ReplicationCallOptions {
   /**
-   * The proposal is refused with NOT_LEADER unless this node leads in exactly this term. A leader's own work is fenced
-   * by it.
+   * Fences a leader's own work: the proposal fails with NOT_LEADER unless this node is the leader in exactly this term.
    */
   readonly onlyInTerm?: Term;
-  /** A command that `frees` makes room, so it is taken as long as the disks have their reserve. `grows` when absent. */
+  /** A command that `frees` space may use the disk reserve. Default `grows`. */
   readonly effect?: 'grows' | 'frees';
 }
 
 export interface MembershipOptions extends ReplicationCallOptions {
   /**
-   * The membership that the change was decided on. Where another is in force by now, the change is refused with
+   * The membership on which the change is based. If the membership has changed since, the call rejects with
    * UNAVAILABLE.
    */
   readonly basis?: Membership;
 }
 
-/** Which node leads. `term` is the fencing token: work begun as leader carries it and is refused once it has passed. */
+/**
+ * The current leadership. `term` is a fencing token: work started as leader carries it, and is rejected once the term
+ * has ended.
+ */
 export type Leadership =
-  /** The state holds everything committed before this term, and the term's first entry. */
+  /** The state includes all entries committed before this term, and this term's first entry. */
   | { readonly role: 'leader'; readonly term: Term }
   | { readonly role: 'follower'; readonly term: Term; readonly leader: NodeId | undefined };
 
@@ -62,36 +67,31 @@ export interface Replication<Result> {
   readonly group: GroupId;
   status(): GroupStatus;
   /**
-   * It is `short` when a quorum has no room beyond its reserve, as far as this node knows: only what makes room is
-   * taken.
+   * `short` if no quorum is known to have space beyond its reserve. Only commands that free space are then accepted.
    */
   readonly space: Space;
-  /**
-   * True while the disk under the log is full: what the others commit does not come into the state of this node until
-   * there is space.
-   */
+  /** True while the log's disk is full. This node cannot apply new commits until space is freed. */
   readonly isFull: boolean;
-  /** Resolves with the state machine's result once the command is committed and applied here. */
+  /** Resolves with the state machine's result once the command is committed and applied locally. */
   propose(payload: Buffer, options?: ProposeOptions): Promise<Result>;
   /**
-   * Resolves when the state of this node holds everything that was acknowledged anywhere before the call: reading it
-   * then is linearizable. Works on followers, through the leader. Rejects with UNAVAILABLE, `next: 'elsewhere'`, where
-   * the disk is full and the state behind.
+   * Resolves when the local state includes every write acknowledged before the call, so that a read is linearizable.
+   * Followers go through the leader. Rejects with UNAVAILABLE and `next: 'elsewhere'` if the disk is full and the state
+   * lags.
    */
   readBarrier(options?: ReadOptions): Promise<void>;
   /**
-   * Calls the listener with the present leadership at once, and at every change, in order. Returns a function that ends
-   * that.
+   * Calls the listener with the current leadership immediately, and on every change, in order. Returns an unsubscribe
+   * function.
    */
   onLeadership(listener: (leadership: Leadership) => void): () => void;
   /**
-   * Resolves when the change is applied here (a joint one: entered). There is one at a time: rejects with UNAVAILABLE
-   * while another is under way, and with INVALID when the change can never be made.
+   * Resolves when the change is applied locally (for a joint change, when the joint configuration is entered). Rejects
+   * with UNAVAILABLE while another change is in progress, and with INVALID if the change is illegal.
    */
   changeMembership(change: MembershipChange, options?: MembershipOptions): Promise<Membership>;
   /**
-   * Resolves when another node leads and this one knows it; rejects when the target did not take over in one election
-   * timeout.
+   * Resolves when this node sees another leader. Rejects if the target does not take over within an election timeout.
    */
   transferLeadership(to: NodeId, options?: ReplicationCallOptions): Promise<void>;
 }

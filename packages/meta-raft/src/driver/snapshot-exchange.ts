@@ -1,4 +1,4 @@
-// Snapshots of one group: the own state sent to followers that need it, and a leader's state on its way in.
+// Sends a group's snapshots to lagging followers, and receives snapshots from the leader.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -7,19 +7,19 @@ import type { InstallSnapshot, NodeId, SnapshotMetadata } from '../core/types.js
 import type { SnapshotSpool, SpooledSnapshot } from './snapshot-spool.js';
 import type { StateMachine, StateSnapshot } from './state-machine.js';
 
-/** Counts since the start, and measures of the last snapshot in each direction. */
+/** Counters since startup, and the size and duration of the last snapshot in each direction. */
 export interface SnapshotStatistics {
   readonly sent: number;
   readonly received: number;
-  /** How many were sent or received in part. */
+  /** The number of incomplete transfers in either direction. */
   readonly failed: number;
   readonly lastSent: SnapshotMeasure;
   readonly lastReceived: SnapshotMeasure;
-  /** The snapshot that a leader is sending now; undefined when there is none. */
+  /** The snapshot being received, if any. */
   readonly incoming: IncomingState | undefined;
 }
 
-/** How many bytes of a state have arrived, or were read again to be put in force. */
+/** The number of bytes received or installed so far. */
 export interface IncomingState {
   readonly phase: 'arrives' | 'is installed';
   readonly bytes: number;
@@ -63,8 +63,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Sends the state to a peer that needs it, as the core decided; the metadata it named is a lower bound. The outcome
-   * is always reported to the core: otherwise the follower would get nothing more.
+   * Sends the current state to a peer. The index in the core's message is a lower bound. The outcome is always reported
+   * to the core, which would otherwise never resume replication to that peer.
    */
   async send(message: InstallSnapshot): Promise<void> {
     const { logger, ended } = this.#deps;
@@ -81,13 +81,13 @@ export class SnapshotExchange {
     }
   }
 
-  /** Takes the state that belongs to a message. Resolves when it is here whole; the message is to be stepped then. */
+  /** Spools the snapshot that belongs to a message. Resolves when it is complete; the caller then steps the message. */
   async receive(message: InstallSnapshot, chunks: AsyncIterable<Buffer>): Promise<void> {
     const measured = this.#measure(chunks);
     const arriving = { phase: 'arrives', measured } as const;
     this.#incoming = arriving;
     const over = () => {
-      if (this.#incoming === arriving) this.#incoming = undefined; // two may arrive at a time
+      if (this.#incoming === arriving) this.#incoming = undefined; // two snapshots may arrive concurrently
     };
     const spooled = await this.#deps.spool
       .receive(measured.chunks)
@@ -97,11 +97,11 @@ export class SnapshotExchange {
       })
       .finally(over);
     this.#count({ received: this.#statistics.received + 1, lastReceived: measured.taken() });
-    // Two snapshots may arrive before one turn, even of the same index; the core says which of them it takes.
+    // Two snapshots, even with the same index, may arrive before a turn. The core chooses between them.
     this.#arrived.set(message.snapshot, spooled);
   }
 
-  /** Returns the state for the metadata that the core wants installed. It is, until it is discarded. */
+  /** Returns the spooled snapshot to install. It is reported as being installed until it is discarded. */
   take(metadata: SnapshotMetadata): SpooledSnapshot | undefined {
     const spooled = this.#removeArrived(metadata);
     if (spooled === undefined) return undefined;
@@ -118,7 +118,7 @@ export class SnapshotExchange {
     };
   }
 
-  /** Drops a state that the core was told of and did not take. */
+  /** Discards a snapshot that the core did not accept. */
   async dropArrived(metadata: SnapshotMetadata): Promise<void> {
     await this.#removeArrived(metadata)?.discard();
   }

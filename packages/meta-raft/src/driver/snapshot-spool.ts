@@ -1,10 +1,9 @@
-// The files of snapshots that are arriving: one is put in force only when it is here whole.
+// Spools incoming snapshots to disk, so that only complete snapshots are installed.
 //
-// A spooled snapshot lives as long as the process. What a crash leaves is removed at the next start, and the leader
-// sends the snapshot again; nothing here needs to be durable.
+// Spool files need not be durable. Leftovers from a crash are deleted at startup, and the leader resends the snapshot.
 //
-// A file is a row of chunks:
-//   u32  bytes of the chunk
+// A file is a sequence of chunks:
+//   u32  chunk length
 //   u32  CRC-32 of the chunk
 //   …    the chunk
 
@@ -15,7 +14,7 @@ import { MetaError } from '../errors.js';
 const CHUNK_HEADER_BYTES = 8;
 
 export interface SpooledSnapshot {
-  /** Reads the snapshot, more than once if need be. Throws DAMAGED when the file does not hold what was put into it. */
+  /** Reads the snapshot; can be called repeatedly. Throws DAMAGED if the file is corrupt. */
   chunks(): AsyncIterable<Buffer>;
   discard(): Promise<void>;
 }
@@ -36,7 +35,7 @@ export class SnapshotSpool {
     return new SnapshotSpool(disk, directory);
   }
 
-  /** Writes the chunks to a file. Rejects, keeping nothing, when they end with an error. */
+  /** Writes the chunks to a file. Deletes the file and rejects if the stream fails. */
   async receive(chunks: AsyncIterable<Buffer>): Promise<SpooledSnapshot> {
     const path = `${this.#directory}/incoming-${++this.#count}`;
     const file = await this.#disk.open(path, 'read-write');

@@ -1,63 +1,60 @@
-// The state that Raft replicates, as the driver needs it.
+// The driver's interface to the replicated state machine.
 //
-// The effects of an entry and the applied position become visible, and survive, together or not at all. After a crash
-// the state is that of some applied position, at or after the last one that flush() returned. The driver never lets
-// apply(), restore() and flush() overlap; snapshot() and reads may overlap them.
+// An entry's effects and the applied position become visible and durable atomically. After a crash, the state is at an
+// applied position no earlier than the last flush() result. The driver never overlaps apply(), restore() and flush(),
+// but snapshot() and reads may overlap them.
 //
-// A full disk is no failure: apply() goes on in memory up to a bound and then waits; flush() and snapshot() reject with
-// NO_SPACE at once. After giveUpWaiting() the others reject with it too: the log has what the state has not.
+// A full disk is not a failure. apply() continues in memory up to a limit and then waits, while flush() and snapshot()
+// reject immediately with NO_SPACE. After stopWaitingForSpace(), all methods reject with NO_SPACE; the log still has
+// the unapplied entries.
 
 import type { Entry, LogPosition, Membership, SnapshotMetadata } from '../core/types.js';
 
-/** The position the state has come to. Before the first entry it is index 0, term 0, without a membership. */
+/** The last applied position. Initially index 0 and term 0, with no membership. */
 export interface AppliedState extends LogPosition {
-  /** The membership in force after the entry at `index`. */
+  /** The membership as of `index`. */
   readonly membership: Membership | undefined;
 }
 
 export interface ApplyBatch {
   /**
-   * Entries that are committed and durable here and follow one another from applied.index + 1 on. They are of every
-   * kind: the applied position moves over empty and membership entries too, whose payload means nothing to the state.
+   * Consecutive entries from applied.index + 1, all committed and locally durable. Empty and membership entries are
+   * included, but only advance the applied position.
    */
   readonly entries: readonly Entry[];
-  /** The membership in force after the last of them: kept with the state, so that a restart finds it. */
+  /** The membership after the last entry. It is stored with the state, so that it survives a restart. */
   readonly membership: Membership;
 }
 
-/** A point-in-time view of the whole state, unmoved by later apply() calls. */
+/** A point-in-time view of the whole state, unaffected by later apply() calls. */
 export interface StateSnapshot {
   readonly metadata: SnapshotMetadata;
-  /** The state in the implementation's own format, in chunks of at most 256 KiB. Read once. */
+  /** The state in an implementation-defined format, in chunks of at most 256 KiB. Can be read once. */
   chunks(): AsyncIterable<Buffer>;
-  /** Frees what the view keeps. Called exactly once, also when chunks() was not read to its end. */
+  /** Releases the view's resources. Called exactly once, even if chunks() was not fully read. */
   release(): Promise<void>;
 }
 
 export interface StateMachine<Result> {
   readonly applied: AppliedState;
   /**
-   * Resolves with one result for each entry of kind `command`, in order. The same entries give the same state and the
-   * same results on every replica, whatever bytes they hold: garbage is a result. Rejects only when the storage below
-   * fails, which ends the group.
+   * Resolves with one result per `command` entry, in order. It is deterministic for any input: even a malformed command
+   * yields a result. Rejects only on a storage failure, which stops the group.
    */
   apply(batch: ApplyBatch): Promise<readonly Result[]>;
-  /** Makes all effects so far durable, and resolves with the position they reach. */
+  /** Makes all applied entries durable, and resolves with the durable position. */
   flush(): Promise<LogPosition>;
   snapshot(): Promise<StateSnapshot>;
-  /**
-   * Called before the log gives up entries, beside other calls: where it is there, it writes the state to a second
-   * place. Never rejects.
-   */
+  /** Writes a second copy of the state before log compaction. May overlap other calls. Never rejects. */
   readonly keepCopy?: (() => Promise<void>) | undefined;
   /**
-   * Replaces the whole state, durably and atomically: a crash leaves the old one or the new one. Rejects with the old
-   * state in force when the chunks are damaged or end early.
+   * Replaces the whole state atomically and durably. If the chunks are corrupt or truncated, rejects and keeps the old
+   * state.
    */
   restore(metadata: SnapshotMetadata, chunks: AsyncIterable<Buffer>): Promise<void>;
-  /** True while what was applied waits for space on the disk. */
+  /** True while applied entries wait for disk space. */
   readonly isFull?: boolean;
-  /** Lets nothing wait for space from now on, because the node closes. */
+  /** Aborts all current and future waits for disk space, because the node is shutting down. */
   giveUpWaiting?(): void;
   close(): Promise<void>;
 }

@@ -1,8 +1,8 @@
 // One ticker for all groups of a node.
 //
-// Ticks lie on a grid fixed at the start: a late tick does not move the next one, so nodes that start together do not
-// drift into step, and one node's ticks do not bunch. While the ticker rests it has no timer; the grid stays, and what
-// passed meanwhile is no gap.
+// Ticks follow a fixed schedule, so a late tick does not shift the next one. This keeps nodes from drifting into
+// lockstep, and ticks from bunching up. A resting ticker has no timer. It keeps its schedule, and the idle time does
+// not count as a stall.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
@@ -10,7 +10,7 @@ export interface TickerOptions {
   readonly clock: Clock;
   readonly tickMs: number;
   readonly tick: () => void;
-  /** Called when the process did not run for a while. */
+  /** Called after an event-loop stall. */
   readonly stalled: (gapMs: number) => void;
 }
 
@@ -31,7 +31,7 @@ export class Ticker {
     this.#timer?.cancel();
   }
 
-  /** Stops the ticks until wake(). */
+  /** Suspends ticks until wake(). */
   rest(): void {
     if (this.#state !== 'running') return;
     this.#state = 'resting';
@@ -67,10 +67,9 @@ export class Ticker {
       return;
     }
     stalled(lateMs);
-    // A gap counts as one tick, and only after what the network delivered meanwhile was read: Node runs due timers
-    // before it polls sockets, and a process that stalled for an election timeout would campaign with the leader's
-    // heartbeats waiting in its sockets. That takes two turns: the first ends with the poll that reads the sockets, in
-    // the second the frames have become messages.
+    // A stall counts as one tick, and only after pending network input has been read. Node runs timers before it polls
+    // sockets, so a stalled process would otherwise campaign while the leader's heartbeats wait in its sockets. Wait
+    // two event-loop iterations: the first reads the sockets, and the second decodes the frames.
     clock.setImmediate(() => clock.setImmediate(() => this.#tick()));
   }
 

@@ -1,9 +1,6 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
-/**
- * Runs one turn for everything that was asked for since the last: what one poll of the event loop brought in is
- * taken together, and answered together.
- */
+/** Coalesces requests into one turn, so that all input from one event-loop poll is processed as a batch. */
 export class TurnScheduler {
   readonly #clock: Clock;
   readonly #turn: () => void;
@@ -14,7 +11,7 @@ export class TurnScheduler {
     this.#turn = turn;
   }
 
-  /** True when a turn was asked for and has not begun. */
+  /** True if a turn is scheduled but has not started. */
   get isDue(): boolean {
     return this.#state === 'requested';
   }
@@ -24,7 +21,7 @@ export class TurnScheduler {
     this.#state = 'requested';
     this.#clock.setImmediate(() => {
       if (this.#state !== 'requested') return;
-      // Set before the turn runs, so that a request made during it asks for a further turn.
+      // Reset first, so that a request during the turn schedules another turn.
       this.#state = 'idle';
       this.#turn();
     });

@@ -8,32 +8,34 @@ import type { Digest } from '../state/record-writer.js';
 import { SoloStateAccess } from './solo-state-access.js';
 
 export interface MemoryMetaOptions {
-  /** The clock runs the leases and stamps the commands; the system's clock by default. */
+  /** The clock for leases and command timestamps. Defaults to the system clock. */
   readonly clock?: Clock;
-  /** The lease ids are drawn from this seed. It is fixed by default, so that a test runs the same every time. */
+  /** The seed for lease ids. It is fixed by default, so that tests are deterministic. */
   readonly seed?: number | string;
 }
 
 export interface MemoryMeta extends MetaClient {
-  /** Returns one more client of the same state: another node, as far as a test can tell. */
+  /** Returns another client of the same state, which a test can treat as another node. */
   connect(): MetaClient;
   /**
-   * Makes the service unreachable or reachable. From `unreachable` on every call of every client rejects with
-   * UNAVAILABLE, until `reachable`. Leases run out all the same.
+   * Simulates an outage. While `unreachable`, all calls of all clients reject with UNAVAILABLE, and leases still
+   * expire.
    */
   setReachability(reachability: 'reachable' | 'unreachable'): void;
-  /** Forgets history before a revision (the newest by default). It does so by itself when history takes 16 MiB. */
+  /**
+   * Compacts the history before a revision (by default the latest). History is also compacted automatically at 16 MiB.
+   */
   compact(revision?: number): Promise<void>;
   readonly revision: number;
   readonly compactedRevision: number;
-  /** The digest is equal for states that went through the same changes. */
+  /** Equal for states that applied the same changes. */
   readonly digest: Digest;
 }
 
 /**
- * The metadata service without Raft, disk and network: the real state, in memory, for tests of what stands on it and
- * for programs that keep nothing. close() closes this client and stops the leases; clients made by connect() are their
- * makers' to close.
+ * Creates an in-memory metadata service: the real state machine without Raft, disk or network. It is meant for tests
+ * and for applications that need no persistence. close() closes this client and stops lease expiry. Callers must close
+ * the clients that they get from connect().
  */
 export function createMemoryMeta(options: MemoryMetaOptions = {}): MemoryMeta {
   const access = new SoloStateAccess(options.clock ?? systemClock);

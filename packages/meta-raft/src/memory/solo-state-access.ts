@@ -10,11 +10,11 @@ import type { LeaseId } from '../state/record.js';
 import { leaseNotFound } from '../state/transaction.js';
 import { WatchHub } from '../state/watch-hub.js';
 
-/** Old versions of the keys take at most so many bytes, and a part of them is left when it was more. */
+/** The history size limit, and the fraction that is retained after the limit is exceeded. */
 const HISTORY_BYTES_MAX = 16 * MiB;
 const HISTORY_PART_KEPT = 0.9;
 
-/** The state without Raft, disk and network: a command is applied as soon as it is proposed. */
+/** State access without Raft, disk or network. A command is applied as soon as it is proposed. */
 export class SoloStateAccess implements StateAccess {
   readonly state = new MetaState();
   readonly watches = new WatchHub(() => this.state.versions);
@@ -78,7 +78,7 @@ export class SoloStateAccess implements StateAccess {
     this.#leases.follow();
   }
 
-  /** Applies a command through the codec, so that what a real log could not carry fails here too. */
+  /** Applies a command through the codec, so that a command that a real log cannot encode fails here too. */
   #apply({ body, identity }: ProposedCommand): CommandResult {
     const command: Command = { timeMs: 0, identity, body };
     return this.#applyEncoded(encodeCommand(command));

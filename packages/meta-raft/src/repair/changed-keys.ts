@@ -3,7 +3,7 @@ import { everyOperation } from '../state/command.js';
 import { decodeCommand } from '../state/command-codec.js';
 import { keyToText } from '../state/key-range.js';
 
-/** Returns the keys that the entry puts or deletes, as text; none of one that cannot be read. */
+/** Returns the keys that the entry puts or deletes, or none if the entry is unreadable. */
 export function changedKeys({ kind, payload }: Entry): string[] {
   if (kind !== 'command') return [];
   try {

@@ -1,5 +1,5 @@
-// A copy of a node's metadata to try something on. The node may be running: without a majority it writes next to
-// nothing, and a copy that was torn all the same fails the checks of an opening, so it is made again.
+// Copies a node's metadata for a dry run. The node may be running, because it writes almost nothing without a quorum. A
+// torn copy fails validation when it is opened, and the caller copies again.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { copyFiles, type Disk } from '@robustmq/wal';
@@ -10,8 +10,8 @@ import { logDirectoryIn, stateDirectoryIn } from '../storage/directories.js';
 import { stateCopyPath } from '../storage/state-copy.js';
 
 /**
- * Copies a node's metadata to a new directory, `to`, which the caller removes. Rejects with MetaError:
- * DIRECTORY_MISMATCH when `from` holds no metadata, FAILED.
+ * Copies the metadata to the new directory `to`, which the caller must remove. Rejects with DIRECTORY_MISMATCH if
+ * `from` has no metadata, or with FAILED.
  */
 export async function copyMetadata(
   { from, to }: { readonly from: string; readonly to: string },

@@ -1,13 +1,13 @@
-// Makes the damaged metadata of a stopped node whole again, as far as what it has can make up for what it lost.
+// Repairs a stopped node's damaged metadata by rebuilding each damaged part from the intact ones.
 //
-//   the state's database  from the log, and from the copy of the state where that goes further back (any node)
-//   the log               from the state, which is a second behind at most (a node that is alone)
-//   meta.json             from what state and log say of the member (a node that is alone)
+//   state database  from the log, plus the state copy if the log was compacted (any node)
+//   log             from the state, which lags by at most a second (single node only)
+//   meta.json       from the membership in the state and log (single node only)
 //
 // Invariants:
-//   - A member whose log or identity is damaged stays as it is: it may have voted and acknowledged what it does not know
-//     any more. It has to be replaced.
-//   - Each file is copied to `before-repair-<stamp>` before it is changed, and each step may be done again.
+//   - A cluster member with a damaged log or identity is not changed, because it may have forgotten votes and
+//     acknowledgements. It must be replaced.
+//   - Each file is backed up to `before-repair-<stamp>` before it is changed, and each step is idempotent.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -35,7 +35,7 @@ export interface MendOptions {
   readonly nodeId: NodeId;
   readonly clusterName: string;
   readonly dataDirectory: string;
-  /** Names the directory with the files as they were. */
+  /** The suffix of the backup directory's name. */
   readonly stamp: string;
 }
 
@@ -47,24 +47,24 @@ export interface MendDeps {
 
 export interface MendedMetadata {
   readonly files: readonly DamagedFile[];
-  /** Keys whose last changes are lost, as far as they can be read. */
+  /** The keys whose latest changes are lost, as far as they can be identified. */
   readonly lostKeys: readonly string[];
-  /** How many changes are lost. */
+  /** The number of lost changes. */
   readonly lostChanges: number;
-  /** Whether an unknown number of changes of the last second before the node stopped may be lost too. */
+  /** Whether an unknown number of changes from the last second before the node stopped may also be lost. */
   readonly mayLackChanges: boolean;
-  /** The reason why the metadata was left as it is; undefined when the node can start with it. */
+  /** The reason why the metadata was not repaired; undefined if the node can start. */
   readonly refusal: string | undefined;
 }
 
 interface FoundState {
   readonly name: GroupName;
-  /** The state's position; undefined when its database is damaged. */
+  /** The applied position; undefined if the database is damaged. */
   readonly applied: AppliedState | undefined;
   readonly why: string;
 }
 
-/** Mends in place; for a look, a copy is mended. MetaError DIRECTORY_MISMATCH, FAILED. */
+/** Repairs the directory in place. For a dry run, pass a copy. Rejects with DIRECTORY_MISMATCH or FAILED. */
 export async function mendMetadata(options: MendOptions, deps: MendDeps): Promise<MendedMetadata> {
   return await new Mending(options, deps).run();
 }
@@ -93,14 +93,14 @@ class Mending {
     };
   }
 
-  /** Resolves with the reason why it cannot be. */
+  /** Resolves with the reason if the repair is impossible. */
   async #mend(): Promise<string | undefined> {
     const { dataDirectory, nodeId } = this.#options;
     const hasIdentity = await this.#readsIdentity();
     const states = await this.#readStates();
     const logs = await this.#readLog();
     const salvaged = logs ? undefined : await this.#salvageLog();
-    // The new log is built from the states: without one, the entries of its group would be dropped unreported.
+    // The new log is built from the states. Without a group's state, its entries would be dropped silently.
     const hasState = (group: GroupId) => states.some(({ name }) => GROUP_IDS[name] === group);
     const lacksState = salvaged && ![GROUP_IDS.metadata, ...salvaged.groups].every(hasState);
     if (lacksState || (!logs && states.some(({ applied }) => !applied)))
@@ -170,7 +170,7 @@ class Mending {
     }
   }
 
-  /** Returns what the log holds of each group; undefined when the log is damaged. */
+  /** Returns each group's log, or undefined if the log is damaged. */
   async #readLog(): Promise<ReadonlyMap<GroupName, RecoveredLog> | undefined> {
     const { disk, clock } = this.#deps;
     try {
@@ -190,7 +190,7 @@ class Mending {
     }
   }
 
-  /** Resolves with the membership that it has then. */
+  /** Rebuilds a group's state, and resolves with its membership. */
   async #restoreState(name: GroupName, log: RecoveredLog | undefined): Promise<Membership | undefined | 'impossible'> {
     const { dataDirectory } = this.#options;
     const { disk } = this.#deps;
@@ -200,7 +200,7 @@ class Mending {
     const directory = stateDirectoryIn(dataDirectory, name);
     await this.#keep(directory);
     for (const file of await disk.list(directory)) await disk.remove(`${directory}/${file}`);
-    if (base === 0 || !copy) return undefined; // a start applies the whole log
+    if (base === 0 || !copy) return undefined; // startup replays the whole log
     const machine = await this.#openState(name);
     try {
       await machine.restore(copy, copy.chunks());
@@ -218,7 +218,7 @@ class Mending {
     try {
       const [stream] = await openSnapshotFile(file);
       if (!stream) return undefined;
-      const chunks: Buffer[] = []; // it is small, and the file is closed before it is used
+      const chunks: Buffer[] = []; // buffered, because the file is closed before use; the copy is small
       for await (const chunk of stream.chunks()) chunks.push(chunk);
       const read = async function* () {
         yield* chunks;
@@ -239,7 +239,7 @@ class Mending {
     return salvaged;
   }
 
-  /** Begins each log where its state ends, with what follows there without a gap. */
+  /** Starts each group's log at its applied position, followed by the contiguous salvaged entries. */
   async #renewLog(states: readonly FoundState[], salvaged: SalvagedRaftLog): Promise<void> {
     const { disk } = this.#deps;
     const directory = logDirectoryIn(this.#options.dataDirectory);
@@ -257,7 +257,7 @@ class Mending {
     await replaceLog(disk, directory, [{ kind: TURN_FRAME, payload: encodeLogParts(parts) }]);
   }
 
-  /** The id of a cluster that one node founded follows from its name and that node. */
+  /** Recreates meta.json. A single-node cluster's id derives from its name and that node's incarnation. */
   async #renewIdentity(membership: Membership | undefined): Promise<void> {
     const { dataDirectory: directory, clusterName: cluster, nodeId: node } = this.#options;
     const { disk, prng } = this.#deps;
@@ -271,7 +271,7 @@ class Mending {
     });
   }
 
-  /** Copies a file, or the files of a directory, before they are changed. */
+  /** Backs up a file, or a directory's files, before they are changed. */
   async #keep(path: string): Promise<void> {
     const { disk } = this.#deps;
     const { dataDirectory, stamp } = this.#options;

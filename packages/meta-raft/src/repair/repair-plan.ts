@@ -1,4 +1,4 @@
-// What the directory of a stopped node holds, and what the repair of a lost quorum would make of it.
+// Describes a stopped node's directory, and the changes that a quorum repair would make.
 
 import { changeMembership, isMember, isVoter, NO_MEMBERSHIP } from '../core/membership.js';
 import { decodeMembershipChange } from '../core/membership-codec.js';
@@ -10,22 +10,22 @@ import { MetaError } from '../errors.js';
 export interface RepairPlan {
   readonly node: NodeId;
   readonly cluster: string;
-  /** The id of the cluster now. It becomes `nextClusterId`: nodes of the one are turned away by the other. */
+  /** The current cluster id. The repair changes it to `nextClusterId`, so that old and new nodes reject each other. */
   readonly clusterId: string;
   readonly nextClusterId: string;
   readonly role: 'voter' | 'learner';
-  /** The last entry of the log. Whatever was committed after it, by the lost nodes alone, is lost. */
+  /** The last log entry. Anything that only the lost nodes committed after it is lost. */
   readonly last: LogPosition;
-  /** This node knows the log to be committed up to here; what follows may or may not have been, and is kept. */
+  /** The known commit index. Later entries may or may not have been committed, and are preserved. */
   readonly commitIndex: number;
   readonly appliedIndex: number;
   /** The revision of the state at `appliedIndex`. */
   readonly revision: number;
-  /** The nodes that vote today, this one included when it does. */
+  /** The current voters, which may include this node. */
   readonly voters: readonly NodeId[];
-  /** The members that are given up for ever: all but this node. */
+  /** The members to remove permanently: all but this node. */
   readonly lost: readonly NodeId[];
-  /** The entry that is added: the first of a term of its own. */
+  /** The position of the entry that the repair appends, in a new term. */
   readonly entry: LogPosition;
 }
 
@@ -35,7 +35,7 @@ export interface FoundOnDisk {
   readonly applied: AppliedState;
 }
 
-/** Returns the log and the membership after all of it. Throws INVALID when there is nothing to repair here. */
+/** Returns the log and its final membership. Throws INVALID if there is nothing to repair. */
 export function readForRepair({ node, log, applied }: FoundOnDisk): {
   readonly log: RecoveredLog;
   readonly last: LogPosition;
@@ -55,7 +55,7 @@ export function readForRepair({ node, log, applied }: FoundOnDisk): {
   return { log, last, membership };
 }
 
-/** Returns the membership after the whole log, committed or not: the repair commits all of it. */
+/** Returns the membership after all log entries, because the repair commits them all. */
 function membershipAfter(log: RecoveredLog, applied: AppliedState): Membership {
   let membership = applied.membership ?? NO_MEMBERSHIP;
   for (const { index, kind, payload } of log.entries) {

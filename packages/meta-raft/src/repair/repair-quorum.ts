@@ -1,8 +1,8 @@
-// When a majority of the voters is lost for good: one survivor, stopped, becomes a cluster of its own, and others join
-// it.
+// Recovers from the permanent loss of quorum. One stopped survivor becomes a single-node cluster, which other nodes can
+// join.
 //
-// It is the one thing here that can undo what was acknowledged: what only the lost nodes had is gone. So it never
-// happens by itself, says first what it would do, and does it on a stopped node only.
+// This is the only operation that can lose acknowledged writes, namely those that only the lost nodes had. It is
+// therefore never automatic, offers a dry run, and requires a stopped node.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -23,7 +23,7 @@ import { RaftLogStore } from '../storage/raft-log-store.js';
 import { lostMembers, type RepairPlan, readForRepair, roleOf } from './repair-plan.js';
 
 export interface RepairOptions {
-  /** The id that is given to startMeta(). */
+  /** The same id as for startMeta(). */
   readonly nodeId: NodeId;
   readonly clusterName: string;
   readonly dataDirectory: string;
@@ -37,19 +37,19 @@ export interface RepairDeps {
 }
 
 export interface RepairDone extends RepairPlan {
-  /** The directory that holds what was changed, as it was. */
+  /** The backup directory with the original files. */
   readonly backup: string;
 }
 
 /**
- * Tells what repairQuorum() would do, and changes nothing. Rejects with MetaError: DIRECTORY_MISMATCH (in use, not
- * there, of another node or cluster), DAMAGED, INVALID (there is nothing to repair).
+ * Returns what repairQuorum() would do, without changing anything. Rejects with DIRECTORY_MISMATCH (in use, missing, or
+ * from another node or cluster), DAMAGED, or INVALID (nothing to repair).
  */
 export function planRepair(options: RepairOptions, deps: RepairDeps): Promise<RepairPlan> {
   return underLock(options, deps, () => inspect(options, deps));
 }
 
-/** Makes this node a cluster of its own. Rejects as planRepair() does, and with FAILED when the disk fails. */
+/** Makes this node a single-node cluster. Rejects like planRepair(), and with FAILED on a disk error. */
 export function repairQuorum(options: RepairOptions, deps: RepairDeps): Promise<RepairDone> {
   return underLock(options, deps, async () => {
     const plan = await inspect(options, deps);
@@ -60,7 +60,7 @@ export function repairQuorum(options: RepairOptions, deps: RepairDeps): Promise<
   });
 }
 
-/** Does the work while the directory belongs to this process alone. */
+/** Runs `work` while holding the directory lock. */
 async function underLock<Result>(
   { dataDirectory }: RepairOptions,
   { disk }: RepairDeps,
@@ -115,7 +115,7 @@ function votersOf({ voters, votersOutgoing }: Membership): NodeId[] {
   return [...new Set([...voters, ...votersOutgoing])].sort((a, b) => a - b);
 }
 
-/** Reads logs and states as a start does, with all its checks: one that fails them is refused. */
+/** Reads and validates the logs and states, as at startup. */
 async function readDisk({ dataDirectory, nodeId: node }: RepairOptions, deps: RepairDeps) {
   const { disk, clock, logger = nullLogger } = deps;
   const logStore = await RaftLogStore.open({ directory: logDirectoryIn(dataDirectory) }, { disk, clock, logger });
@@ -137,7 +137,7 @@ async function readDisk({ dataDirectory, nodeId: node }: RepairOptions, deps: Re
   return { log, applied, revision };
 }
 
-/** Copies what will be changed. */
+/** Backs up the files that the repair changes. */
 async function backUp({ dataDirectory }: RepairOptions, { disk, clock }: RepairDeps): Promise<string> {
   const stamp = new Date(clock.wallTime()).toISOString().replaceAll(':', '-');
   const backup = `${dataDirectory}/before-repair-${stamp}`;
@@ -147,8 +147,8 @@ async function backUp({ dataDirectory }: RepairOptions, { disk, clock }: RepairD
 }
 
 /**
- * Adds one entry to the log of every group, in a term of its own: the forced membership. All of the log is kept,
- * committed or not.
+ * Appends a forced membership entry in a new term to every group's log. All existing entries are preserved, committed
+ * or not.
  */
 async function writeForced(
   { dataDirectory }: RepairOptions,
@@ -169,7 +169,7 @@ async function writeForced(
       const log = group === GROUP_IDS.metadata ? undefined : store.takeRecovered(group);
       if (log) parts.push(forced(group, entryAfter(log)));
     }
-    // One write for all groups: a crash leaves the lost nodes in all of them or in none.
+    // One write for all groups, so that a crash removes the lost nodes from all groups or from none.
     await new Promise<void>((resolve, reject) => {
       store.write(parts, (error) => (error ? reject(error) : resolve()));
     });
@@ -183,8 +183,8 @@ function entryAfter({ base, entries, hardState }: RecoveredLog): LogPosition {
 }
 
 /**
- * Gives the cluster another id. That comes after the entry is durable: a crash between leaves a node that serves alone,
- * and turns the others away by its membership. Who has the former id is told that it was removed.
+ * Changes the cluster id after the forced entry is durable. A crash in between leaves a single-node cluster that
+ * rejects the old nodes by its membership. Nodes that present the former id are told that they were removed.
  */
 async function rename(options: RepairOptions, { disk, prng }: RepairDeps, clusterId: string): Promise<void> {
   const { dataDirectory: directory, clusterName: cluster, nodeId: node } = options;

@@ -1,5 +1,5 @@
-// What a damaged Raft log still has. Of a node that is alone only: elsewhere a log that lacks something has forgotten
-// what it promised to others.
+// Salvages entries from a damaged Raft log. This is safe only for a single node, because a cluster member may have
+// acknowledged the lost entries.
 
 import { type Disk, salvageLog } from '@robustmq/wal';
 import type { Entry, HardState, LogPosition } from '../core/types.js';
@@ -8,7 +8,7 @@ import { decodeLogParts, type LogPart } from '../storage/log-frame.js';
 
 export interface DamagedFile {
   readonly path: string;
-  /** The damage, in words. */
+  /** A description of the damage. */
   readonly why: string;
 }
 
@@ -20,7 +20,7 @@ interface SalvagedGroup {
 
 export class SalvagedRaftLog {
   readonly damaged: DamagedFile[] = [];
-  /** True when the end of the log is lost, however much that was. */
+  /** True if the log's tail is lost, to an unknown extent. */
   isCut = false;
   readonly #groups = new Map<GroupId, SalvagedGroup>();
 
@@ -46,7 +46,7 @@ export class SalvagedRaftLog {
     return [...this.#groups.keys()];
   }
 
-  /** The entries behind a position that follow one another, and those that do not any more. */
+  /** Splits the entries after a position into the contiguous ones (`kept`) and those after a gap (`lost`). */
   behind(
     group: GroupId,
     { index }: LogPosition,

@@ -1,6 +1,6 @@
-// Maintenance.Alarm. There is one alarm that is raised here: NOSPACE, by the member whose disk is short of space. It is
-// not replicated, as a full disk may not take it, but told to the leader with every heartbeat; it ends by itself when
-// there is space.
+// Implements Maintenance.Alarm. The only alarm is NOSPACE, raised by a member that is low on disk space. It is not
+// replicated, because a full disk may not accept the write. Instead it is reported in every heartbeat response, and
+// clears automatically once space is freed.
 
 import type { Metadata } from '@grpc/grpc-js';
 import { fromRpcFailure } from '../client/rpc-status.js';
@@ -32,7 +32,7 @@ export async function answerAlarm(
     const after = new Set(alarmsOf(context).map(({ memberID }) => memberID));
     return { header, alarms: before.filter((alarm) => asked(request, alarm) && !after.has(alarm.memberID)) };
   }
-  // The leader knows of all members, the others of themselves.
+  // The leader knows all members' alarms, while a follower knows only its own.
   const leader = metadata.get(FORWARDED_KEY).length > 0 ? undefined : context.cluster?.leaderMaintenance();
   const known = leader ? await alarmsAt(leader, metadata).catch(() => []) : [];
   const own = alarmsOf(context).filter(({ memberID }) => !known.some((alarm) => alarm.memberID === memberID));
@@ -47,7 +47,7 @@ function asked({ memberID, alarm }: AlarmRequest, of: AlarmMember): boolean {
   return (memberID === '0' || memberID === of.memberID) && (alarm === AlarmType.NONE || alarm === of.alarm);
 }
 
-/** Asks the leader for the alarms it knows of, with the caller's own credentials. */
+/** Fetches the leader's alarms, using the caller's credentials. */
 function alarmsAt(leader: MaintenanceClient, given: Metadata): Promise<readonly AlarmMember[]> {
   const metadata = given.clone();
   metadata.set(FORWARDED_KEY, '1');

@@ -1,13 +1,13 @@
-// etcdserverpb.Auth: the shared secret as stock clients can say it, `etcdctl --user NAME:SECRET`. They trade the
-// password for a token that goes with every call. Ours is the secret again: the gRPC server of the node, which checks
-// the calls, takes it as such.
+// Implements etcdserverpb.Auth, so that stock clients can pass the shared secret as `etcdctl --user NAME:SECRET`.
+// Clients exchange the password for a token that they send with every call. Our token is the secret itself, which the
+// node's gRPC server verifies.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
 import type { AuthServer } from '../gen/etcdserverpb/rpc.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
 
-/** Clients that were given a user go on without one when they hear this. */
+/** On this error, clients that have credentials continue without them. */
 const NOT_ENABLED = { code: status.FAILED_PRECONDITION, details: 'etcdserver: authentication is not enabled' };
 const WRONG = {
   code: status.INVALID_ARGUMENT,
@@ -25,7 +25,7 @@ export function createAuthService(context: ServiceContext): AuthServer {
   };
 }
 
-/** Compares two secrets in a time that does not depend on where they differ. */
+/** Compares two secrets in constant time. */
 function isSame(given: string, secret: string): boolean {
   const [one, other] = [given, secret].map((text) => createHash('sha256').update(text).digest());
   return one !== undefined && other !== undefined && timingSafeEqual(one, other);

@@ -1,33 +1,33 @@
 import type { Membership, MembershipStep, NodeId } from '../core/types.js';
 import type { ClusterClient, MaintenanceClient } from '../gen/etcdserverpb/rpc.js';
 
-/** The members of the cluster and changing them, as the Cluster service asks it of the node. */
+/** The membership operations that the Cluster service needs from the node. */
 export interface ClusterAccess {
   membership(): Membership;
   /**
-   * Makes one simple change, in all groups, to the members as they are when it is called. Resolves when it is applied
-   * here; this node leads. Rejects with UNAVAILABLE when it cannot be made within the time.
+   * On the leader, makes one simple change to the current membership in all groups. Resolves when it is applied
+   * locally. Rejects with UNAVAILABLE on timeout.
    */
   change(steps: readonly MembershipStep[], timeoutMs: number): Promise<unknown>;
   /**
-   * Resolves when this node, leading, knows every change that was made before the call. Rejects with UNAVAILABLE when
-   * that cannot be told.
+   * On the leader, resolves when every change made before the call is applied. Rejects with UNAVAILABLE if that cannot
+   * be confirmed.
    */
   confirm(timeoutMs: number): Promise<void>;
   /**
-   * Lets another node lead before this one, leading, is removed. Resolves with who leads then, which is still this one
-   * where nobody else can.
+   * Transfers leadership before this node is removed. Resolves with the leader, which is still this node if there is no
+   * successor.
    */
   standDown(timeoutMs: number): Promise<'here' | ClusterClient>;
   /**
-   * Makes a voter that is being stopped a learner, where fewer of the others make a majority then: of two, the other
-   * one alone. This node leads, and is another one.
+   * On the leader, demotes another voter that is shutting down, if that makes the quorum smaller. For example, one of
+   * two nodes can then continue by itself.
    */
   goOnWithout(node: NodeId, timeoutMs: number): Promise<void>;
-  /** Returns how far a member is, as the leader sees it: `unheard` when it has taken nothing yet. */
+  /** Returns a member's progress as seen by the leader. `unheard` means that it has acknowledged nothing yet. */
   progressOf(node: NodeId): 'unheard' | 'behind' | 'caught-up';
-  /** Returns where changes are made; undefined when no leader is known. */
+  /** Returns the leader, which handles membership changes; undefined if none is known. */
   leader(): 'here' | ClusterClient | undefined;
-  /** Returns the leader's Maintenance service; undefined when this node leads or no leader is known. */
+  /** Returns the leader's Maintenance client; undefined if this node is the leader or none is known. */
   leaderMaintenance(): MaintenanceClient | undefined;
 }

@@ -1,8 +1,8 @@
-// etcdserverpb.Cluster: lists and changes the members.
+// Implements etcdserverpb.Cluster, which lists and changes the members.
 //
-// A new member is a learner, also where a voter was asked for, and only one that has caught up is promoted: a voter
-// without the log would count in majorities it cannot help to reach, and the first one would stop a cluster of one for
-// good. Our nodes ask for their vote by themselves.
+// A new member is always added as a learner, even if a voter was requested, and is promoted only once it has caught up.
+// A voter without the log would raise the quorum without helping to reach it, which would block a single-node cluster
+// permanently. RobustMQ nodes request their own promotion.
 
 import { allMembers, incarnationOf, isMember, isVoter, NO_MEMBERSHIP } from '../core/membership.js';
 import type { MembershipStep, NodeId } from '../core/types.js';
@@ -13,25 +13,24 @@ import type { ClusterAccess } from './cluster-access.js';
 import { type ClusterCall, forward, onLeader, type ServedCall } from './on-leader.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
 
-/** The metadata of a MemberAdd that has the id of the new node, from its configuration. Stock clients send none. */
+/** The MemberAdd metadata key for the new node's configured id. Stock clients do not send it. */
 export const NODE_ID_KEY = 'robustmq-node';
 /**
- * The metadata that has the incarnation of its directory. It enters the membership with the node, before that receives
- * anything.
+ * The metadata key for the new node's incarnation, which is added to the membership before the node receives any entry.
  */
 export const INCARNATION_KEY = 'robustmq-incarnation';
-/** The metadata that has the name of the cluster which the new node is configured for, in binary: it is any text. */
+/** The metadata key for the new node's configured cluster name. It is binary, because the name may be any text. */
 export const CLUSTER_KEY = 'robustmq-cluster-name-bin';
 /**
- * The metadata of a MemberAdd with which a voter asks to be a learner until it is back: it is being stopped. An earlier
- * version refuses that.
+ * The MemberAdd metadata key with which a stopping voter requests demotion to learner. Versions without this feature
+ * reject the request.
  */
 export const STOPS_KEY = 'robustmq-stops';
 
-/** A call of any method that is served here. */
+/** A call to any method of this service. */
 type Served = ServedCall<unknown, unknown>;
 
-/** Members have no revision. */
+/** Membership responses carry no revision. */
 const answerWith = (context: ServiceContext) => ({
   header: responseHeader(context, 0),
   members: membersOf(context),
@@ -50,7 +49,7 @@ export function createClusterService(context: ServiceContext): ClusterServer {
       const { ID } = call.request;
       if (isRepeated && cluster.membership().retired?.includes(Number(ID))) return answer();
       const node = memberNamed(cluster, ID);
-      // A leader that is to be removed lets another lead first, which then lets it go.
+      // A leader that is being removed first transfers leadership, and the new leader removes it.
       const leader = node === context.stamp().memberId ? await cluster.standDown(remainingMs) : 'here';
       return leader === 'here'
         ? change(served, [{ change: 'retire', node }])
@@ -118,9 +117,7 @@ async function addMember(
   return { ...all, member: all.members.find(({ ID }) => ID === String(node)) };
 }
 
-/**
- * Throws when the new node says that it is configured for another cluster: once it was added, its id would be used up.
- */
+/** Throws if the new node is configured for another cluster, because adding it would use up its id. */
 function refuseStranger({ clusterName, secret }: ServiceContext, { metadata }: ClusterCall<unknown, unknown>): void {
   const wanted = metadata.get(CLUSTER_KEY)[0]?.toString();
   if (wanted === undefined) return;
@@ -136,9 +133,8 @@ function refuseStranger({ clusterName, secret }: ServiceContext, { metadata }: C
 }
 
 /**
- * Returns the id of a new member. An id is used once: removing retires it, and a new member gets one above all that
- * ever were, or brings one that never was. A learner that asks again, from where it was added, has begun to join
- * before.
+ * Returns the id for a new member. Ids are never reused: the node either supplies an unused id or gets one above all
+ * past ids. A learner that repeats the request from the same address is resuming its join.
  */
 function idToAdd(context: ServiceContext, { call, isRepeated }: Served, address: string): NodeId {
   const membership = context.cluster?.membership() ?? NO_MEMBERSHIP;
@@ -160,13 +156,14 @@ function idToAdd(context: ServiceContext, { call, isRepeated }: Served, address:
   return node;
 }
 
-/** Returns whose address this is, founders included, whose addresses only their configuration says. */
+/** Returns the member at this address, including founders whose addresses are only in the configuration. */
 function holderOf(context: ServiceContext, address: string): NodeId | undefined {
   return context.view().members.find((member) => member.address === address)?.id;
 }
 
 function addressTaken(address: string, holder: NodeId): MetaError {
-  const remove = `etcdctl --endpoints=HOST:PORT member remove ${holder.toString(16)}`; // it reads hexadecimal numbers
+  // etcdctl expects hexadecimal ids
+  const remove = `etcdctl --endpoints=HOST:PORT member remove ${holder.toString(16)}`;
   const todo = `If that node is lost, remove it first with \`${remove}\`, and try again. If not, choose another address.`;
   return new MetaError('MEMBER_EXISTS', `${address} is the address of node ${holder}. ${todo}`);
 }
@@ -177,8 +174,8 @@ function incarnationIn(call: ClusterCall<unknown, unknown>, node: NodeId): Membe
 }
 
 /**
- * Notes the incarnation of a learner that a stock client added, when it first comes. One that comes with another
- * directory is refused.
+ * Records the incarnation of a learner that a stock client added, when the learner first connects. Throws for a
+ * different incarnation.
  */
 async function nameIncarnation({ cluster, call, remainingMs }: Served, node: NodeId): Promise<void> {
   const [step] = incarnationIn(call, node);
@@ -203,7 +200,10 @@ function addressIn(urls: readonly string[]): string {
   throw new MetaError('INVALID', `A member has one peer URL, such as http://10.0.0.4:1228; got ${urls.join(', ')}.`);
 }
 
-/** Returns the steps that say where the founders are: the new node has not the configuration that says it. */
+/**
+ * Returns the steps that add the founders' addresses to the membership, because the new node's configuration may lack
+ * them.
+ */
 function foundersIn(context: ServiceContext): MembershipStep[] {
   const known = new Set(context.cluster?.membership().addresses?.map(({ node }) => node));
   return context
@@ -219,7 +219,7 @@ function membersOf(context: ServiceContext): Member[] {
     // etcd shows a member that has not started yet without a name.
     if (isLearner && context.cluster?.progressOf(id) === 'unheard')
       return { ID: String(id), name: '', peerURLs, clientURLs: [], isLearner };
-    // The address has no scheme: etcdctl 3.4 would send it as part of :authority, which Node's HTTP/2 refuses.
+    // Omit the scheme: etcdctl 3.4 would send it in :authority, which Node's HTTP/2 rejects.
     return { ID: String(id), name: `node-${id}`, peerURLs, clientURLs: [address], isLearner };
   });
 }

@@ -22,13 +22,13 @@ import { requiringLeader } from './require-leader.js';
 import type { ServiceContext } from './service-context.js';
 import { WatchStream } from './watch-stream.js';
 
-/** Adds a service to a server: a grpc.Server, or whatever is in front of one. */
+/** Adds a service to a grpc.Server or a wrapper around one. */
 export type MountService = <Service extends UntypedServiceImplementation>(
   definition: ServiceDefinition<Service>,
   implementation: Service,
 ) => void;
 
-/** The services of the etcd v3 API, for a server that declares before it mounts. */
+/** The services of the etcd v3 API, for servers that must declare them in advance. */
 export const ETCD_SERVICES: readonly ServiceDefinition[] = [
   KVService,
   WatchService,
@@ -44,7 +44,7 @@ export function mountEtcdServices(context: ServiceContext, mount: MountService):
   mountEtcdGroups(new Map([[FIRST_GROUP, context]]), mount);
 }
 
-/** Mounts the services. Each call is served from the group it names. */
+/** Mounts the services. Each call is routed to the group named in its metadata. */
 export function mountEtcdGroups(contexts: ReadonlyMap<string, ServiceContext>, mount: MountService): void {
   const put = (definition: ServiceDefinition, create: (context: ServiceContext) => UntypedServiceImplementation) => {
     const served = [...contexts].map(([name, context]) => [name, requiringLeader(context, create(context))] as const);
@@ -57,7 +57,7 @@ export function mountEtcdGroups(contexts: ReadonlyMap<string, ServiceContext>, m
   });
   put(LeaseService, (context) => ({ ...createLeaseService(context) }));
   put(ClusterService, (context) => ({ ...createClusterService(context) }));
-  // Clients that name no group, as etcdctl does, get a snapshot of all groups.
+  // Clients that name no group, such as etcdctl, get a snapshot of all groups.
   const all = [...contexts].map(([name, context]) => ({ group: idOf(name), context }));
   put(MaintenanceService, (context) => {
     const groups = all[0]?.context === context ? all : all.filter((one) => one.context === context);
@@ -71,7 +71,7 @@ function idOf(name: string): GroupId {
   return GROUP_IDS[name];
 }
 
-/** A call of any kind, as far as it is needed here. */
+/** The common part of unary and streaming calls. */
 interface AnyCall {
   readonly metadata: Metadata;
   emit(event: 'error', failure: object): void;
@@ -84,7 +84,7 @@ function byGroup(groups: ReadonlyMap<string, UntypedServiceImplementation>): Unt
   for (const method of Object.keys(groups.get(FIRST_GROUP) ?? {})) {
     const dispatch: AnyHandler = (call, answer) => {
       const name = call.metadata.get(GROUP_KEY)[0]?.toString() ?? FIRST_GROUP;
-      // grpc-js calls every kind with a call and, where there is one answer, its callback
+      // grpc-js passes every handler a call, plus a callback if the response is unary.
       const handler = groups.get(name)?.[method] as AnyHandler | undefined;
       if (handler) return handler(call, answer);
       const failure = toRpcFailure(new MetaError('NOT_SUPPORTED', `This node has no group "${name}" (${GROUP_KEY}).`));

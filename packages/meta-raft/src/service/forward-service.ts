@@ -1,4 +1,4 @@
-// The leader's side of what followers hand on (MetaForwardService), and the followers' side of it (GrpcLeaderCalls).
+// Forwards requests from followers to the leader: the server (MetaForwardService) and the client (GrpcLeaderCalls).
 
 import { type ChannelCredentials, connectivityState, Metadata, type ServiceError } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -22,7 +22,7 @@ import { unary } from './unary.js';
 
 export interface ForwardServiceDeps {
   readonly access: (group: number) => ReplicatedStateAccess | undefined;
-  /** Returns the node that the asker should turn to instead. */
+  /** Returns the leader to which the caller is redirected. */
   readonly leader: (group: number) => number | undefined;
 }
 
@@ -70,25 +70,24 @@ export function createForwardService(deps: ForwardServiceDeps): MetaForwardServi
 
 export interface GrpcLeaderCallsDeps {
   readonly group: number;
-  /** Returns host:port of a node, when it is known. */
+  /** Returns a node's host:port, if known. */
   readonly addressOf: (node: number) => string | undefined;
   readonly credentials: ChannelCredentials;
   readonly secret: string | undefined;
   readonly clock: Clock;
-  /** Milliseconds for one call. */
+  /** The timeout for one call. */
   readonly timeoutMs: number;
 }
 
 /**
- * So many writes of this node's clients may wait for the window of the leader's stream: as many as the leader itself
- * lets wait.
+ * The maximum number of writes that wait for the window of the leader's stream. It equals the leader's own queue limit.
  */
 const QUEUED_MAX = 16_384;
 const NO_COMMAND = Buffer.alloc(0);
 
 /**
- * Milliseconds until another connection is tried. Where packets were dropped for a while the system tries the same one
- * again after up to a minute only.
+ * The connect timeout, after which a new connection is opened. After packet loss, TCP can take up to a minute to retry
+ * the old one.
  */
 const CONNECT_MS_MAX = 3_000;
 
@@ -96,11 +95,11 @@ interface LeaderConnection {
   readonly address: string;
   readonly client: MetaForwardServiceClient;
   readonly streams: MetaProposalServiceClient;
-  /** The stream of proposals; `unary` when the other side has none. */
+  /** The proposal stream, or `unary` if the leader does not support it. */
   proposals: ProposalStream | 'unary' | undefined;
-  /** A call for each lease that is kept alive costs both sides several times as much as a place in the stream. */
+  /** Keep-alives use the stream if possible, because a unary call costs both sides several times as much. */
   leases: 'streamed' | 'unary';
-  /** The time since which it is being connected; undefined while it stands. */
+  /** The start of the current connection attempt; undefined while connected. */
   connectingSinceMs: number | undefined;
 }
 
@@ -126,7 +125,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
       return await this.#stream(connection).submit(command, { timeoutMs });
     } catch (error) {
       if (!(error instanceof MetaError) || error.code !== 'NOT_SUPPORTED') throw error;
-      connection.proposals = 'unary'; // an older version leads
+      connection.proposals = 'unary'; // the leader runs an older version
       return this.#proposeUnary(leader, command);
     }
   }
@@ -147,7 +146,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
       return { ttlMs: accepted(result, 'lease-granted').ttlMs };
     } catch (error) {
       if (!(error instanceof MetaError) || !['INVALID', 'NOT_SUPPORTED'].includes(error.code)) throw error;
-      connection.leases = 'unary'; // an older version leads
+      connection.leases = 'unary'; // the leader runs an older version
       return this.#keepLeaseAliveUnary(leader, id);
     }
   }
@@ -188,7 +187,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
     });
   }
 
-  /** Returns the connection to the leader. Throws UNAVAILABLE when its address is not known. */
+  /** Returns the connection to the leader. Throws UNAVAILABLE if its address is unknown. */
   #connection(leader: number): LeaderConnection {
     const { addressOf, credentials } = this.#deps;
     const address = addressOf(leader);
@@ -210,7 +209,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
 
   #isStuck(connection: LeaderConnection): boolean {
     const state = connection.client.getChannel().getConnectivityState(false);
-    // After a refused attempt the channel stays in TRANSIENT_FAILURE while the next attempt is under way.
+    // After a refused attempt, the channel stays in TRANSIENT_FAILURE during the next attempt.
     const isConnecting = state === connectivityState.CONNECTING || state === connectivityState.TRANSIENT_FAILURE;
     const nowMs = this.#deps.clock.now();
     connection.connectingSinceMs = isConnecting ? (connection.connectingSinceMs ?? nowMs) : undefined;

@@ -7,34 +7,31 @@ import { encodeCommand } from '../state/command-codec.js';
 import type { VersionStore } from '../state/version-store.js';
 
 export interface HistoryOptions {
-  /** Revisions older than this are forgotten, milliseconds. */
+  /** The retention period for revisions, in milliseconds. */
   readonly keepMs: number;
-  /** The history keeps at most so many revisions, however young they are. */
+  /** The maximum number of retained revisions, regardless of age. */
   readonly revisionsMax: number;
   /**
-   * The history takes no more of the heap than this, as VersionStore counts it: one revision may hold thousands of
-   * versions.
+   * The heap limit for the history, as estimated by VersionStore. It is needed because one revision may hold thousands
+   * of versions.
    */
   readonly bytesMax: number;
 }
 
 export interface HistoryCompactorDeps {
   readonly replication: Replication<CommandResult>;
-  /** Calls the listener after every batch that was applied here. Returns a function that ends that. */
+  /** Calls the listener after every applied batch. Returns an unsubscribe function. */
   readonly onApplied: (listener: () => void) => () => void;
   readonly versions: () => VersionStore;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** How many samples are taken per keepMs, and so how exactly the age is known. */
+/** The number of revision samples per keepMs, which determines the precision of age-based compaction. */
 const SAMPLES = 10;
-/** How much one command forgets, some 2,500 small versions: applying it takes 8 ms. */
+/** The size that one command compacts: about 2,500 small versions, which take 8 ms to apply. */
 const BYTES_PER_COMMAND = 0.75 * MiB;
-/**
- * The part of bytesMax that is left when it was exceeded, so that not every write after that takes a command of its
- * own.
- */
+/** The fraction of bytesMax retained after it is exceeded, so that later writes do not each trigger a compaction. */
 const PART_KEPT = 0.9;
 
 interface Sample {
@@ -42,7 +39,7 @@ interface Sample {
   readonly revision: number;
 }
 
-/** Keeps the history of the keys short: the leader proposes, from time to time, what to forget. */
+/** Bounds the key history. The leader periodically proposes compactions. */
 export class HistoryCompactor {
   readonly #options: HistoryOptions;
   readonly #deps: HistoryCompactorDeps;
@@ -59,7 +56,7 @@ export class HistoryCompactor {
       deps.replication.onLeadership((leadership) => {
         this.#term = leadership.role === 'leader' ? leadership.term : undefined;
       }),
-      // A busy cluster fills the heap between two looks at the clock.
+      // A busy cluster can fill the heap between two timer runs.
       deps.onApplied(() => {
         if (deps.versions().historyBytes > options.bytesMax) void this.#compact();
       }),
@@ -80,14 +77,14 @@ export class HistoryCompactor {
     });
   }
 
-  /** Notes the revision of this moment, on followers too, so that a new leader knows the ages at once. */
+  /** Samples the current revision. Followers sample too, so that a new leader knows the revisions' ages immediately. */
   #sample(): void {
     const { clock, versions } = this.#deps;
     this.#samples.push({ timeMs: clock.now(), revision: versions().revision });
     if (this.#samples.length > SAMPLES + 1) this.#samples.shift();
   }
 
-  /** Returns the revision before which everything is old enough or too much. */
+  /** Returns the revision to compact to, according to the age and size limits. */
   #due(): number {
     const { keepMs, revisionsMax, bytesMax } = this.#options;
     const now = this.#deps.clock.now();
@@ -104,7 +101,7 @@ export class HistoryCompactor {
     this.#state = 'idle';
   }
 
-  /** Proposes to forget what is before a revision, in several commands. Never rejects. */
+  /** Proposes compaction up to a revision, split into several commands. Never rejects. */
   async #forget(upTo: number): Promise<void> {
     const { replication, versions, logger } = this.#deps;
     while (this.#term !== undefined && versions().compactedRevision < upTo) {
@@ -112,13 +109,14 @@ export class HistoryCompactor {
       const next = versions().revisionLeaving(historyBytes - BYTES_PER_COMMAND);
       const body = { kind: 'compact', revision: Math.min(upTo, next) } as const;
       try {
-        const command = encodeCommand({ timeMs: 0, identity: undefined, body }); // at the time of the one before
+        // time 0 leaves the state's time unchanged
+        const command = encodeCommand({ timeMs: 0, identity: undefined, body });
         await replication.propose(command, { onlyInTerm: this.#term, effect: 'frees' });
       } catch (error) {
         logger.debug({ err: error }, 'history was not compacted; it is tried again later');
         return;
       }
-      if (versions().compactedRevision <= from) return; // rejected: nothing would move the next time either
+      if (versions().compactedRevision <= from) return; // rejected, so a retry would not help
     }
   }
 }

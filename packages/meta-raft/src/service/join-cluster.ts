@@ -1,7 +1,7 @@
-// Lets a node that is no member join: it asks the members it knows, one after the other, until one has an answer.
+// Joins an existing cluster by trying each known member in turn until one responds.
 //
-// The node asks to be added as a learner, under its own id, at its own address. Asking again is harmless. Once it has
-// caught up it asks to be promoted.
+// The node requests to be added as a learner with its own id and address. The request is idempotent. Once it has caught
+// up, the node requests promotion.
 
 import { Metadata, type ServiceError } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -18,11 +18,11 @@ import { CLUSTER_KEY, INCARNATION_KEY, NODE_ID_KEY, STOPS_KEY } from './cluster-
 
 export interface JoinOptions {
   readonly node: NodeId;
-  /** The name of the cluster that this node is to belong to. */
+  /** The name of the cluster to join. */
   readonly cluster: string;
-  /** host:port where the others reach this node. */
+  /** The host:port at which peers reach this node. */
   readonly address: string;
-  /** host:port of members. */
+  /** The host:port of each known member. */
   readonly members: readonly string[];
   readonly credentials: RpcCredentials;
   readonly secret: string | undefined;
@@ -32,20 +32,17 @@ export interface JoinOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Milliseconds for one member to answer, and between two rounds. */
+/** The timeout for one member, and the delay between rounds. */
 const ATTEMPT_MS = 3_000;
 const PAUSE_MS = 500;
 
 export interface JoinedCluster {
   readonly clusterId: string;
-  /** The addresses of the members, by node: those this node was configured with may be some of them only. */
+  /** The addresses of all members by node id. The configuration may list only some of them. */
   readonly addresses: ReadonlyMap<NodeId, string>;
 }
 
-/**
- * Resolves when this node was taken in. Rejects with UNAVAILABLE when no member answers in time, or with a member's
- * refusal.
- */
+/** Resolves when this node has been added. Rejects with a member's error, or with UNAVAILABLE on timeout. */
 export async function joinCluster(
   options: JoinOptions & { readonly incarnation: Incarnation },
 ): Promise<JoinedCluster> {
@@ -71,7 +68,7 @@ export async function joinCluster(
   throw new MetaError('WRONG_CLUSTER', 'A member answered without the id of its cluster. Is it a metadata node?');
 }
 
-/** Resolves when this node votes. */
+/** Resolves when this node is a voter. */
 export async function promoteSelf(options: JoinOptions): Promise<void> {
   const promoted = ask(options, (client, metadata, deadline) => {
     return new Promise<unknown>((resolve, reject) => {
@@ -82,12 +79,12 @@ export async function promoteSelf(options: JoinOptions): Promise<void> {
     });
   });
   await promoted.catch((error: unknown) => {
-    // The node may be a voter already: by an attempt whose answer was lost, or by another caller.
+    // The node may already have been promoted, by another caller or by an attempt whose response was lost.
     if (!(error instanceof MetaError) || error.code !== 'NOT_LEARNER') throw error;
   });
 }
 
-/** Resolves when the others can go on without this node, which is about to stop, as far as they can at all. */
+/** Asks the leader to demote this stopping node, if that helps the remaining nodes keep a quorum. */
 export async function giveUpVote(options: JoinOptions): Promise<void> {
   await ask(options, (client, metadata, deadline) => {
     metadata.set(NODE_ID_KEY, String(options.node));
@@ -113,7 +110,8 @@ async function ask<Answer>(
   const untilMs = clock.now() + timeoutMs;
   let last: unknown;
   do {
-    // A node that is being stopped, or is no metadata node yet, speaks for itself alone: the others are asked as well.
+    // A node that is stopping, or is not yet a metadata node, does not represent the cluster, so try the other members
+    // too.
     let strangers = 0;
     for (const address of members) {
       signal?.throwIfAborted();
@@ -123,7 +121,7 @@ async function ask<Answer>(
       try {
         return await question(client, metadata, clock.wallTime() + Math.min(ATTEMPT_MS, timeoutMs));
       } catch (failure) {
-        const error = fromRpcFailure(failure as ServiceError, address); // grpc-js rejects with nothing else
+        const error = fromRpcFailure(failure as ServiceError, address); // grpc-js only rejects with ServiceError
         if (error.code === 'NOT_SUPPORTED') strangers++;
         else if (error.next === 'never' && error.code !== 'CLOSED') throw error;
         logger.debug({ address, error: errorMessage(error) }, 'a member did not grant it yet');

@@ -24,8 +24,8 @@ type Transacted = Extract<CommandResult, { readonly kind: 'transacted' }>;
 type Requested = { readonly identity?: RequestIdentity };
 
 /**
- * etcdserverpb.KV over the state. Every member serves it: writes go to the leader, reads wait until they are
- * linearizable.
+ * Implements etcdserverpb.KV. Every member serves it: writes are forwarded to the leader, and reads wait for a read
+ * barrier.
  */
 export function createKvService(context: ServiceContext): KVServer {
   const transact = (transaction: StateTransaction, requested: Requested) =>
@@ -83,10 +83,10 @@ async function proposeTransaction(
   );
 }
 
-/** Tells whether a transaction only reads: it may be repeated, so nothing need be remembered of it. */
+/** Returns whether a transaction only reads. Such a transaction is idempotent, so it needs no deduplication. */
 function isReadOnly(transaction: StateTransaction): boolean {
   const operations = [...everyOperation(transaction)];
-  // An empty one is how a client introduces itself: that is to be remembered.
+  // An empty transaction registers a client, which must be recorded.
   return operations.length > 0 && operations.every((operation) => operation.op === 'range');
 }
 
@@ -100,5 +100,5 @@ function responseOf<U extends { readonly $case: string; readonly value: unknown 
   wanted: Case,
 ): Extract<U, { readonly $case: Case }>['value'] {
   if (union?.$case !== wanted) throw new MetaError('FAILED', `A ${wanted} was expected and ${union?.$case} came.`);
-  return union.value as Extract<U, { readonly $case: Case }>['value']; // compared just above
+  return union.value as Extract<U, { readonly $case: Case }>['value']; // checked above
 }

@@ -6,16 +6,16 @@ import type { LeaseId, LeaseRecord } from '../state/record.js';
 export interface LeaseDeadlinesDeps {
   readonly clock: Clock;
   /**
-   * Proposes the expiry, fenced by the term of the leadership. Resolves whatever came of it; the lease is
-   * asked about again when it is still there.
+   * Proposes the expiry, fenced by the leader's term. Resolves regardless of the outcome. If the lease still exists,
+   * the expiry is retried.
    */
   readonly expire: (lease: LeaseRecord, term: number) => Promise<void>;
   /**
-   * Resolves when this node is known to have led after the call, and keep-alives that came before it have been heard.
-   * Absent where nobody else could lead.
+   * Resolves once leadership is confirmed after the call, and earlier keep-alives have been processed. Absent if no
+   * other node could be leader.
    */
   readonly confirm?: () => Promise<void>;
-  /** Called when leases got their full ttl again, because none could be renewed for a while. */
+  /** Called when leases were reset to their full TTL after a stall. */
   readonly stoodStill?: (standstillMs: number, leases: number) => void;
 }
 
@@ -27,12 +27,11 @@ export type KeepAliveOutcome =
 interface Countdown {
   readonly lease: LeaseRecord;
   deadlineMs: number;
-  /** How often standstills have put off its end since it was last renewed. */
+  /** The number of extensions due to stalls since the last renewal. */
   putOff: number;
   /**
-   * `unclear` when an expiry was proposed that may still be applied, or may not: it is proposed again. Once one is
-   * proposed, a keep-alive no longer renews, whatever the proposer was told: the keys that were promised again would
-   * go.
+   * `unclear` means that a proposed expiry has an unknown outcome and will be retried. Once an expiry is proposed,
+   * keep-alives no longer renew the lease, because the expiry could still delete its keys.
    */
   phase: 'running' | 'expiring' | 'unclear';
 }
@@ -42,43 +41,41 @@ interface Due {
   readonly countdown: Countdown;
 }
 
-/** How many expiries are proposed at once: a thousand leases that end together must not crowd out the writes. */
+/** The maximum number of concurrent expiry proposals, so that a mass expiry does not starve writes. */
 const EXPIRING_MAX = 64;
-/** Milliseconds after which an expiry that could not be proposed (overload) is tried again. */
+/** The retry delay for an expiry that could not be proposed, for example under overload. */
 const EXPIRE_RETRY_MS = 500;
-/**
- * Milliseconds between two looks whether leases can be renewed: a standstill is measured too short by at most that
- * much.
- */
+/** The interval between leadership checks. A stall is underestimated by at most this much. */
 const LOOK_MS = 500;
 /**
- * A standstill of a third of its ttl gives a lease its full ttl again: who renews it three times as often may have
- * missed all but one renewal. A shorter one, as of a busy process, does not put off the end of a holder that is gone.
+ * A stall of a third of the TTL resets a lease to its full TTL, because a holder that renews three times per TTL may
+ * have missed all but one renewal. Shorter stalls, as in a busy process, do not delay the expiry of a dead holder's
+ * lease.
  */
 const STANDSTILLS_PER_TTL = 3;
 /**
- * So often in a row standstills put off the end of a lease that nobody renews. Looks may be late all the time, as with
- * a slow disk and steady writes, while holders do renew.
+ * The maximum number of consecutive extensions for an unrenewed lease. Checks can be permanently late, for example with
+ * a slow disk under steady writes, even though live holders can renew.
  */
 const PUT_OFF_MAX = 2;
 
 /**
- * Counts the time of leases, on the leader only. Keep-alives are not replicated: they move a deadline here, and a new
- * leader gives every lease its full ttl again. Time is monotonic (Clock.now): a jump of the wall clock expires nothing.
+ * Tracks lease deadlines on the leader. Keep-alives are not replicated: they only move a local deadline, and a new
+ * leader resets every lease to its full TTL. Time is monotonic (Clock.now), so a wall-clock jump expires nothing.
  *
- * A lease ends only after a look that began when its time was over has confirmed that this node leads. While the
- * process is paused, or no quorum answers, no holder can renew: how late a look comes to its end says for how long.
+ * A lease expires only after a check that started after its deadline has confirmed the leadership. No holder can renew
+ * while the process is paused or the quorum is unreachable. The delay of a check measures the length of such a stall.
  */
 export class LeaseDeadlines {
   readonly #deps: LeaseDeadlinesDeps;
   readonly #countdowns = new Map<LeaseId, Countdown>();
-  /** The heap has at least one entry per running countdown at or before its deadline; others are stale. */
+  /** Has at least one entry per running countdown, at or before its deadline. Other entries are stale. */
   readonly #due = new BinaryHeap<Due>((a, b) => a.deadlineMs < b.deadlineMs);
   #term: number | undefined;
   #timer: { readonly dueMs: number; readonly timer: Timer } | undefined;
-  /** The look that is not confirmed yet: when it was due, over all attempts, and whether one is under way. */
+  /** The unconfirmed check: when its first attempt was due, and whether an attempt is in flight. */
   #look: { readonly dueMs: number; state: 'asking' | 'refused' } | undefined;
-  /** When the last confirmed look began: leases that were due then may end. */
+  /** The start time of the last confirmed check. Leases that were due by then may expire. */
   #lookedMs = Number.NEGATIVE_INFINITY;
   #expiring = 0;
 
@@ -86,17 +83,14 @@ export class LeaseDeadlines {
     this.#deps = deps;
   }
 
-  /**
-   * Begins to count because this node leads: every lease gets its full ttl. An expiry carries the term it was decided
-   * in.
-   */
+  /** Starts tracking when this node becomes leader. Every lease gets its full TTL. Expiries are fenced by `term`. */
   lead(term: number, leases: readonly LeaseRecord[]): void {
     this.follow();
     this.#term = term;
     for (const lease of leases) this.granted(lease);
   }
 
-  /** Stops counting because this node no longer leads: the leader counts now. */
+  /** Stops tracking when this node loses leadership. */
   follow(): void {
     this.#term = undefined;
     this.#countdowns.clear();
@@ -127,13 +121,13 @@ export class LeaseDeadlines {
     if (this.#term === undefined) return { outcome: 'not-leading' };
     const countdown = this.#countdowns.get(id);
     if (countdown?.phase !== 'running') return { outcome: 'not-found' };
-    // The heap keeps the earlier deadline; when that comes up, the countdown is put back with its new one.
+    // The heap entry keeps the old deadline. When that is reached, the countdown is requeued with the new deadline.
     countdown.deadlineMs = this.#deps.clock.now() + countdown.lease.ttlMs;
     countdown.putOff = 0;
     return { outcome: 'renewed', ttlMs: countdown.lease.ttlMs };
   }
 
-  /** Returns the milliseconds that are left, at least 0; undefined when the lease is not counted here. */
+  /** Returns the remaining milliseconds (at least 0), or undefined if the lease is not tracked here. */
   remainingMs(id: LeaseId): number | undefined {
     const countdown = this.#countdowns.get(id);
     return countdown && Math.max(0, countdown.deadlineMs - this.#deps.clock.now());
@@ -144,13 +138,12 @@ export class LeaseDeadlines {
     this.#arm();
   }
 
-  /** Sets the timer for the next look: when a lease is due, and every LOOK_MS as long as there are any. */
+  /** Schedules the next check: when a lease is due, and at least every CHECK_INTERVAL_MS while there are leases. */
   #arm(): void {
     const next = this.#due.peek();
     if (!next || this.#countdowns.size === 0 || this.#look?.state === 'asking') return;
     const nowMs = this.#deps.clock.now();
-    // Leases that were due at the last look wait for other expiries, not for another look. After a refusal there is a
-    // pause.
+    // Wait a full interval after a failed check, or if the next lease is only waiting for other expiries to finish.
     const waits = next.deadlineMs <= this.#lookedMs || this.#look?.state === 'refused';
     const dueMs = waits ? nowMs + LOOK_MS : Math.max(nowMs, Math.min(next.deadlineMs, nowMs + LOOK_MS));
     if (this.#timer && this.#timer.dueMs <= dueMs) return;
@@ -173,7 +166,7 @@ export class LeaseDeadlines {
         if (this.#look === look) this.#confirmed(look.dueMs, beganMs);
       },
       () => {
-        if (this.#look !== look) return; // this node leads no more
+        if (this.#look !== look) return; // leadership was lost
         this.#look = { dueMs: look.dueMs, state: 'refused' };
         this.#arm();
       },
@@ -187,7 +180,7 @@ export class LeaseDeadlines {
     this.#expireDue();
   }
 
-  /** Gives the leases whose holders may have missed their renewals the full ttl again. */
+  /** Resets the TTL of leases whose holders may have missed renewals during a stall. */
   #makeUpFor(standstillMs: number): void {
     const ttlMaxMs = standstillMs * STANDSTILLS_PER_TTL;
     if (ttlMaxMs < LEASE_TTL_MS_MIN) return;
@@ -205,7 +198,7 @@ export class LeaseDeadlines {
 
   #expireDue(): void {
     for (let next = this.#due.peek(); next && next.deadlineMs <= this.#lookedMs; next = this.#due.peek()) {
-      if (this.#expiring >= EXPIRING_MAX) break; // goes on when one of them has ended
+      if (this.#expiring >= EXPIRING_MAX) break; // resumes when an expiry finishes
       this.#due.shift();
       const { countdown } = next;
       if (this.#countdowns.get(countdown.lease.id) !== countdown || countdown.phase === 'expiring') continue; // stale

@@ -16,7 +16,7 @@ import { LEASE_TTL_MS_MAX } from '../state/meta-state.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
 import { identityOf, unary } from './unary.js';
 
-/** etcdserverpb.Lease over the state. Times are whole seconds on the wire. */
+/** Implements etcdserverpb.Lease. TTLs are whole seconds on the wire. */
 export function createLeaseService(context: ServiceContext): LeaseServer {
   return {
     leaseGrant: unary(async (request, call): Promise<LeaseGrantResponse> => {
@@ -34,7 +34,7 @@ export function createLeaseService(context: ServiceContext): LeaseServer {
     leaseKeepAlive: (stream) => {
       stream.on('data', (request: LeaseKeepAliveRequest) => void keepAlive(context, stream, request));
       stream.on('end', () => stream.end());
-      stream.on('error', () => {}); // the client went away: nothing is kept for it
+      stream.on('error', () => {}); // the client disconnected; there is nothing to clean up
     },
     leaseTimeToLive: unary((request) => timeToLive(context, request.ID, request.keys ? 'with-keys' : 'alone')),
     leaseLeases: unary(async (): Promise<LeaseLeasesResponse> => {
@@ -52,9 +52,7 @@ function toTtlMs(seconds: number): number {
   throw new MetaError('TTL_TOO_LARGE', `A lease of ${seconds} s cannot be granted; the limit is ${limit} s.`);
 }
 
-/**
- * Answers one keep-alive. A lease that is gone is an answer with a ttl of 0; anything else that fails ends the stream.
- */
+/** Responds to one keep-alive. A missing lease yields a TTL of 0. Any other failure ends the stream. */
 async function keepAlive(
   context: ServiceContext,
   stream: ServerDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,

@@ -1,8 +1,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
 /**
- * The time that a leader stamps on commands. It goes on from that of the state, at the speed of this machine: after a
- * leader whose wall clock is ahead, all clients would pass for silent at once, and with them what their writes did.
+ * The timestamps that a leader puts on commands. They continue from the state's time at this machine's monotonic rate.
+ * Otherwise a leader whose wall clock is ahead would make all clients look idle, and their deduplication records would
+ * be discarded.
  */
 export class LogTime {
   readonly #clock: Clock;
@@ -15,7 +16,7 @@ export class LogTime {
     this.#readMs = clock.now();
   }
 
-  /** `stateMs` is the time of the newest command that was applied; 0 when there was none. */
+  /** `stateMs` is the timestamp of the last applied command, or 0 if there is none. */
   next(stateMs: number): number {
     const nowMs = this.#clock.now();
     const passedMs = nowMs - this.#readMs;

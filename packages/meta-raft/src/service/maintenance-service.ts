@@ -8,7 +8,7 @@ import { API_VERSION, responseHeader, type ServiceContext } from './service-cont
 import { type SnapshotGroup, serveSnapshot } from './snapshot-call.js';
 import { unary } from './unary.js';
 
-/** etcdserverpb.Maintenance of this member. `groups` are those that a snapshot has. */
+/** Implements etcdserverpb.Maintenance for this member. `groups` are the groups included in a snapshot. */
 export function createMaintenanceService(context: ServiceContext, groups: readonly SnapshotGroup[]): MaintenanceServer {
   return {
     status: unary(() => statusOf(context)),
@@ -47,15 +47,15 @@ async function statusOf(context: ServiceContext): Promise<StatusResponse> {
     raftAppliedIndex: view.appliedIndex,
     errors: [
       ...(view.leader === undefined ? ['etcdserver: no leader'] : []),
-      ...alarmsOf(context).map(({ memberID }) => `memberID:${memberID} alarm:NOSPACE `), // as etcd prints an alarm
+      ...alarmsOf(context).map(({ memberID }) => `memberID:${memberID} alarm:NOSPACE `), // etcd's alarm format
     ],
     isLearner: view.members.some((member) => member.id === memberId && member.role === 'learner'),
   };
 }
 
 /**
- * Returns a hash over all keys as of a revision, in order. It is equal on members with equal keys, and not the number a
- * real etcd would give.
+ * Returns a hash of all keys at a revision. Members with equal keys return equal hashes, but the value differs from a
+ * real etcd's.
  */
 function hashOf(context: ServiceContext, asked: number): HashKVResponse {
   const { versions } = context.access.state;

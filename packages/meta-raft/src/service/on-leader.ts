@@ -1,10 +1,9 @@
-// Serves the calls of the Cluster service where they can be served: on the leader.
+// Runs Cluster service calls on the leader. Other members forward a call, at most one hop.
 //
-// Any other member hands the call on, once. A change of the members may come at a moment in which it cannot be made:
-// another change is under way, leadership is passing, nobody leads yet. Then the call is made again, from its
-// beginning, because it is decided on the members of that moment. Its caller hears the reason only when there was no
-// such moment within the time. A leader may also be lost before it could say what it did: whoever leads next is told
-// that the call is repeated, and takes what is done already for done.
+// A membership change can fail transiently, because another change or a leadership transfer is in progress, or there is
+// no leader. The call is then retried from the start, because it depends on the current membership. The caller sees the
+// error only after the timeout. If a leader fails before it responds, the retry is marked as repeated, so that the next
+// leader treats completed work as success.
 
 import type { handleUnaryCall, ServerUnaryCall, ServiceError, UntypedHandleCall } from '@grpc/grpc-js';
 import { type Attempt, retrying } from '../client/retry.js';
@@ -18,13 +17,10 @@ import { unary } from './unary.js';
 const FORWARDED_KEY = 'robustmq-forwarded';
 const REPEATED_KEY = 'robustmq-repeated';
 
-/** Milliseconds for a change with all its attempts: etcdctl hears the reason before its own limit, five seconds. */
+/** The timeout for a change including retries. It is below etcdctl's 5 s timeout, so that etcdctl shows the reason. */
 const CHANGE_MS = 4_000;
 
-/**
- * Milliseconds before the caller's own deadline at which the last attempt begins at the latest: the reason has to reach
- * it.
- */
+/** The margin between the last attempt and the caller's deadline, so that the error reaches the caller. */
 const ANSWER_MS = 500;
 
 export type ClusterMethod = 'memberAdd' | 'memberRemove' | 'memberUpdate' | 'memberPromote' | 'memberList';
@@ -33,13 +29,13 @@ export type ClusterCall<Request, Response> = ServerUnaryCall<Request, Response>;
 export interface ServedCall<Request, Response> {
   readonly cluster: ClusterAccess;
   readonly call: ClusterCall<Request, Response>;
-  /** An earlier attempt may have done what is asked for. */
+  /** Whether an earlier attempt may have succeeded. */
   readonly isRepeated: boolean;
-  /** Milliseconds that are left for the call. */
+  /** Milliseconds until the call's deadline. */
   readonly remainingMs: number;
 }
 
-/** Serves a call on the leader. It may be called several times for one call, and decides anew each time. */
+/** Serves a call on the leader. It runs once per attempt, and must re-evaluate the call each time. */
 export type ServeOnLeader<Request, Response> = (served: ServedCall<Request, Response>) => Promise<Response>;
 
 export function onLeader<Request, Response>(
@@ -70,7 +66,7 @@ export function onLeader<Request, Response>(
       const once = { ambiguous: 0, remainingMs: CHANGE_MS };
       return isLinearizable ? serve(once) : here({ cluster, call, isRepeated: false, remainingMs: CHANGE_MS });
     }
-    // A node that forwarded the call looks for the next leader itself.
+    // For a forwarded call, the forwarding node finds the next leader.
     const isRetryable = (error: MetaError) => mayPass(error) && (!isForwarded || cluster.leader() === 'here');
     const given = Number(call.getDeadline()) - clock.wallTime() - ANSWER_MS;
     const cancelled = new AbortController();
@@ -92,7 +88,7 @@ export interface ForwardedCall<Request, Response> {
   readonly method: ClusterMethod;
   readonly call: ClusterCall<Request, Response>;
   readonly isRepeated: boolean;
-  /** The time by the wall clock until which the leader may answer. */
+  /** The wall-clock deadline for the leader's response. */
   readonly deadline: number;
 }
 
@@ -111,8 +107,7 @@ export function forward<Request, Response>(
   metadata.set(FORWARDED_KEY, '1');
   if (isRepeated) metadata.set(REPEATED_KEY, '1');
   return new Promise((resolve, reject) => {
-    // The request came in by the same method of the same service.
-    // the overloads of the stub differ by method
+    // The stub's overloads differ by method, but the request arrived through this same method.
     const send = leader[method].bind(leader) as unknown as AnyMethod<Request, Response>;
     send(call.request, metadata, { deadline }, (failure, response) => {
       if (failure) reject(fromRpcFailure(failure, 'the leader'));
@@ -122,16 +117,16 @@ export function forward<Request, Response>(
 }
 
 /**
- * What the leadership or another change stands in the way of may be possible in a moment. What waits for a node or an
- * operator is told at once.
+ * Returns whether the error is transient, such as a leader change or a concurrent change. Errors that need a node or an
+ * operator to act are reported immediately.
  */
 function mayPass({ code, next }: MetaError): boolean {
   return next === 'unknown' || code === 'UNAVAILABLE' || code === 'NOT_LEADER' || code === 'OVERLOADED';
 }
 
 /**
- * A leader that was just elected may not have applied the last changes, and one that was succeeded does not hear of
- * them. So before a request is refused for good, this node makes sure that it knows all members, and decides again.
+ * Before rejecting a request permanently, confirms that the membership is current and evaluates the request again. A
+ * new leader may not have applied the latest changes, and a deposed leader does not receive them.
  */
 async function confirmed<Response>(
   cluster: ClusterAccess,

@@ -1,5 +1,5 @@
-// The answerer's end of one stream of proposals (proposal.proto). Every proposal taken is answered once, unless the
-// stream is gone: then nobody could be told.
+// The server side of one proposal stream (proposal.proto). Every accepted proposal gets exactly one response, unless
+// the stream closes.
 
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { UnexpectedEnd } from '@robustmq/stdx/byte-reader';
@@ -20,7 +20,7 @@ import { decodeCommand } from '../state/command-codec.js';
 import { encodeResult } from '../state/result-codec.js';
 import type { ProposalServiceDeps, ProposalTarget } from './proposal-target.js';
 
-/** Roughly how much one message with answers has: far below what a message may have. */
+/** The approximate size limit for a batch of responses, far below gRPC's message limit. */
 const ANSWER_BYTES_MAX = 256 * KiB;
 
 export class ProposalReceiver {
@@ -75,7 +75,7 @@ export class ProposalReceiver {
       } else if (proposal.read === ReadConsistency.SERIALIZABLE) {
         this.#answer(proposal.id, readNow(target, command));
       } else {
-        barrier ??= target.readBarrier(); // one that began when the message was here serves all of its reads
+        barrier ??= target.readBarrier(); // one barrier serves all reads in this message
         this.#await(
           proposal,
           barrier.then(() => readNow(target, command)),
@@ -95,9 +95,9 @@ export class ProposalReceiver {
   }
 
   /**
-   * Looks at a proposal before anything is done about it: what no client may propose, or is too large, is refused. So
-   * is one beyond the window: a sender who does not keep to it costs no memory. Undefined when a lease is to be kept
-   * alive; reads are bounded elsewhere.
+   * Validates a proposal. Rejects commands that are forbidden to clients, too large, or beyond the window, so that a
+   * sender that ignores the window uses no memory. Returns undefined for a lease keep-alive, which is bounded as a read
+   * elsewhere.
    */
   #look({ command, read, keepAlive }: Proposal): Command | MetaError | undefined {
     if (keepAlive !== '') return undefined;
@@ -112,7 +112,7 @@ export class ProposalReceiver {
     return read === ReadConsistency.UNSPECIFIED ? legalCommand(command, limits) : legalRead(command);
   }
 
-  /** Answers a proposal. What gathers until everything else that is ready to run has run, goes in one message. */
+  /** Queues a response. Responses are batched into one message until the next tick. */
   #answer(id: number, outcome: CommandResult | unknown): void {
     if (this.#phase === 'gone') return;
     const answer = answerOf(id, outcome);
@@ -133,11 +133,11 @@ export class ProposalReceiver {
     this.#answers = [];
     this.#answerBytes = 0;
     const taken = this.#call.write({ window: undefined, answers, leader: this.#leader() });
-    if (!taken) this.#call.pause(); // while answers are not taken off the stream, nothing more is taken from it
+    if (!taken) this.#call.pause(); // backpressure: stop reading until the client reads its responses
     this.#endWhenAnswered();
   }
 
-  /** Returns the leader's address; an empty text when it was said before. */
+  /** Returns the leader's address, or an empty string if it was already sent. */
   #leader(): string {
     const leader = this.#deps.leader() ?? '';
     if (leader === this.#leaderTold) return '';
@@ -229,10 +229,10 @@ function isResult(outcome: unknown): outcome is CommandResult {
 
 function refusalOf(error: unknown): Refusal {
   if (!(error instanceof MetaError)) {
-    // A fault of ours, after which nothing is certain.
+    // An internal error leaves the outcome unknown.
     return { code: 'OUTCOME_UNKNOWN', next: 'unknown', message: errorMessage(error) };
   }
-  // That this node closes is no reason for the asker to give up: the others go on, and nothing was done here.
+  // This node is closing and did nothing, so the caller should retry on another node.
   if (error.code === 'CLOSED') return { code: 'UNAVAILABLE', next: 'elsewhere', message: error.message };
   return { code: error.code, next: error.next, message: error.message };
 }

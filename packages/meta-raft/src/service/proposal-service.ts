@@ -2,7 +2,7 @@ import type { MetaProposalServiceServer } from '../gen/robustmq/raft/v1/proposal
 import { ProposalReceiver } from './proposal-receiver.js';
 import type { ProposalServiceDeps } from './proposal-target.js';
 
-/** robustmq.raft.v1.MetaProposalService: every member serves it, as it serves the etcd API. */
+/** Implements robustmq.raft.v1.MetaProposalService. Like the etcd API, it is served by every member. */
 export function createProposalService(deps: ProposalServiceDeps): MetaProposalServiceServer {
   return { submit: (call) => new ProposalReceiver(deps, call).start() };
 }

@@ -3,32 +3,32 @@ import type { StateAccess } from '../client/state-access.js';
 import type { CommandResult } from '../state/command.js';
 import type { LeaseId } from '../state/record.js';
 
-/** Takes proposals, with one attempt each, and answers reads. */
+/** Accepts proposals, with one attempt each, and serves reads. */
 export interface ProposalTarget extends Pick<StateAccess, 'submit' | 'readBarrier' | 'state'> {
-  /** Proposes a command. Rejects with NOT_LEADER when this node does not lead. */
+  /** Proposes a command. Rejects with NOT_LEADER unless this node is the leader. */
   proposeHere(command: Buffer, timeoutMs: number): Promise<CommandResult>;
-  /** Rejects with LEASE_NOT_FOUND, and with NOT_LEADER when this node does not lead. */
+  /** Rejects with LEASE_NOT_FOUND, or with NOT_LEADER unless this node is the leader. */
   keepLeaseAliveHere(id: LeaseId, timeoutMs: number): Promise<{ readonly ttlMs: number }>;
 }
 
 export interface ProposalWindow {
-  /** How many may be taken from one stream and not answered. */
+  /** The maximum number of outstanding proposals per stream. */
   readonly proposalsMax: number;
   readonly bytesMax: number;
 }
 
-/** Counts what is under way on all streams of this node, and what was refused on them since the start. */
+/** Counters for all proposal streams of this node. */
 export class ProposalMeasure {
   streams = 0;
   waiting = 0;
   waitingBytes = 0;
-  /** How many were refused because they were beyond the window. */
+  /** The number of proposals rejected for exceeding the window since startup. */
   refused = 0;
 }
 
 export interface ProposalServiceDeps {
   readonly target: (group: number) => ProposalTarget | undefined;
-  /** Returns host:port of the leader, when it is known. */
+  /** Returns the leader's host:port, if known. */
   readonly leader: () => string | undefined;
   readonly limits: RequestLimits;
   readonly window: ProposalWindow;

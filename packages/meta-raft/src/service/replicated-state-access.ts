@@ -17,32 +17,29 @@ import type { MetaStateMachine } from '../storage/meta-state-machine.js';
 import { LeaseDeadlines } from './lease-deadlines.js';
 import { LogTime } from './log-time.js';
 
-/** Milliseconds between two looks whether the disk became full while a write is waited for. */
+/** The interval for checking whether the disk filled up while waiting for a write. */
 const SPACE_CHECK_MS = 250;
 
-/**
- * Milliseconds from when another node leads until the former leader is waited for no longer: if its machine is there,
- * it answers what it did by then.
- */
+/** How long to wait for the former leader after a leader change. If it is still up, it responds within this time. */
 const FORMER_LEADER_MS = 250;
 
-/** Memory for proposed commands. It is freed in the order in which they came, as the log is. */
+/** An arena for proposed commands. Like the log, it is freed in FIFO order. */
 const proposed = new PackedBytes();
 
-/** A call that a node was asked as the leader, and has not answered. */
+/** A pending call to the leader. */
 interface AskedLeader {
   readonly leader: number;
   readonly giveUp: (error: MetaError) => void;
 }
 
-/** Counts each call, for the metrics of the node. */
+/** Records calls for the node's metrics. */
 export interface CallMeasure {
   proposed(outcome: 'applied' | 'rejected' | 'failed', tookMs: number): void;
   readConfirmed(tookMs: number): void;
   leaderChanged(): void;
 }
 
-/** The leader, as a follower reaches it. Errors are MetaError; NOT_LEADER when that node does not lead either. */
+/** A follower's client for the leader. Errors are MetaErrors, with NOT_LEADER if the target is not the leader. */
 export interface LeaderCalls {
   propose(leader: number, command: Buffer, timeoutMs: number): Promise<CommandResult>;
   keepLeaseAlive(leader: number, id: LeaseId): Promise<{ readonly ttlMs: number }>;
@@ -56,18 +53,18 @@ export interface ReplicatedStateAccessDeps {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
-  /** Milliseconds for a call with all its attempts. */
+  /** The timeout for a call including retries. */
   readonly requestTimeoutMs: number;
   readonly metrics?: CallMeasure;
 }
 
 /**
- * The replicated state as a node reaches it: writes are proposed here when this node leads and handed to the leader
- * when not, reads wait for a read barrier, and the leader counts the leases.
+ * Access to the replicated state. Writes are proposed locally on the leader and forwarded to it otherwise. Reads wait
+ * for a read barrier, and the leader tracks lease deadlines.
  *
- * When a write has been answered, the state of this node has it: who writes here reads it here. Where the disk is full
- * the state stands still; linearizable reads are refused there until it has caught up, and so are leases: whoever hears
- * of no change must not pass for one that does.
+ * A write is acknowledged only after it is applied locally, so clients read their own writes. While the disk is full,
+ * the local state stalls, and linearizable reads are rejected until it catches up. Lease grants and renewals are
+ * rejected too, so that a node that misses changes does not appear healthy.
  */
 export class ReplicatedStateAccess implements StateAccess {
   readonly #deps: ReplicatedStateAccessDeps;
@@ -88,7 +85,7 @@ export class ReplicatedStateAccess implements StateAccess {
       expire: (lease, term) => this.#expire(lease, term),
       confirm: async () => {
         await replication.readBarrier();
-        // The answer that confirmed the leader may have confirmed keep-alives, too: they go first.
+        // The same response may have confirmed keep-alives. Let them run first.
         await new Promise<void>((resolve) => clock.setImmediate(resolve));
       },
       stoodStill: (standstillMs, leases) =>
@@ -138,16 +135,13 @@ export class ReplicatedStateAccess implements StateAccess {
     }
   }
 
-  /**
-   * Proposes what a follower forwarded, or a client of this node asked for. Rejects with NOT_LEADER when this node does
-   * not lead.
-   */
+  /** Proposes a local or forwarded command. Rejects with NOT_LEADER unless this node is the leader. */
   proposeHere(command: Buffer, timeoutMs?: number): Promise<CommandResult> {
     const { replication } = this.#deps;
     const own = proposed.copy(command);
     stampCommand(own, this.#time.next(this.state.timeMs));
     const timeout = timeoutMs === undefined ? {} : { timeoutMs };
-    // Looked into only when it matters.
+    // Decode the command only if disk space is low.
     if (replication.space === 'enough') return replication.propose(own, timeout);
     return replication.propose(own, { effect: effectOn(own), ...timeout });
   }
@@ -171,8 +165,8 @@ export class ReplicatedStateAccess implements StateAccess {
   }
 
   async keepLeaseAliveHere(id: LeaseId, timeoutMs?: number): Promise<{ readonly ttlMs: number }> {
-    // Only the count of a node that led after it was asked matters. Each node keeps several leases alive all the time:
-    // heartbeats for each of them would be more than those of Raft.
+    // The renewal is valid only if leadership is confirmed after the request. It uses scheduled heartbeats, because
+    // nodes renew several leases constantly, and extra heartbeats would outnumber Raft's own.
     await this.#deps.replication.readBarrier({
       pace: 'with heartbeats',
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
@@ -209,8 +203,8 @@ export class ReplicatedStateAccess implements StateAccess {
   #propose({ body, identity }: ProposedCommand, options: AccessOptions): Promise<CommandResult> {
     const isRetryable = (error: MetaError) =>
       error.next !== 'never' &&
-      error.code !== 'NO_SPACE' && // an operator's matter, not one of moments
-      (error.next !== 'unknown' || identity !== undefined); // the state applies a request with an identity once
+      error.code !== 'NO_SPACE' && // needs an operator, so a retry would not help
+      (error.next !== 'unknown' || identity !== undefined); // a request with an identity is idempotent
     return this.#retrying(isRetryable, options, ({ ambiguous, remainingMs }) => {
       const attempt = identity && repeated(identity, ambiguous);
       const command = encodeCommand({ timeMs: 0, identity: attempt, body });
@@ -227,15 +221,15 @@ export class ReplicatedStateAccess implements StateAccess {
     return result;
   }
 
-  /** Rejects with UNAVAILABLE, `next: 'elsewhere'`, where the disk is full and the state behind. */
+  /** Rejects with UNAVAILABLE and `next: 'elsewhere'` if the disk is full and the state lags. */
   async #hearsOfChanges(timeoutMs: number): Promise<void> {
     const { replication } = this.#deps;
     if (replication.isFull) await replication.readBarrier({ timeoutMs });
   }
 
   /**
-   * Settles as the answer does, or with OUTCOME_UNKNOWN when another node has come to lead: a machine that is gone
-   * without a word is waited for until the connection to it is given up.
+   * Settles like the leader's response, or rejects with OUTCOME_UNKNOWN after a leader change. Otherwise a call to a
+   * silently failed machine would wait until the connection times out.
    */
   #answerOf<T>(leader: number, answer: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -257,7 +251,7 @@ export class ReplicatedStateAccess implements StateAccess {
   #leaveFormerLeaders(): void {
     this.#leaving = undefined;
     const { leader } = this.#deps.replication.status();
-    if (leader === undefined) return; // told when there is one
+    if (leader === undefined) return; // runs again when a leader is elected
     for (const { leader: asked, giveUp } of this.#asked) {
       const message = `Node ${asked} was asked as the leader and did not answer; node ${leader} leads now.`;
       if (asked !== leader) giveUp(new MetaError('OUTCOME_UNKNOWN', message));
@@ -273,16 +267,16 @@ export class ReplicatedStateAccess implements StateAccess {
     return retrying({ clock, prng, timeoutMs: requestTimeoutMs, signal, isRetryable }, call).catch(leaderless);
   }
 
-  /** Returns the leader; undefined when this node leads or knows no leader: in that case the call fails here. */
+  /**
+   * Returns the remote leader. Returns undefined if this node is the leader or knows none; the call is then handled
+   * locally.
+   */
   #otherLeader(): number | undefined {
     const { leader, node } = this.#deps.replication.status();
     return leader === node ? undefined : leader;
   }
 
-  /**
-   * Waits until this node has what was acknowledged. It is committed, so it comes; if not in time, the write has
-   * happened all the same.
-   */
+  /** Waits until the acknowledged revision is applied locally. On timeout, the write has still been committed. */
   async #caughtUp(revision: number, timeoutMs: number): Promise<void> {
     const { clock, replication } = this.#deps;
     const untilMs = clock.now() + timeoutMs;
@@ -294,7 +288,7 @@ export class ReplicatedStateAccess implements StateAccess {
     }
   }
 
-  /** Resolves when this node has the revision, or the time has passed. */
+  /** Resolves when the revision is applied locally, or the timeout expires. */
   async #reaches(revision: number, withinMs: number): Promise<void> {
     const late = new AbortController();
     const timer = this.#deps.clock.setTimer(withinMs, () => late.abort(late));
@@ -330,7 +324,10 @@ export class ReplicatedStateAccess implements StateAccess {
   }
 }
 
-/** Tells whether a command needs room, as in etcd: what is put or granted does, all else may use the reserve. */
+/**
+ * Returns whether a command needs space. As in etcd, puts and lease grants do, and all other commands may use the
+ * reserve.
+ */
 function effectOn(command: Buffer): 'grows' | 'frees' {
   const decoded = tryDecodeCommand(command);
   if ('code' in decoded) return 'grows';
@@ -341,20 +338,20 @@ function effectOn(command: Buffer): 'grows' | 'frees' {
   return 'frees';
 }
 
-/** Returns the identity of a repeated request. An introduction stays one. */
+/** Returns the identity for a retry. A client registration keeps attempt 0. */
 function repeated(identity: RequestIdentity, ambiguous: number): RequestIdentity {
   return identity.attempt === 0 ? identity : { ...identity, attempt: identity.attempt + ambiguous };
 }
 
 /**
- * Tells whether a call may succeed here in a moment, when a leader is known. What only another member can do is for the
- * asker to take there.
+ * Returns whether a retry on this node may succeed. If only another member can serve the call, the caller must retry
+ * there.
  */
 function anyTransient(error: MetaError): boolean {
   return error.next !== 'never' && !(error.code === 'UNAVAILABLE' && error.next === 'elsewhere');
 }
 
-/** Turns NOT_LEADER into UNAVAILABLE: to the caller of this node it makes no difference which nodes do not lead. */
+/** Converts NOT_LEADER to UNAVAILABLE, because forwarding is invisible to this node's callers. */
 function leaderless(error: unknown): never {
   if (!(error instanceof MetaError) || error.code !== 'NOT_LEADER') throw error;
   const next = error.next === 'unknown' ? 'unknown' : 'later';

@@ -1,6 +1,5 @@
-// "hasleader: true" in the metadata of a call (clientv3.WithRequireLeader): it is served only while a leader is known.
-// A stream ends when there has been none for a while, or when the state of this member stands still behind the others,
-// because its disk is full.
+// Implements the "hasleader: true" call metadata (clientv3.WithRequireLeader). Such a call is served only while a
+// leader is known. A stream ends after a period without a leader, or if this member's state stalls on a full disk.
 
 import type { Metadata, UntypedHandleCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -9,10 +8,12 @@ import { toRpcFailure } from '../client/rpc-status.js';
 import { MetaError } from '../errors.js';
 import type { ServiceContext } from './service-context.js';
 
-/** Streams are looked at so often, and end when they were not served twice in a row: longer than an election takes. */
+/**
+ * The check interval for streams. A stream ends after two consecutive failures, which is longer than an election takes.
+ */
 const LOOK_EVERY_MS = 2_000;
 
-/** A call of any kind, as far as it is needed here. */
+/** The common part of unary and streaming calls. */
 interface AnyCall {
   readonly metadata: Metadata;
   emit(event: 'error', failure: object): void;
@@ -21,14 +22,14 @@ interface AnyCall {
 
 type AnyHandler = (call: AnyCall, answer?: (failure: object) => void) => void;
 
-/** Returns the same service for clients that want no answer from a member without a leader. */
+/** Wraps a service so that it honors the require-leader metadata. */
 export function requiringLeader<Service extends UntypedServiceImplementation>(
   context: ServiceContext,
   implementation: Service,
 ): Service {
   const guarded: UntypedServiceImplementation = {};
   for (const [name, handler] of Object.entries(implementation)) {
-    // grpc-js calls every kind of handler with a call and, where there is one answer, its callback
+    // grpc-js passes every handler a call, plus a callback if the response is unary.
     const serve = handler as AnyHandler;
     const guard: AnyHandler = (call, answer) => {
       if (!isRequired(call)) return serve(call, answer);
@@ -38,7 +39,7 @@ export function requiringLeader<Service extends UntypedServiceImplementation>(
     };
     guarded[name] = guard as unknown as UntypedHandleCall; // as above
   }
-  return guarded as Service; // the same names, the same kinds of handlers
+  return guarded as Service; // same method names and handler kinds
 }
 
 function isRequired({ metadata }: AnyCall): boolean {
@@ -60,7 +61,7 @@ function watchLeader(context: ServiceContext, call: AnyCall): void {
     if (leader === undefined) judge(noLeader());
     else if (!shortMembers.includes(memberId)) judge(undefined);
     else {
-      // Refused where the state is behind and has no space to go on.
+      // The barrier rejects if the state lags because of a full disk.
       context.access.readBarrier().then(
         () => judge(undefined),
         (error: unknown) => judge(toRpcFailure(error)),

@@ -7,19 +7,19 @@ import type { ResponseHeader } from '../gen/etcdserverpb/rpc.js';
 import type { ClusterAccess } from './cluster-access.js';
 import type { StorageAccess } from './storage-access.js';
 
-/** The etcd API this service speaks, which is what clients ask the version for. */
+/** The etcd API version reported to clients. */
 export const API_VERSION = '3.5.0';
 
 export interface ServiceMember {
   readonly id: number;
-  /** host:port of its gRPC server, which serves peers and clients. */
+  /** The host:port of the member's gRPC server, which serves both peers and clients. */
   readonly address: string;
   readonly role: 'voter' | 'learner';
 }
 
-/** The cluster and this member, as the etcd API shows them. */
+/** The cluster and this member, as reported by the etcd API. */
 export interface MemberView {
-  /** 64 bits, decimal. The same on all members. */
+  /** A 64-bit decimal number, identical on all members. */
   readonly clusterId: string;
   readonly memberId: number;
   readonly term: number;
@@ -27,39 +27,36 @@ export interface MemberView {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly members: readonly ServiceMember[];
-  /**
-   * Members whose disks have no room beyond their reserve. The leader knows of all that answer it, the others of
-   * themselves.
-   */
+  /** The members that are low on disk space. Only the leader knows about its peers. */
   readonly shortMembers: readonly number[];
 }
 
-/** The things that every handler of the etcd API needs. */
+/** The shared dependencies of the etcd API handlers. */
 export interface ServiceContext {
-  /** The name that all nodes of the cluster are configured with. */
+  /** The configured cluster name. */
   readonly clusterName?: string;
   readonly access: StateAccess;
-  /** The members of the cluster and changing them; absent where that cannot be. */
+  /** Membership operations; absent if the membership cannot change. */
   readonly cluster?: ClusterAccess;
-  /** Absent where the state is in memory only. */
+  /** Absent for an in-memory state. */
   readonly storage?: StorageAccess;
-  /** Returns the members as of now. */
+  /** Returns the current view. */
   readonly view: () => MemberView;
-  /** Returns the part of the view that every answer carries, which costs less. */
+  /** Returns only the fields for response headers, which is cheaper than view(). */
   readonly stamp: () => Pick<MemberView, 'clusterId' | 'memberId' | 'term'>;
-  /** Resolves when this node no longer leads. */
+  /** Resolves when this node is no longer the leader. */
   readonly transferLeadership: (to: number) => Promise<void>;
-  /** What the node's gRPC server asks every caller for, if it does. */
+  /** The shared secret that the node's gRPC server requires, if any. */
   readonly secret?: string | undefined;
-  /** Says which nodes were not taken in: whoever runs this one may not see the log of the other. */
+  /** Logs rejected joins, because this node's operator may not see the rejected node's log. */
   readonly refusals?: LimitedLog;
   readonly limits: RequestLimits;
   readonly clock: Clock;
-  /** Draws lease ids. */
+  /** Generates lease ids. */
   readonly prng: Prng;
 }
 
-/** `revision` is of the state that served the request, the newest here by default. */
+/** `revision` is the revision at which the request was served; by default the latest. */
 export function responseHeader(context: ServiceContext, revision?: number): ResponseHeader {
   const { clusterId, memberId, term } = context.stamp();
   return {

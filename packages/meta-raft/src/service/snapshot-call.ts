@@ -9,14 +9,15 @@ import { API_VERSION, responseHeader, type ServiceContext } from './service-cont
 
 type SnapshotCall = ServerWritableStream<SnapshotRequest, SnapshotResponse>;
 
-/** A group whose state goes into a snapshot. */
+/** A group to include in a snapshot. */
 export interface SnapshotGroup {
   readonly group: GroupId;
   readonly context: Pick<ServiceContext, 'access' | 'storage'>;
 }
 
 /**
- * Maintenance.Snapshot: this member's states as a file (snapshot-file.ts), in chunks, each with what remains behind it.
+ * Implements Maintenance.Snapshot. Streams this member's states as a file (snapshot-file.ts), with the remaining byte
+ * count in each chunk.
  */
 export async function serveSnapshot(
   context: ServiceContext,
@@ -34,7 +35,7 @@ export async function serveSnapshot(
       await access.readBarrier();
       const { chunks, release } = await storage.snapshot();
       releases.push(release);
-      let bytes = 0; // the view is of one moment, so the second reading gives the same
+      let bytes = 0; // the view is immutable, so a second read has the same size
       for await (const chunk of chunks()) bytes += chunk.length;
       streams.push({ group, bytes, chunks });
     }

@@ -1,19 +1,19 @@
 import type { StateSnapshot } from '../driver/state-machine.js';
 
 export interface StorageSizes {
-  /** The size of all files of the state's database. */
+  /** The total file size of the state database. */
   readonly bytes: number;
-  /** The part of it that is in force, as far as can be told. */
+  /** The estimated size of live data. */
   readonly bytesInUse: number;
 }
 
-/** The disk of this node, as the Maintenance service needs it. */
+/** The storage operations that the Maintenance service needs. */
 export interface StorageAccess {
   /** Resolves with a snapshot whose chunks may be read twice. Rejects with NO_SPACE while the disk is full. */
   snapshot(): Promise<StateSnapshot>;
   sizes(): Promise<StorageSizes>;
-  /** Frees the space that removed and replaced records take. */
+  /** Reclaims the space of deleted and overwritten records. */
   compact(): Promise<void>;
-  /** Looks at the free space now. */
+  /** Checks the free space immediately. */
   checkSpace(): Promise<'enough' | 'short'>;
 }

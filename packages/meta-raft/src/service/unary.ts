@@ -4,7 +4,7 @@ import { toRpcFailure } from '../client/rpc-status.js';
 import { MetaError } from '../errors.js';
 import type { RequestIdentity } from '../state/command.js';
 
-/** Returns a handler that answers with what `serve` resolves with, or with its error as etcd's clients expect it. */
+/** Wraps an async function as a unary gRPC handler that reports errors in etcd's format. */
 export function unary<Request, Response>(
   serve: (request: Request, call: ServerUnaryCall<Request, Response>) => Promise<Response>,
 ): handleUnaryCall<Request, Response> {
@@ -16,7 +16,7 @@ export function unary<Request, Response>(
   };
 }
 
-/** Returns the identity of a request that may be repeated, if the client says it; stock etcd clients do not. */
+/** Returns the request's identity for deduplication, if the client sent one. Stock etcd clients do not. */
 export function identityOf(call: ServerUnaryCall<unknown, unknown>): { readonly identity?: RequestIdentity } {
   const read = (key: string) => call.metadata.get(key)[0]?.toString();
   const client = read(IDENTITY_KEYS.client);

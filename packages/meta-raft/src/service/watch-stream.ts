@@ -22,28 +22,27 @@ const RESPONSE_LIMITS: TakeLimits = { versions: 1000, bytes: MiB };
 const FRAGMENT_EVENTS = 1000;
 const WATCHES_PER_STREAM_MAX = 10_000;
 /**
- * Milliseconds between two messages to a quiet watch that asked to be told how far it has come. It is well below the
- * time for which history is kept, so that a client which lost its connection never finds the place where it resumes
- * compacted.
+ * The interval for progress notifications to an idle watch. It is well below the history retention, so that a
+ * reconnecting client does not resume at a compacted revision.
  */
 const PROGRESS_EVERY_MS = 60_000;
-/** The watch id of a response that is about no watch. */
+/** The watch id for responses that belong to no single watch. */
 const NO_WATCH = -1;
 
 interface StreamWatch {
   readonly id: number;
   readonly watcher: Watcher;
   readonly request: WatchCreateRequest;
-  /** It is `busy` when something was sent since the last progress tick. */
+  /** `busy` if an event was sent since the last progress tick. */
   activity: 'busy' | 'quiet';
 }
 
 type Stream = ServerDuplexStream<WatchRequest, WatchResponse>;
 
 /**
- * The watches of one gRPC stream. Each is a cursor into the history; the stream writes what they give, and stops when
- * the client does not read: then the cursors wait. Events of a watch go out in order of revision, each once; a revision
- * is in one response, or in fragments in a row.
+ * Serves the watches of one gRPC stream. Each watch is a cursor into the history, and the cursors pause while the
+ * client is not reading. Each event is sent once, in revision order. A revision is sent in one response, or in
+ * consecutive fragments.
  */
 export class WatchStream {
   readonly #context: ServiceContext;
@@ -64,7 +63,7 @@ export class WatchStream {
     this.#stream.on('data', (request: WatchRequest) => this.#receive(request));
     this.#stream.on('drain', () => this.#resume());
     this.#stream.on('end', () => this.#end());
-    this.#stream.on('error', () => this.#close()); // the client went away
+    this.#stream.on('error', () => this.#close()); // the client disconnected
     this.#stream.on('cancelled', () => this.#close());
     this.#tickProgress();
   }
@@ -112,7 +111,7 @@ export class WatchStream {
     this.#write(this.#response(id, { canceled: true, ...why }));
   }
 
-  /** Sends what there is in a microtask, so that all commands of one apply batch wake it once. */
+  /** Sends pending events in a microtask, so that one apply batch causes only one wake-up. */
   #pumpSoon(): void {
     if (this.#pump === 'due' || this.#flow !== 'flowing') return;
     this.#pump = 'due';
@@ -136,7 +135,7 @@ export class WatchStream {
     this.#progress = 'none';
     const reached = [...this.#watches.values()].map((watch) => watch.watcher.nextRevision - 1);
     const revision = Math.min(this.#context.access.state.versions.revision, ...reached);
-    // Every event up to that revision went out before, of all watches.
+    // All watches have sent every event up to this revision.
     this.#write(this.#response(NO_WATCH, {}, revision));
   }
 
@@ -201,7 +200,7 @@ export class WatchStream {
     if (!quiet || !watch.request.progressNotify || this.#flow !== 'flowing') return;
     this.#pumpOne(watch);
     const revision = watch.watcher.nextRevision - 1;
-    // A watch that waits for a future revision has come no further than the store.
+    // Do not report progress beyond the store's revision for a watch that starts in the future.
     if (revision > this.#context.access.state.versions.revision || this.#flow !== 'flowing') return;
     this.#write(this.#response(watch.id, {}, revision));
   }

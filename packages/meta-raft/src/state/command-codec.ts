@@ -1,9 +1,9 @@
-// A command in the payload of a Raft entry. Big-endian; `string`, `bytes` and `key` carry a u32 length in front; `list`
-// a u32 count.
+// The encoding of a command in a Raft entry. Big-endian. `string`, `bytes` and `key` have a u32 length prefix, and
+// `list` a u32 count.
 //
 //   u8      format, 1
 //   u64     time, milliseconds since 1970
-//   string  client id; empty for a request that is never repeated, and then the next three are 0
+//   string  client id; empty if the request is never retried, in which case the next three fields are 0
 //   u64     sequence
 //   u64     settled below
 //   u32     attempt
@@ -23,7 +23,7 @@
 //     3 range   key, key end, u64 revision, u64 limit, u8 returns (0 all, 1 keys, 2 count),
 //               u8 sort by (0 none, 1 key, 2 version, 3 create revision, 4 mod revision, 5 value),
 //               u8 order (0 ascending, 1 descending), u64 x 4: min and max mod revision, min and max create revision
-//     4 transact  as the kind transact, at most 8 in one another, the outermost counted
+//     4 transact  same as the kind transact; at most 8 levels deep, including the outermost
 
 import { unreachable } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
@@ -54,8 +54,8 @@ const RETURNS = ['keys-and-values', 'keys', 'count'] as const;
 const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'createRevision', 'modRevision', 'value'];
 
 /**
- * Commands are encoded here one after the other, and what comes of them lives as long as the log: it goes in the order
- * in which it came.
+ * A reusable encoder, and an arena for its output. Encoded commands live as long as the log, so they are freed in FIFO
+ * order.
  */
 const encoder = new ByteWriter(8 * KiB);
 const encoded = new PackedBytes();
@@ -74,14 +74,14 @@ export function encodeCommand(command: Command): Buffer {
   return encoded.copy(out.finish());
 }
 
-/** Puts the leader's time into an encoded command: the one who proposes stamps, wherever the command was encoded. */
+/** Writes the leader's timestamp into an encoded command, which may have been encoded on another node. */
 export function stampCommand(payload: Buffer, timeMs: number): void {
-  if (payload.length < 9) return; // apply() will find it unreadable
+  if (payload.length < 9) return; // apply() will reject it as malformed
   writeU64(payload, timeMs, 1);
 }
 
 /**
- * Reads a command. Byte buffers in the result are views of `payload`. Throws RangeError or UnexpectedEnd on anything
+ * Decodes a command. Buffers in the result are views of `payload`. Throws RangeError or UnexpectedEnd if it is
  * malformed.
  */
 export function decodeCommand(payload: Buffer): Command {
@@ -268,9 +268,7 @@ function writeList<T>(out: ByteWriter, list: readonly T[], write: (out: ByteWrit
   for (const item of list) write(out, item);
 }
 
-/**
- * Reads a list. It grows with what is really there: a count that lies ends in UnexpectedEnd, not in a huge allocation.
- */
+/** Reads a list without preallocating, so that a corrupt count causes UnexpectedEnd instead of a huge allocation. */
 function readList<T>(read: ByteReader, item: (read: ByteReader) => T): T[] {
   const count = read.u32();
   const list: T[] = [];

@@ -1,4 +1,4 @@
-// What can be proposed, and what comes back. Plain data; command-codec.ts and result-codec.ts turn it into bytes.
+// The types of commands and their results. command-codec.ts and result-codec.ts encode them.
 
 import type { KeyBytes, KeyRange } from './key-range.js';
 import type { LeaseId, LiveVersion } from './record.js';
@@ -6,8 +6,7 @@ import type { LeaseId, LiveVersion } from './record.js';
 export type Relation = 'equal' | 'notEqual' | 'less' | 'greater';
 
 /**
- * A condition is met when it is met for every key of the range. For a missing key every number is 0, and no value
- * compares.
+ * A condition must hold for every key in the range. For a missing key, all numbers are 0 and value comparisons fail.
  */
 export type Condition = { readonly range: KeyRange; readonly is: Relation } & (
   | { readonly target: 'version' | 'createRevision' | 'modRevision'; readonly than: number }
@@ -19,13 +18,13 @@ export type SortTarget = 'key' | 'version' | 'createRevision' | 'modRevision' | 
 
 export interface RangeQuery {
   readonly range: KeyRange;
-  /** The revision to read at; 0 is the newest. */
+  /** The revision to read at; 0 means the latest. */
   readonly revision: number;
-  /** At most so many keys are returned; 0 is no limit. */
+  /** The maximum number of keys to return; 0 means no limit. */
   readonly limit: number;
   readonly returns: 'keys-and-values' | 'keys' | 'count';
   readonly sort?: { readonly by: SortTarget; readonly order: 'ascending' | 'descending' };
-  /** The bounds narrow `kvs`, not `count`. A bound of 0 is none. */
+  /** These bounds filter `kvs` but not `count`. 0 means unbounded. */
   readonly modRevision?: { readonly min: number; readonly max: number };
   readonly createRevision?: { readonly min: number; readonly max: number };
 }
@@ -33,7 +32,7 @@ export interface RangeQuery {
 export interface PutOperation {
   readonly op: 'put';
   readonly key: KeyBytes;
-  /** `keep` leaves what the key has; it must exist then. */
+  /** `keep` preserves the current value or lease, and requires the key to exist. */
   readonly value: Buffer | 'keep';
   readonly lease: LeaseId | undefined | 'keep';
   readonly returns: 'previous' | 'nothing';
@@ -47,16 +46,14 @@ export interface DeleteOperation {
 
 export type RangeOperation = { readonly op: 'range' } & RangeQuery;
 
-/**
- * A transaction in a branch of another. Its conditions are looked at before anything of the outermost one is written.
- */
+/** A nested transaction. Its conditions are evaluated before the outermost transaction writes anything. */
 export type NestedOperation = { readonly op: 'transact' } & StateTransaction;
 
 export type StateOperation = PutOperation | DeleteOperation | RangeOperation | NestedOperation;
 
 export type PlainOperation = Exclude<StateOperation, NestedOperation>;
 
-/** How deep transactions may lie in transactions, the outermost counted. Deeper ones are unreadable, on every node. */
+/** The maximum nesting depth, including the outermost transaction. Deeper commands fail to decode on every node. */
 export const TRANSACTION_DEPTH_MAX = 8;
 
 export interface StateTransaction {
@@ -69,27 +66,30 @@ export type CommandBody =
   | ({ readonly kind: 'transact' } & StateTransaction)
   | { readonly kind: 'grant-lease'; readonly id: LeaseId; readonly ttlMs: number }
   | { readonly kind: 'revoke-lease'; readonly id: LeaseId }
-  /** The leader proposes this when the ttl has passed. `grantIndex` tells the lease from a later one of the same id. */
+  /**
+   * Proposed by the leader when the TTL expires. `grantIndex` distinguishes the lease from a later one with the same
+   * id.
+   */
   | { readonly kind: 'expire-lease'; readonly id: LeaseId; readonly grantIndex: number }
   | { readonly kind: 'compact'; readonly revision: number };
 
-/** The identity of a request, so that it is applied once when it is repeated. */
+/** Identifies a request, so that retries are applied only once. */
 export interface RequestIdentity {
-  /** The client's id: 1 to 64 of A-Z a-z 0-9 _ -, never used by two clients. */
+  /** A unique client id of 1 to 64 characters from A-Z a-z 0-9 _ -. */
   readonly client: string;
-  /** The number of the request. It rises by one per request; a retry repeats it. */
+  /** The request number. It increases by one per request, and stays the same for retries. */
   readonly sequence: number;
-  /** The client waits for no request below this any more: those results may be forgotten. At most `sequence`. */
+  /** All requests below this sequence are settled, so their results can be discarded. At most `sequence`. */
   readonly settledBelow: number;
   /**
-   * The number of the attempt, 1 for the first; it only matters whether it is more. 0 is an introduction: an empty
-   * transaction, which may be repeated freely because it changes nothing, and after which the state knows the client.
+   * The attempt number, starting at 1. Only the difference between a first attempt and a retry matters. 0 marks a
+   * client registration, an empty transaction that is always safe to repeat.
    */
   readonly attempt: number;
 }
 
 export interface Command {
-  /** The leader's wall clock when it proposed, milliseconds since 1970. The only time the state ever sees. */
+  /** The leader's timestamp in milliseconds since 1970. It is the state machine's only source of time. */
   readonly timeMs: number;
   readonly identity: RequestIdentity | undefined;
   readonly body: CommandBody;
@@ -97,7 +97,7 @@ export interface Command {
 
 export interface RangeAnswer {
   readonly kvs: readonly LiveVersion[];
-  /** How many keys match, regardless of the limit. */
+  /** The number of matching keys, regardless of the limit. */
   readonly count: number;
   readonly more: boolean;
 }
@@ -112,7 +112,7 @@ export type OperationAnswer =
       readonly answers: readonly OperationAnswer[];
     };
 
-/** The codes of MetaError that say why a command changed nothing. */
+/** The MetaError codes with which the state machine rejects a command. */
 export const REJECTION_CODES = [
   'INVALID',
   'TOO_LARGE',
@@ -133,7 +133,7 @@ export interface Rejection {
   readonly message: string;
 }
 
-/** The result of a command; `revision` is that of the state after it. */
+/** A command's result. `revision` is the revision after the command. */
 export type CommandResult =
   | {
       readonly kind: 'transacted';
@@ -150,7 +150,7 @@ export function rejected(code: RejectionCode, message: string): Rejection {
   return { kind: 'rejected', code, message };
 }
 
-/** Goes through all operations of all branches, also of the transactions inside. */
+/** Yields the operations of all branches, including those of nested transactions. */
 export function* everyOperation({ then, otherwise }: StateTransaction): Generator<PlainOperation> {
   for (const operations of [then, otherwise]) {
     for (const operation of operations) {

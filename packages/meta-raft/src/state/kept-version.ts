@@ -1,7 +1,7 @@
-// A version as the state holds it in memory.
+// The compact in-memory form of a key version.
 //
-// A small value is held as text, one character for each byte: a Buffer takes 96 bytes beside its own, and the block
-// that it was cut from stays as long as any of its neighbours.
+// A small value is stored as a latin1 string, because a Buffer has 96 bytes of overhead and keeps its whole pool block
+// alive.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { KeyBytes } from './key-range.js';
@@ -15,14 +15,14 @@ export class KeptVersion implements Version {
   readonly version: number;
   readonly lease: LeaseId | undefined;
   readonly #value: string | Buffer | undefined;
-  /** Signed: a small integer needs no memory of its own. */
+  /** Stored as a signed integer, which V8 does not box. */
   readonly #crc: number;
-  /** The version of the key before this one; undefined when there is none, or it is forgotten. */
+  /** The key's previous version; undefined if there is none or it was compacted. */
   before: KeptVersion | undefined;
 
-  /** Takes a copy of the value. */
+  /** Copies the value. */
   constructor(draft: Draft<StoredVersion>, crc: number, before: KeptVersion | undefined) {
-    this.key = before === undefined ? draft.key : before.key; // the same text once
+    this.key = before === undefined ? draft.key : before.key; // shares the string between versions
     this.modRevision = draft.modRevision;
     this.sub = draft.sub;
     this.createRevision = draft.createRevision;
@@ -33,19 +33,19 @@ export class KeptVersion implements Version {
     this.before = before;
   }
 
-  /** The value of the key. Callers must not change the buffer; a small one is made anew by each call. */
+  /** Callers must not modify the buffer. A small value is allocated on each call. */
   get value(): Buffer | undefined {
     return typeof this.#value === 'string' ? Buffer.from(this.#value, 'latin1') : this.#value;
   }
 
-  /** The value in memory of its own. */
+  /** Returns a copy of the value. */
   copyValue(): Buffer {
     const { value } = this;
     assert(value !== undefined, 'a deletion has no value');
     return value === this.#value ? Buffer.from(value) : value;
   }
 
-  /** The length of key and value together. */
+  /** The combined length of key and value. */
   get bytes(): number {
     return this.key.length + (this.#value === undefined ? 0 : this.#value.length);
   }

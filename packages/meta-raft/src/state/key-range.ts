@@ -1,34 +1,33 @@
-// Keys and ranges of keys, as the state sees them.
+// Keys and key ranges.
 //
-// A key is a byte string. It is held as a JavaScript string with one character per byte (U+0000 to U+00FF):
-// then `<` orders by bytes, Map finds it, and V8 stores it in one byte per character. For ASCII it is the
-// text itself.
+// A key is a byte string, represented as a JavaScript string with one character per byte (U+0000 to U+00FF). That way
+// `<` compares bytes, it works as a Map key, and V8 stores one byte per character. An ASCII key equals its text.
 
 import type { Brand } from '@robustmq/stdx/brand';
 
 export type KeyBytes = Brand<string, 'KeyBytes'>;
 
 /**
- * A range of keys. `end` is as etcd has it: '' is the one key, '\0' is no upper bound, anything else is the first key
- * beyond. A range whose end is not above its key is empty.
+ * A key range with etcd's semantics: an `end` of '' selects a single key, '\0' means no upper bound, and any other
+ * value is the exclusive upper bound. The range is empty if `end` is not above `key`.
  */
 export interface KeyRange {
   readonly key: KeyBytes;
   readonly end: KeyBytes;
 }
 
-export const SINGLE = '' as KeyBytes; // a constant of the encoding above
-export const UNBOUNDED = '\0' as KeyBytes; // as above
+export const SINGLE = '' as KeyBytes;
+export const UNBOUNDED = '\0' as KeyBytes;
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: the range is "all ASCII", control characters included
 const ASCII = /^[\x00-\x7f]*$/;
 
-/** Returns the bytes of a text in UTF-8. */
+/** Encodes text as a UTF-8 key. */
 export function keyFromText(text: string): KeyBytes {
   return (ASCII.test(text) ? text : Buffer.from(text, 'utf8').toString('latin1')) as KeyBytes; // one char per byte
 }
 
-/** Returns the text of UTF-8 bytes; what is not UTF-8 becomes U+FFFD. */
+/** Decodes a key as UTF-8. Invalid bytes become U+FFFD. */
 export function keyToText(key: KeyBytes): string {
   return ASCII.test(key) ? key : Buffer.from(key, 'latin1').toString('utf8');
 }
@@ -46,12 +45,12 @@ export function singleKey(key: KeyBytes): KeyRange {
   return { key, end: SINGLE };
 }
 
-/** Returns the range of all keys that begin with the prefix; for an empty prefix, of all keys. */
+/** Returns the range of all keys with the prefix. An empty prefix selects all keys. */
 export function prefixRange(prefix: KeyBytes): KeyRange {
   return prefix === '' ? { key: UNBOUNDED, end: UNBOUNDED } : { key: prefix, end: prefixEnd(prefix) };
 }
 
-/** Returns the smallest key above all keys with the prefix: its last byte below 0xff, plus one. */
+/** Returns the smallest key above all keys with the prefix, by incrementing the last byte that is below 0xff. */
 export function prefixEnd(prefix: KeyBytes): KeyBytes {
   for (let i = prefix.length - 1; i >= 0; i--) {
     const byte = prefix.charCodeAt(i);

@@ -9,9 +9,9 @@ interface LeaseEntry {
 }
 
 /**
- * The leases and the keys attached to them. A key is attached to a lease exactly when its current version names that
- * lease. When a lease has run out is not known here: the leader counts the time (lease-deadlines.ts) and proposes the
- * expiry, so that all replicas remove the keys at the same index.
+ * The leases and their attached keys. A key is attached exactly when its current version names the lease. This table
+ * has no deadlines. The leader tracks them (lease-deadlines.ts) and proposes each expiry, so that all replicas delete
+ * the keys at the same index.
  */
 export class LeaseTable {
   readonly #recordWriter: RecordWriter;
@@ -29,7 +29,7 @@ export class LeaseTable {
     return this.#leases.get(id)?.record;
   }
 
-  /** Returns all leases, sorted by id as a number. */
+  /** Returns all leases, sorted numerically by id. */
   all(): LeaseRecord[] {
     const records = [...this.#leases.values()].map((entry) => entry.record);
     return records.sort((a, b) => a.id.length - b.id.length || (a.id < b.id ? -1 : 1));
@@ -48,7 +48,7 @@ export class LeaseTable {
     this.#leases.set(id, { record: { ...draft, crc: encoded.crc }, keys: new Set() });
   }
 
-  /** Removes a lease whose keys are deleted already. */
+  /** Removes a lease whose keys were already deleted. */
   remove(id: LeaseId): void {
     const entry = this.#leases.get(id);
     assert(entry !== undefined && entry.keys.size === 0, 'a lease is removed after its keys');

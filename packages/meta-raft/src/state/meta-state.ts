@@ -20,7 +20,7 @@ import { decodeResult, encodeResult } from './result-codec.js';
 import { checkQuery, deleteKey, executeTransaction, leaseNotFound } from './transaction.js';
 import { VersionStore } from './version-store.js';
 
-/** The numbers of the state that no record holds. Whoever stores them keeps the log position beside them. */
+/** The state's scalar fields, which are stored in the header together with the log position. */
 export interface StateHeader {
   readonly revision: number;
   readonly compactedRevision: number;
@@ -29,22 +29,22 @@ export interface StateHeader {
 
 /** 2^63 - 1, the largest lease id etcd's clients can hold. */
 const LEASE_ID_MAX = '9223372036854775807';
-/** The longest ttl of a lease, as in etcd: 9,000,000,000 s. */
+/** The maximum lease TTL, as in etcd: 9,000,000,000 s. */
 export const LEASE_TTL_MS_MAX = 9_000_000_000_000;
 
 /**
- * The replicated state: keys with their history, leases, and the requests already answered.
+ * The replicated state: keys with their history, leases, and recent request results for deduplication.
  *
- * It has no clock, no chance and no IO: the same commands at the same indexes give the same state, results and records
- * everywhere. What it writes goes to a RecordSink in the order it happened; a state rebuilt from those records equals
- * this one.
+ * It is deterministic, with no clock, randomness or I/O. The same commands at the same indexes produce the same state,
+ * results and records on every replica. Records are written to a RecordSink in order, and the state can be rebuilt from
+ * them.
  */
 export class MetaState {
   readonly versions: VersionStore;
   readonly leases: LeaseTable;
   readonly requests: RequestTable;
   readonly #recordWriter: RecordWriter;
-  /** While loading, the keys of which some version, not always the newest, names a lease. */
+  /** During loading, the keys that have a lease in any of their versions. */
   readonly #loadedUnderLease = new Set<KeyBytes>();
   #timeMs = 0;
 
@@ -55,7 +55,7 @@ export class MetaState {
     this.requests = new RequestTable(this.#recordWriter);
   }
 
-  /** The leader's time stamp of the newest command that was applied; 0 when there was none. */
+  /** The timestamp of the last applied command, or 0 if there is none. */
   get timeMs(): number {
     return this.#timeMs;
   }
@@ -68,14 +68,13 @@ export class MetaState {
     };
   }
 
-  /** The digest is equal on replicas that applied the same log. */
+  /** Equal on replicas that applied the same log. */
   get digest(): Digest {
     return this.#recordWriter.digest;
   }
 
   /**
-   * Applies the command in the payload of the entry at `index`. Any bytes give a result, and a rejected command changes
-   * nothing.
+   * Applies the command in the entry at `index`. Any payload yields a result, and a rejected command changes nothing.
    */
   apply(payload: Buffer, index: number): CommandResult {
     const command = tryDecodeCommand(payload);
@@ -95,7 +94,7 @@ export class MetaState {
         );
       }
     }
-    // Time never goes back: a command that was stamped earlier than the one before happens at the time of that.
+    // Time is monotonic, even if a command has an earlier timestamp than its predecessor.
     this.#timeMs = Math.max(this.#timeMs, command.timeMs);
     const result = this.#execute(command.body, index);
     if (identity && result.kind !== 'rejected') {
@@ -104,18 +103,18 @@ export class MetaState {
     return result;
   }
 
-  /** Reads keys of this state; the caller sees to it that the state is fresh enough. */
+  /** Reads a range. The caller ensures that the state is sufficiently up to date. */
   range(query: RangeQuery): RangeAnswer | Rejection {
     return checkQuery(this.versions, query) ?? this.versions.range(query);
   }
 
-  /** Takes the stored numbers. Called first when the state is rebuilt from records. */
+  /** Loads the header. Call it first when rebuilding the state from records. */
   loadHeader(header: StateHeader): void {
     this.versions.loadCompacted(header.compactedRevision);
     this.#timeMs = header.timeMs;
   }
 
-  /** Takes one stored record; the versions come in order of their keys. Throws MetaError DAMAGED. */
+  /** Loads one record. Versions must arrive in record key order. Throws MetaError DAMAGED. */
   loadRecord(recordKey: string, record: Buffer): void {
     if (recordKey.startsWith('v/')) {
       const version = decodeVersion(recordKey, record);
@@ -125,7 +124,7 @@ export class MetaState {
     else this.requests.load(decodeRequest(recordKey, record));
   }
 
-  /** Ties together what the records hold apart. Called last. */
+  /** Rebuilds the indexes that span records. Call it last. */
   finishLoading(header: StateHeader): void {
     this.versions.finishLoading(header.revision);
     this.requests.finishLoading();
@@ -206,7 +205,7 @@ function isEmpty(body: CommandBody): boolean {
   return body.kind === 'transact' && body.then.length === 0 && body.otherwise.length === 0;
 }
 
-/** Reads a command; returns the rejection of one that cannot be read. */
+/** Decodes a command, or returns a rejection if it is malformed. */
 export function tryDecodeCommand(payload: Buffer): Command | Rejection {
   try {
     return decodeCommand(payload);
@@ -218,10 +217,10 @@ export function tryDecodeCommand(payload: Buffer): Command | Rejection {
   }
 }
 
-/** Results are forgotten about in the order in which they came. */
+/** An arena for stored results, which are discarded in roughly FIFO order. */
 const remembered = new PackedBytes();
 
-/** Returns what a retry will be told: the result itself, unless it is too large to keep. */
+/** Returns the result to store for retries, or a FORGOTTEN rejection if the result is too large. */
 function rememberable(result: CommandResult): Buffer {
   const bytes = encodeResult(result);
   if (bytes.length <= RESULT_BYTES_MAX) return remembered.copy(bytes);

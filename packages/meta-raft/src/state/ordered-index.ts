@@ -1,28 +1,31 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type KeyBytes, type KeyRange, SINGLE, UNBOUNDED } from './key-range.js';
 
-/** A block is split in two beyond this: small enough to shift, large enough that a million keys are few blocks. */
+/**
+ * The size at which a block is split. Small enough for cheap inserts, and large enough that a million keys need few
+ * blocks.
+ */
 const BLOCK_KEYS_MAX = 256;
 
-/** The value of a key stands at the place of the key. */
+/** Parallel arrays of keys and values. */
 interface Block<Value> {
   readonly keys: KeyBytes[];
   readonly values: Value[];
 }
 
 /**
- * A map whose keys can be walked in order: sorted blocks.
+ * An ordered map, implemented as a list of sorted blocks.
  *
- * Measured against one sorted array (shifts the whole tail on insert), against a tree of nodes (a pointer chase per
- * key), and with a hash map beside the blocks: that finds one of 200,000 keys some 2 µs sooner, but a new key takes it
- * twice as long, a walk ten times, and it needs as much memory again.
+ * It measured better than one sorted array (an insert shifts the whole tail) and a node-based tree (a pointer chase per
+ * key). An additional hash map would make lookups slightly faster, but inserts and scans much slower, and would double
+ * the memory.
  *
- * No block is empty but that of an empty index; within and across blocks the keys rise strictly.
+ * Keys strictly increase within and across blocks. Only an empty index has an empty block.
  */
 export class OrderedIndex<Value> {
   readonly #blocks: Block<Value>[] = [{ keys: [], values: [] }];
   #size = 0;
-  /** The key that was looked for last, and its place: whoever writes a version has read the one before it. */
+  /** Caches the position of the last lookup, because writing a version follows a read of the same key. */
   #sought: KeyBytes | undefined;
   #at = 0;
   #position = 0;
@@ -69,9 +72,7 @@ export class OrderedIndex<Value> {
     return true;
   }
 
-  /**
-   * Visits the values of a range in key order until the visitor answers 'stop'. The index must not change meanwhile.
-   */
+  /** Visits a range in key order until the visitor returns 'stop'. The visitor must not modify the index. */
   walk(range: KeyRange, visit: (value: Value, key: KeyBytes) => 'go-on' | 'stop'): void {
     if (range.end === SINGLE) {
       const value = this.get(range.key);
@@ -90,7 +91,7 @@ export class OrderedIndex<Value> {
     }
   }
 
-  /** How many keys a range has, found without visiting them. */
+  /** Counts the keys in a range without visiting them. */
   countIn(range: KeyRange): number {
     if (range.end === SINGLE) return this.get(range.key) === undefined ? 0 : 1;
     const end = range.end === UNBOUNDED ? this.size : this.#countBelow(range.end);
@@ -104,7 +105,7 @@ export class OrderedIndex<Value> {
     return count;
   }
 
-  /** Returns the block that has the key, or is to have it; #position is its place there. */
+  /** Returns the block that contains or would contain the key, and sets #position to the key's index in it. */
   #seek(key: KeyBytes): Block<Value> {
     if (this.#sought === key) return this.#block(this.#at);
     this.#at = this.#blockOf(key);
@@ -114,7 +115,7 @@ export class OrderedIndex<Value> {
     return block;
   }
 
-  /** Returns the place of the last block that begins at or below the key; of the first when there is none. */
+  /** Returns the index of the last block that starts at or below the key, or 0 if there is none. */
   #blockOf(key: KeyBytes): number {
     let low = 0;
     let high = this.#blocks.length - 1;

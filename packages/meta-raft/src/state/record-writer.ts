@@ -1,28 +1,28 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { EncodedRecord } from './record.js';
 
-/** Takes the records that change, in order. */
+/** Receives record changes in order. */
 export interface RecordSink {
   put(recordKey: string, record: Buffer): void;
   delete(recordKey: string): void;
 }
 
-/** The number of records, and a sum over them. */
+/** The number of records and the sum of their checksums. */
 export interface Digest {
   readonly records: number;
   readonly sum: number;
 }
 
-/** Keeps nothing, for a state that lives in memory only. */
+/** The no-op sink for an in-memory state. */
 export const noSink: RecordSink = { put: () => {}, delete: () => {} };
 
 /** 2^48: sums stay exact in a double, and 2^16 records of the largest checksum fit before it wraps. */
 const SUM_MODULUS = 2 ** 48;
 
 /**
- * Passes on what is written and removed, and keeps the digest of what is there: the sum of the checksums of
- * all records. It costs one addition per change, equals on replicas with equal states, and betrays a store
- * that lost records in its middle. A record is put once under its key, and deleted with the checksum it was put with.
+ * Forwards record changes to a sink, and maintains the digest: the sum of all record checksums. The digest costs one
+ * addition per change, is equal on identical replicas, and detects lost records. Each record is put once, and deleted
+ * with the same checksum.
  */
 export class RecordWriter {
   readonly #sink: RecordSink;
@@ -49,7 +49,7 @@ export class RecordWriter {
     this.#sink.delete(recordKey);
   }
 
-  /** Counts a record that is there already. Called while loading. */
+  /** Adds an existing record to the digest during loading. */
   count(crc: number): void {
     this.#records++;
     this.#sum = (this.#sum + crc) % SUM_MODULUS;

@@ -1,26 +1,26 @@
-// What the state keeps on disk: one record per version of a key, per lease, and per remembered request.
+// The on-disk records of the state: one per key version, lease and deduplicated request.
 //
-// Record keys are text; numbers in them are fixed-width, so that the order of the keys is the order of the
-// numbers. All integers in record values are big-endian; `string` and `bytes` carry a u32 length in front.
+// Record keys are text with fixed-width numbers, so that they sort numerically. Integers in values are big-endian, and
+// `string` and `bytes` have a u32 length prefix.
 //
 //   v/<revision, 11 digits base 36>/<sub, 4 digits base 36>     a version of a key
 //       u8      format, 1
 //       u8      1 = put, 2 = deleted
-//       u64     revision        } as in the record key: a record under another's key is noticed
+//       u64     revision        } repeated from the record key, to detect a misplaced record
 //       u32     sub             }
 //       u64     create revision (0 when deleted)
 //       u64     version (0 when deleted)
 //       string  lease, decimal; empty when none
 //       bytes   key
 //       bytes   value (empty when deleted)
-//       u32     CRC-32 of everything before
+//       u32     CRC-32 of the preceding bytes
 //
 //   l/<lease id, 19 decimal digits>                             a lease
 //       u8      format, 1
 //       string  lease id, decimal
 //       u64     ttl in milliseconds
 //       u64     log index of the grant
-//       u32     CRC-32 of everything before
+//       u32     CRC-32 of the preceding bytes
 //
 //   s/<client id>/<sequence, 11 digits base 36>                 the result of a client's request
 //       u8      format, 1
@@ -28,9 +28,9 @@
 //       u64     sequence
 //       u64     log index of the request
 //       u64     log time of the request, milliseconds
-//       u64     the sequence below which the client has settled everything
+//       u64     the sequence below which the client has settled all requests
 //       bytes   the result (result-codec.ts)
-//       u32     CRC-32 of everything before
+//       u32     CRC-32 of the preceding bytes
 //
 // Example, the first put of key "a" with value "b":
 //   key   v/00000000001/0000
@@ -42,10 +42,10 @@ import { crc32 } from '@robustmq/stdx/crc32';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import type { KeyBytes } from './key-range.js';
 
-/** The id of a lease: decimal text of a number from 1 to 2^63 - 1, without leading zeros. */
+/** A lease id: a decimal number from 1 to 2^63 - 1, without leading zeros. */
 export type LeaseId = string;
 
-/** One state of one key. A deletion is a version without a value. Immutable. */
+/** An immutable version of a key. A deletion is a version without a value. */
 export interface Version {
   readonly key: KeyBytes;
   readonly modRevision: number;
@@ -59,12 +59,12 @@ export interface Version {
   readonly crc: number;
 }
 
-/** A version as it was stored: a small value is text, one character for each byte, as the state holds it. */
+/** A decoded version. As in memory, a small value is a latin1 string. */
 export interface StoredVersion extends Omit<Version, 'value'> {
   readonly value: string | Buffer | undefined;
 }
 
-/** A larger value has memory of its own, which no marking of the heap has to copy. */
+/** Larger values are stored off-heap, so that the garbage collector does not copy them. */
 const TEXT_BYTES_MAX = 2048;
 
 export function isHeldAsText(bytes: number): boolean {
@@ -77,7 +77,7 @@ export type LiveVersion = Version & { readonly value: Buffer };
 export interface LeaseRecord {
   readonly id: LeaseId;
   readonly ttlMs: number;
-  /** The index of the grant, which tells a lease from an earlier one of the same id. */
+  /** The log index of the grant, which distinguishes the lease from an earlier one with the same id. */
   readonly grantIndex: number;
   readonly crc: number;
 }
@@ -92,10 +92,10 @@ export interface RequestRecord {
   readonly crc: number;
 }
 
-/** A record without its checksum, which only its encoding gives. */
+/** A record before encoding, which computes its checksum. */
 export type Draft<R extends { readonly crc: number }> = Omit<R, 'crc'>;
 
-/** A record in its form on disk. */
+/** A record in its on-disk form. */
 export interface EncodedRecord {
   readonly bytes: Buffer;
   readonly crc: number;
@@ -111,13 +111,13 @@ export function versionRecordKey(revision: number, sub: number): string {
   return `v/${digits(revision, 11)}/${digits(sub, 4)}`;
 }
 
-/** Whether versionRecordKey() gives this key, without making it: a start asks for each version there is. */
+/** Returns whether versionRecordKey() would return this key, without allocating. Startup calls it for every version. */
 function isRecordKeyOf(recordKey: string, revision: number, sub: number): boolean {
-  if (recordKey.length !== 18) return recordKey === versionRecordKey(revision, sub); // of more than 36⁴ in one revision
+  if (recordKey.length !== 18) return recordKey === versionRecordKey(revision, sub); // over 36⁴ changes in one revision
   return numberIn(recordKey, 2, 13) === revision && numberIn(recordKey, 14, 18) === sub;
 }
 
-/** The reverse of digits(). */
+/** The inverse of digits(). */
 function numberIn(text: string, from: number, to: number): number {
   let number = 0;
   for (let i = from; i < to; i++) {
@@ -213,7 +213,7 @@ function seal(out: ByteWriter): EncodedRecord {
   return { bytes, crc };
 }
 
-/** Returns the checksum a stored record carries, after comparing it. Throws MetaError DAMAGED. */
+/** Verifies and returns a stored record's checksum. Throws MetaError DAMAGED. */
 export function recordChecksum(recordKey: string, record: Buffer): number {
   return open(recordKey, record, (_, crc) => crc);
 }

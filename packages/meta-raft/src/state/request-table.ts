@@ -2,24 +2,24 @@ import type { RequestIdentity } from './command.js';
 import { encodeRequest, type RequestRecord, requestRecordKey } from './record.js';
 import type { RecordWriter } from './record-writer.js';
 
-// These bound the replicated state, so they are the same on every replica and not options.
-/** A client that was silent for so long, in log time, is forgotten. */
+// These limits shape the replicated state, so they must be identical on all replicas and are not configurable.
+/** The idle time, in log time, after which a client is evicted. */
 const CLIENT_IDLE_MS = 3_600_000;
 const CLIENTS_MAX = 20_000;
-/** How many results are remembered per client, which is how many requests it may have in flight at once. */
+/** The number of results stored per client, which is also its limit of requests in flight. */
 export const REQUESTS_PER_CLIENT_MAX = 1024;
-/** At most so many clients are forgotten per request, so that no single apply pays for many. */
+/** The maximum number of evictions per request, which bounds the cost of one apply. */
 const FORGOTTEN_PER_REQUEST = 4;
-/** A larger result is not kept; its retry is told so. */
+/** A larger result is not stored, and a retry gets FORGOTTEN. */
 export const RESULT_BYTES_MAX = 64 * 1024;
 
 const CLIENT_ID = /^[A-Za-z0-9_-]{1,64}$/;
 
 export type RememberedRequest =
   | { readonly kind: 'new' }
-  /** The request was applied before, with this result. */
+  /** The request was already applied, with this result. */
   | { readonly kind: 'applied'; readonly result: Buffer }
-  /** The request is a retry, and nothing is known of its first attempt any more. */
+  /** The request is a retry, and the record of its first attempt was evicted. */
   | { readonly kind: 'forgotten' }
   | { readonly kind: 'invalid'; readonly why: string };
 
@@ -30,13 +30,13 @@ interface ClientEntry {
 }
 
 /**
- * Remembers the results of each client's recent requests, so that a retry is answered and not applied again. A request
- * is applied at most once, also when its first attempt was forgotten: then the retry is refused. `settledBelow` is
- * therefore part of the newest request's record, which is always remembered, and survives a restart with it.
+ * Deduplicates requests by storing each client's recent results. A request is applied at most once: if its record was
+ * evicted, the retry is rejected. For that reason `settledBelow` is stored in the client's latest record, which is
+ * always retained and survives a restart.
  */
 export class RequestTable {
   readonly #recordWriter: RecordWriter;
-  /** The clients in the order of their last requests, the idle ones first. The order is the same on all replicas. */
+  /** The clients, least recently active first. The order is identical on all replicas. */
   readonly #clients = new Map<string, ClientEntry>();
 
   constructor(recordWriter: RecordWriter) {
@@ -59,10 +59,9 @@ export class RequestTable {
     return { kind: 'new' };
   }
 
-  /** Remembers the result of a request that was applied at `index`. */
+  /** Stores the result of a request that was applied at `index`. */
   remember(identity: RequestIdentity, result: Buffer, at: { readonly index: number; readonly timeMs: number }): void {
-    // A client that is not known, and does not introduce itself, was forgotten: any earlier request of it may have been
-    // applied.
+    // An unknown client that is not registering was evicted, so any of its earlier requests may have been applied.
     const settledBelow = identity.attempt === 0 ? 0 : identity.sequence;
     const entry = this.#clients.get(identity.client) ?? { requests: new Map(), settledBelow, lastTimeMs: 0 };
     this.#forgetIdle(at.timeMs, identity.client);
@@ -81,10 +80,10 @@ export class RequestTable {
     this.#recordWriter.put(requestRecordKey(identity.client, identity.sequence), encoded);
     entry.requests.set(identity.sequence, { crc: encoded.crc, ...draft });
     this.#clients.delete(identity.client);
-    this.#clients.set(identity.client, entry); // the last one now
+    this.#clients.set(identity.client, entry); // moves it to the end
   }
 
-  /** Takes over one stored request; finishLoading() after the last. */
+  /** Loads one stored request. Call finishLoading() after the last one. */
   load(record: RequestRecord): void {
     this.#recordWriter.count(record.crc);
     const entry = this.#clients.get(record.client) ?? { requests: new Map(), settledBelow: 0, lastTimeMs: 0 };
@@ -94,7 +93,7 @@ export class RequestTable {
     this.#clients.set(record.client, entry);
   }
 
-  /** Brings clients, and each client's requests, back into the order in which they were applied. */
+  /** Sorts clients and their requests back into apply order. */
   finishLoading(): void {
     const ordered = [...this.#clients].map(([client, entry]) => {
       const requests = [...entry.requests.values()].sort((a, b) => a.index - b.index);
@@ -110,9 +109,9 @@ export class RequestTable {
   }
 
   /**
-   * Makes room for one more: drops what is settled, and the oldest beyond the limit, which counts as settled then. What
-   * is settled behind one that is not stays until that goes: to look at all would cost a client by what it has under
-   * way.
+   * Frees a slot by dropping settled requests, and the oldest request beyond the limit, which then counts as settled.
+   * It stops at the first unsettled request, because a full scan would cost time proportional to the client's requests
+   * in flight.
    */
   #trim(entry: ClientEntry): void {
     for (const [sequence, request] of entry.requests) {
@@ -128,7 +127,7 @@ export class RequestTable {
     let left = FORGOTTEN_PER_REQUEST;
     for (const [client, entry] of this.#clients) {
       const idle = entry.lastTimeMs + CLIENT_IDLE_MS < timeMs;
-      if (left-- === 0 || (!idle && this.#clients.size < CLIENTS_MAX)) return; // those after it are younger
+      if (left-- === 0 || (!idle && this.#clients.size < CLIENTS_MAX)) return; // later clients are more recent
       if (client === except) continue;
       for (const request of entry.requests.values()) this.#forget(entry, request);
       this.#clients.delete(client);

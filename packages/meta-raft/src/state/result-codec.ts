@@ -1,5 +1,5 @@
-// A command's result: kept for retries, and sent to the follower that forwarded the command.
-// Big-endian; `string` and `bytes` carry a u32 length in front, `list` a u32 count.
+// The encoding of a command's result, which is stored for retries and sent to forwarding followers. Big-endian.
+// `string` and `bytes` have a u32 length prefix, and `list` a u32 count.
 //
 //   u8      kind: 1 transacted, 2 lease-granted, 3 lease-revoked, 4 compacted, 5 rejected
 //   u64     revision (0 when rejected)
@@ -8,11 +8,11 @@
 //     lease-granted  string lease id, u64 ttl in milliseconds
 //     lease-revoked  string lease id, u32 deleted
 //     compacted      nothing
-//     rejected       u8 code (its place in REJECTION_CODES), string message
+//     rejected       u8 code (its index in REJECTION_CODES), string message
 //
 //   answer   u8 op:
-//     1 put     list of 0 or 1 versions (the previous one)
-//     2 delete  u32 deleted, list of versions (the previous ones)
+//     1 put     list of 0 or 1 versions (the previous version)
+//     2 delete  u32 deleted, list of versions (the previous versions)
 //     3 range   u64 count, u8 more (0 or 1), list of versions
 //     4 transact  u8 branch (as above), list of answers
 //   version  bytes key, u64 mod revision, u32 sub, u64 create revision, u64 version, string lease, bytes value, u32 crc
@@ -53,7 +53,7 @@ export function encodeResult(result: CommandResult): Buffer {
   return out.finish();
 }
 
-/** Reads a result. Byte buffers in it are views. Throws RangeError or UnexpectedEnd on anything malformed. */
+/** Decodes a result. Its buffers are views of `bytes`. Throws RangeError or UnexpectedEnd if it is malformed. */
 export function decodeResult(bytes: Buffer): CommandResult {
   const read = new ByteReader(bytes);
   const kind = read.u8();

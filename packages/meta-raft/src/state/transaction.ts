@@ -1,4 +1,4 @@
-// A transaction against the state: first everything that can be wrong is found, then nothing can fail any more.
+// Executes transactions in two phases: validation finds every error, so that execution cannot fail.
 
 import { assert, unreachable } from '@robustmq/stdx/assert';
 import {
@@ -33,9 +33,7 @@ export type TransactionOutcome =
     }
   | { readonly outcome: 'rejected'; readonly rejection: Rejection };
 
-/**
- * Executes a transaction. Both branches are checked, so that whether it is legal does not depend on the state it meets.
- */
+/** Executes a transaction. Both branches are validated, so that its validity does not depend on the state. */
 export function executeTransaction(context: TransactionContext, transaction: StateTransaction): TransactionOutcome {
   const wrong = findIllegal(transaction);
   if (wrong) return { outcome: 'rejected', rejection: wrong };
@@ -46,10 +44,7 @@ export function executeTransaction(context: TransactionContext, transaction: Sta
   return { outcome: 'done', branch: plan.branch, answers: plan.steps.map((step) => execute(context, writer, step)) };
 }
 
-/**
- * The part of a transaction that will be done. All conditions, also of those inside it, are looked at before anything
- * is written.
- */
+/** The branches to execute. All conditions, including nested ones, are evaluated before anything is written. */
 interface Plan {
   readonly branch: 'then' | 'otherwise';
   readonly steps: readonly PlannedStep[];
@@ -66,7 +61,7 @@ function choose(versions: VersionStore, transaction: StateTransaction): Plan {
   return { branch, steps };
 }
 
-/** Returns why a range cannot be read, if it cannot. */
+/** Returns a rejection if the range cannot be read. */
 export function checkQuery(versions: VersionStore, query: RangeQuery): Rejection | undefined {
   const empty = checkKey(query.range.key);
   if (empty) return empty;
@@ -108,15 +103,15 @@ function findIllegalCondition(transaction: StateTransaction): Rejection | undefi
   return undefined;
 }
 
-/** The keys that operations may change, whichever branches are taken. */
+/** The keys that the operations may change in any branch. */
 interface Changes {
   readonly puts: Set<KeyBytes>;
   readonly deletes: KeyRange[];
 }
 
 /**
- * Collects what operations change. Two of one list must not change the same key; of the two branches of one among them
- * only one is taken.
+ * Collects the changes of a list of operations, and rejects two changes to the same key. The two branches of a nested
+ * transaction may overlap, because only one runs.
  */
 function changesOf(operations: readonly StateOperation[]): Changes | Rejection {
   const all: Changes = { puts: new Set(), deletes: [] };
@@ -173,8 +168,8 @@ function checkKey(key: string): Rejection | undefined {
 }
 
 /**
- * Returns why an operation cannot be done in the present state. No write of the transaction can change that: keys are
- * written once.
+ * Returns a rejection if an operation is impossible in the current state. The transaction's own writes cannot affect
+ * that, because each key is written once.
  */
 function findImpossible(context: TransactionContext, steps: readonly PlannedStep[]): Rejection | undefined {
   for (const step of steps) {
@@ -278,7 +273,7 @@ function compare(condition: Condition, version: LiveVersion | undefined): boolea
   }
 }
 
-/** Compares ids as numbers: of decimal texts without leading zeros the longer is the larger; none counts as 0. */
+/** Compares ids numerically. Without leading zeros, the longer decimal string is larger. No lease counts as 0. */
 function compareLeases(a: LeaseId | undefined, b: LeaseId | undefined): number {
   const left = a ?? '';
   const right = b ?? '';

@@ -14,68 +14,69 @@ import {
 } from './record.js';
 import type { RecordWriter } from './record-writer.js';
 
-/** All changes of one revision, in order of their sub number. */
+/** All versions of one revision, ordered by sub number. */
 export type Change = readonly KeptVersion[];
 
-/** How much a version takes of the heap beside its key and value. */
+/** The heap overhead of a version, excluding key and value. */
 const VERSION_BYTES = 300;
 
-/** Returns about what a version takes of the heap. */
+/** Estimates a version's heap usage. */
 function heapBytesOf(version: KeptVersion): number {
   return VERSION_BYTES + version.bytes;
 }
 
 /**
- * Every version of every key since the last compaction, in memory: by key for reads, by revision for watches.
+ * The in-memory MVCC store. It holds every version since the last compaction, indexed by key for reads and by revision
+ * for watches.
  *
- * It is in memory because a control plane's state is small and is read far more often than written, start-up reads all
- * of it anyway to check it, and a read then is a hash lookup instead of a trip to another thread. The limit is
- * the heap (heapBytesOf); service/history-compactor.ts keeps the history within its part of it.
+ * Control-plane state is small and read-mostly, and startup reads all of it for validation anyway. In memory, a read
+ * needs no round trip to another thread. The heap is the limit, and service/history-compactor.ts bounds the history's
+ * share of it.
  *
- * The revision rises by one per change that writes; all versions of a change share it and are numbered from sub 0.
+ * Each change that writes increments the revision. Its versions share that revision and are numbered from sub 0.
  */
 export class VersionStore {
   readonly #recordWriter: RecordWriter;
-  /** The newest version of each key, which names those before it. */
+  /** The latest version of each key, linked to its older versions. */
   readonly #keys = new OrderedIndex<KeptVersion>();
-  /** Keys of `#keys` that do not exist now. */
+  /** The keys in `#keys` whose latest version is a deletion. */
   readonly #deleted = new OrderedIndex<true>();
-  /** The changes of all revisions from #changesFrom on, without a gap. The empty store is revision 1, as in etcd. */
+  /** The changes of all revisions from #changesFrom onward. As in etcd, the empty store has revision 1. */
   #changes: KeptVersion[][] = [[]];
   #changesFrom = 1;
   #revision = 1;
   #compactedRevision = 0;
   #liveKeys = 0;
-  /** The bytes of heap that all versions in #changes take. */
+  /** The estimated heap usage of the versions in #changes. */
   #historyBytes = 0;
 
   constructor(recordWriter: RecordWriter) {
     this.#recordWriter = recordWriter;
   }
 
-  /** The revision of the newest change; 1 before the first. */
+  /** The latest revision; 1 for an empty store. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Reads below this revision, and watches from below it, are refused. */
+  /** Reads and watches below this revision are rejected. */
   get compactedRevision(): number {
     return this.#compactedRevision;
   }
 
-  /** How many keys exist now. */
+  /** The number of existing keys. */
   get liveKeys(): number {
     return this.#liveKeys;
   }
 
-  /** About what the changes since the last compaction take of the heap. */
+  /** The estimated heap usage of the changes since the last compaction. */
   get historyBytes(): number {
     return this.#historyBytes;
   }
 
   /**
-   * Returns the revision to compact to so that so many of historyBytes are left; the newest, which always stays, when
-   * even that has more.
+   * Returns the revision to compact to so that at most `bytes` of history remain. The latest revision is always
+   * retained, even if it is larger.
    */
   revisionLeaving(bytes: number): number {
     let revision = this.#compactedRevision;
@@ -89,14 +90,12 @@ export class VersionStore {
     return newest && isLive(newest) ? newest : undefined;
   }
 
-  /**
-   * Returns the version that was in force at a revision, if the key existed then and its history reaches back so far.
-   */
+  /** Returns the key's version at a revision, if the key existed then and that version is retained. */
   at(key: KeyBytes, revision: number): LiveVersion | undefined {
     return newestUpTo(this.#keys.get(key), revision);
   }
 
-  /** Visits the keys of a range that exist at a revision (0: now), in order. */
+  /** Visits, in order, the keys in a range that exist at a revision (0 for the latest). */
   walk(range: KeyRange, revision: number, visit: (version: LiveVersion) => 'go-on' | 'stop'): void {
     this.#keys.walk(range, (newest) => {
       const version = newestUpTo(newest, revision === 0 ? Number.MAX_SAFE_INTEGER : revision);
@@ -108,13 +107,13 @@ export class VersionStore {
   range(query: RangeQuery): RangeAnswer {
     const { limit } = query;
     const matching: LiveVersion[] = [];
-    // Without sorting the first `limit` keys are the answer, and the rest is only counted.
+    // Without sorting, return the first `limit` keys and only count the rest.
     const keepAll = query.sort !== undefined || limit === 0;
     const known = this.#countNow(query);
     let count = 0;
     let beyond = 0;
     this.walk(query.range, query.revision, (version) => {
-      // whoever reads page by page visits each key once
+      // Stop early, so that pagination visits each key only once.
       if (known !== undefined && matching.length === limit) return 'stop';
       count++;
       if (query.returns === 'count' || !withinBounds(version, query)) return 'go-on';
@@ -129,19 +128,21 @@ export class VersionStore {
     return { kvs: answered, count, more: beyond > 0 || matching.length > kvs.length };
   }
 
-  /** How many keys a page is taken from, found without visiting them; undefined where each has to be looked at. */
+  /**
+   * Counts the keys that match a paginated query without visiting them. Returns undefined if the query needs a scan.
+   */
   #countNow({ range, revision, limit, sort, modRevision, createRevision, returns }: RangeQuery): number | undefined {
     const isNow = revision === 0 || revision === this.#revision;
     if (!isNow || limit === 0 || returns === 'count' || sort || modRevision || createRevision) return undefined;
     return this.#keys.countIn(range) - this.#deleted.countIn(range);
   }
 
-  /** Returns the change of a revision; undefined when it has not happened or is compacted. */
+  /** Returns a revision's change, or undefined if the revision is in the future or compacted. */
   change(revision: number): Change | undefined {
     return this.#changes[revision - this.#changesFrom];
   }
 
-  /** Begins a change; whatever the writer writes has one revision. Without a write nothing has happened. */
+  /** Starts a change. All its writes share one revision, and the revision advances only if something is written. */
   write(): ChangeWriter {
     return new ChangeWriter(this.#revision + 1, {
       current: (key) => this.current(key),
@@ -149,7 +150,9 @@ export class VersionStore {
     });
   }
 
-  /** Forgets what a read at `revision` does not need. The caller has checked compacted < revision <= newest. */
+  /**
+   * Discards the versions that reads at `revision` do not need. The caller has checked compacted < revision <= latest.
+   */
   compact(revision: number): void {
     assert(revision > this.#compactedRevision && revision <= this.#revision, 'compaction moves forward within history');
     const touched = new Set<KeyBytes>();
@@ -158,13 +161,13 @@ export class VersionStore {
     }
     this.#compactedRevision = revision;
     for (const key of touched) this.#prune(key, revision);
-    // The change of `revision` itself stays, so that watches from there are complete.
+    // Retain the change at `revision`, so that watches from there are complete.
     for (const change of this.#changes.splice(0, revision - this.#changesFrom))
       for (const version of change) this.#historyBytes -= heapBytesOf(version);
     this.#changesFrom = revision;
   }
 
-  /** Takes over one stored version; they come in order of their record keys. */
+  /** Loads one stored version. Versions must arrive in record key order. */
   load(stored: StoredVersion): void {
     assert(stored.modRevision >= this.#revision, 'stored versions come in order');
     this.#recordWriter.count(stored.crc);
@@ -173,7 +176,7 @@ export class VersionStore {
     if (version.modRevision >= this.#changesFrom) this.#record(version);
   }
 
-  /** Sets where the stored history begins. Called before the first load(). */
+  /** Sets the compacted revision. Call it before the first load(). */
   loadCompacted(revision: number): void {
     this.#compactedRevision = revision;
     this.#changesFrom = Math.max(1, revision);
@@ -181,7 +184,7 @@ export class VersionStore {
     this.#revision = 0;
   }
 
-  /** Sets the newest revision, which may have left no record of its own. Called after the last load(). */
+  /** Sets the latest revision, which may have no record. Call it after the last load(). */
   finishLoading(revision: number): void {
     assert(revision >= this.#revision, 'no stored version is newer than the stored revision');
     this.#revision = revision;
@@ -205,12 +208,12 @@ export class VersionStore {
       change.push(version);
       return;
     }
-    // After a load, revisions whose every version was compacted away have left no record.
+    // After loading, fully compacted revisions have no record, so fill the gap.
     while (this.#changes.length < at) this.#changes.push([]);
     this.#changes.push([version]);
   }
 
-  /** Puts a version in force. */
+  /** Makes a version the key's latest. */
   #index(draft: Draft<StoredVersion>, crc: number): KeptVersion {
     const before = this.#keys.get(draft.key);
     const version = new KeptVersion(draft, crc, before);
@@ -223,8 +226,8 @@ export class VersionStore {
   }
 
   /**
-   * Of the versions at or below the compacted revision a key keeps the newest, and that only if it is no deletion or is
-   * of exactly that revision: so reads at, and watches from, the revision itself are complete.
+   * Prunes a key's versions at or below the compacted revision, except for the latest of them. That version is pruned
+   * too if it is a deletion from an earlier revision. Reads and watches at the compacted revision thus stay complete.
    */
   #prune(key: KeyBytes, revision: number): void {
     let above: KeptVersion | undefined;
@@ -254,7 +257,7 @@ interface ChangeTarget {
   readonly append: (draft: Draft<Version>) => Version;
 }
 
-/** Writes the versions of one change. Each is visible to reads at once. */
+/** Writes the versions of one change. Each is immediately visible to reads. */
 export class ChangeWriter {
   readonly revision: number;
   readonly #target: ChangeTarget;
@@ -282,7 +285,7 @@ export class ChangeWriter {
     });
   }
 
-  /** Deletes a key that exists: the caller has looked. */
+  /** Deletes a key. The caller has checked that it exists. */
   delete(key: KeyBytes): Version {
     const sub = this.#sub++;
     return this.#target.append({
@@ -299,7 +302,7 @@ export class ChangeWriter {
 
 const NO_VALUE = Buffer.alloc(0);
 
-/** Tells a version from a deletion without reading its value. */
+/** Returns whether a version is not a deletion, without reading its value. */
 export function isLive<One extends Version>(version: One): version is One & LiveVersion {
   return version.version > 0;
 }

@@ -4,22 +4,22 @@ import type { Version } from './record.js';
 import type { VersionStore } from './version-store.js';
 
 export type WatchTake =
-  /** All changes of the watched keys from the cursor up to and including `revision`: whole revisions, in order. */
+  /** All changes to the watched keys from the cursor through `revision`, as complete revisions in order. */
   | { readonly take: 'changes'; readonly versions: readonly Version[]; readonly revision: number }
   /** The cursor is past the newest revision. */
   | { readonly take: 'nothing' }
-  /** The next changes are no longer kept. */
+  /** The next changes were compacted. */
   | { readonly take: 'compacted'; readonly compactedRevision: number };
 
 /**
- * Wakes those who watch. Nothing is queued per watcher: the history is the queue, a watcher is a cursor into it,
- * and one that is too slow finds its place compacted instead of missing a change.
+ * Notifies watchers of changes. There is no per-watcher queue: each watcher is a cursor into the history. A watcher
+ * that is too slow gets a compaction error instead of silently missing changes.
  */
 export class WatchHub {
   readonly #store: () => VersionStore;
   readonly #watchers = new Set<Watcher>();
 
-  /** `store` is asked each time: installing a snapshot replaces it. */
+  /** `store` is a function, because installing a snapshot replaces the store. */
   constructor(store: () => VersionStore) {
     this.#store = store;
   }
@@ -29,8 +29,7 @@ export class WatchHub {
   }
 
   /**
-   * Begins a watch with the changes of `fromRevision`; without it, with the next one. `wake` is called when a take may
-   * give something.
+   * Starts a watch at `fromRevision`, by default the next revision. `wake` is called when take() may return something.
    */
   open(range: KeyRange, fromRevision: number | undefined, wake: () => void): Watcher {
     const from = fromRevision ?? this.#store().revision + 1;
@@ -45,7 +44,7 @@ export class WatchHub {
     return watcher;
   }
 
-  /** Wakes whom the changes concern. Called after one or more were applied, and when the state was replaced. */
+  /** Wakes the affected watchers. Call it after applying changes or replacing the state. */
   changed(): void {
     for (const watcher of this.#watchers) if (watcher.skipOthers() === 'more') watcher.wake();
   }
@@ -53,7 +52,7 @@ export class WatchHub {
 
 export interface TakeLimits {
   readonly versions: number;
-  /** How many bytes of keys and values. */
+  /** The total size of keys and values. */
   readonly bytes: number;
 }
 
@@ -77,7 +76,7 @@ export class Watcher {
     this.#nextRevision = init.from;
   }
 
-  /** The next revision to take: every change before it has been taken. */
+  /** The cursor. All earlier changes have been consumed. */
   get nextRevision(): number {
     return this.#nextRevision;
   }
@@ -87,8 +86,8 @@ export class Watcher {
   }
 
   /**
-   * Moves on behind the changes of keys that are not watched, up to the first that is: of many watchers few are woken
-   * for a change. Returns whether a take gives something.
+   * Advances the cursor past changes to unwatched keys, so that a change wakes only the affected watchers. Returns
+   * whether take() has anything to return.
    */
   skipOthers(): 'more' | 'nothing' {
     const store = this.#init.store();
@@ -98,7 +97,7 @@ export class Watcher {
     return 'nothing';
   }
 
-  /** Takes the next changes. Ends with the revision that reaches one of the limits: a revision is never split. */
+  /** Consumes the next changes, up to the revision that reaches a limit. A revision is never split. */
   take(limits: TakeLimits): WatchTake {
     const store = this.#init.store();
     if (this.#nextRevision < store.compactedRevision) {
@@ -108,7 +107,7 @@ export class Watcher {
     let revision = this.#nextRevision;
     let bytes = 0;
     for (; revision <= store.revision && versions.length < limits.versions && bytes < limits.bytes; revision++) {
-      // Revision 0, before the empty store, has no change.
+      // Revision 0 has no change.
       for (const version of store.change(revision) ?? []) {
         if (!rangeContains(this.range, version.key)) continue;
         versions.push(version);

@@ -1,4 +1,4 @@
-// Where the parts of a metadata directory lie.
+// The layout of a metadata directory.
 
 import type { GroupName } from '../driver/group-id.js';
 
@@ -6,7 +6,7 @@ export function logDirectoryIn(directory: string): string {
   return `${directory}/raft-log`;
 }
 
-/** Returns the directory of a group's state. That of the first group has the name it had when it was the only one. */
+/** Returns a group's state directory. The first group has no suffix, for compatibility with existing data. */
 export function stateDirectoryIn(directory: string, name: GroupName): string {
   return name === 'metadata' ? `${directory}/state` : `${directory}/state-${name}`;
 }

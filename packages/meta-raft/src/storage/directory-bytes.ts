@@ -2,11 +2,11 @@ import type { Disk } from '@robustmq/wal';
 
 export interface DirectoryBytes {
   readonly all: number;
-  /** The bytes of the files whose names end in `.log`. */
+  /** The total size of the `.log` files. */
   readonly logs: number;
 }
 
-/** Resolves with the size of the files of a directory. One that vanishes meanwhile counts nothing. */
+/** Resolves with the total size of a directory's files. A concurrently deleted file counts as 0. */
 export async function directoryBytes(disk: Disk, directory: string): Promise<DirectoryBytes> {
   let all = 0;
   let logs = 0;

@@ -2,21 +2,21 @@ import { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { isNoSpace, noSpaceToOpen } from './no-space.js';
 
-/** A database of the level family with text keys and bytes as values, as far as the state store needs it. */
+/** The part of a Level database (string keys, Buffer values) that the state store uses. */
 export type LevelDatabase = Pick<Level<string, Buffer>, 'batch' | 'iterator' | 'get' | 'snapshot' | 'clear' | 'close'> &
   Partial<LevelTables>;
 
-/** The calls that a LevelDB has and a database in memory has not. */
+/** Methods that LevelDB has and an in-memory database lacks. */
 interface LevelTables {
-  /** Resolves with the size of the tables between two keys; what is still in LevelDB's log does not count. */
+  /** Resolves with the size of the tables between two keys, excluding data that is still in LevelDB's log. */
   approximateSize(start: string, end: string): Promise<number>;
-  /** Writes the tables between two keys anew, without what was removed or replaced. */
+  /** Rewrites the tables between two keys, dropping deleted and overwritten data. */
   compactRange(start: string, end: string): Promise<void>;
 }
 
 /**
- * Opens or creates a LevelDB in a directory. Rejects with DIRECTORY_MISMATCH when another process has it,
- * with NO_SPACE when its disk is full, and with DAMAGED when LevelDB cannot read it.
+ * Opens or creates a LevelDB. Rejects with DIRECTORY_MISMATCH if another process has locked it, NO_SPACE if the disk is
+ * full, and DAMAGED if it is unreadable.
  */
 export async function openLevelDatabase(directory: string): Promise<LevelDatabase> {
   const db = new Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });

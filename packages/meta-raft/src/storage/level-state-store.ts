@@ -1,16 +1,15 @@
-// The state on disk: the records of record.ts and one header, in a database of the level family.
+// Persists the state in a Level database, as one header and the records of record.ts.
 //
-//   current              8 hex digits: the generation in force
+//   current              8 hex digits: the current generation
 //   <generation>/h       the header (state-header.ts)
-//   <generation>/<key>   a record (record.ts); keys begin with l/, s/ or v/
+//   <generation>/<key>   a record (record.ts); keys start with l/, s/ or v/
 //
-// Nothing acknowledged depends on this database, because LevelDB does not tell when it lost a batch: the Raft log is
-// the durable copy. After a crash the database is at the end of its last batch or of the one before, and the log gives
-// it the rest again.
+// No acknowledgement depends on this database, because LevelDB does not report lost batches. The Raft log is the
+// durable copy. After a crash, the database has lost at most its last batch, and the rest is replayed from the log.
 //
-// Every batch is synced, so that the one before is durable when a batch is written. A sync now and then would not do:
-// LevelDB begins a new log file every few MiB and closes the former without a sync, so a later synced batch can survive
-// a loss of power that costs earlier ones.
+// Every batch is synced, so that each batch is durable before the next is written. Occasional syncs are not enough:
+// LevelDB rotates its log every few MiB without syncing the old file, so a power loss could keep a later synced batch
+// and lose earlier ones.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -32,56 +31,55 @@ import {
   verifyStored,
 } from './stored-rows.js';
 
-/** Records and the header as they were at one moment, until close(). */
+/** A point-in-time view of the header and records, valid until close(). */
 export interface StoredView {
   readonly header: StoredHeader;
-  /** Reads the records in the order of their keys. */
+  /** Reads the records in key order. */
   records(): AsyncIterable<readonly StoredRecord[]>;
   close(): Promise<void>;
 }
 
 /**
- * Not enumerable: abstract-level copies what is into each operation, and V8 (Node 20) then makes a hidden class for
- * each, which takes ten times as long as all else.
+ * Non-enumerable, because abstract-level copies enumerable options into each operation. V8 (Node 20) then creates a
+ * hidden class per operation, which makes a batch ten times slower.
  */
 const SYNCED: { readonly sync: true } = Object.defineProperty({ sync: true }, 'sync', { enumerable: false });
 
-/** With more pending bytes than this the caller of commit() waits: the disk is slower than the log. */
+/** Above this many pending bytes, commit() applies backpressure. */
 const PENDING_BYTES_MAX = 16 * MiB;
 /**
- * A batch is written when so much has gathered, or so long after the first of it. The log has all of it: waiting costs
- * a replay of a second at the next start, and saves syncs, which the log's own would have to wait for, and what comes
- * and goes within one batch (a client's settled requests, above all).
+ * A batch is written at this size, or this long after its first change. The log has all changes, so the delay costs
+ * only a second of replay at startup. It saves fsyncs that would compete with the log's, and skips short-lived records
+ * such as settled requests.
  */
 const BATCH_BYTES = MiB;
 const BATCH_DELAY_MS = 1000;
-/** How much a record costs beside its key and value, for the count of pending bytes. */
+/** The per-record overhead in the pending byte count. */
 const RECORD_OVERHEAD_BYTES = 64;
 
 const FIRST_GENERATION = 1;
-/** Sorts behind every key. */
+/** Sorts after every key. */
 const BEHIND_ALL = '~';
 
 /**
- * Gathers what the state writes and brings it to the database in the background, now and then, one batch at a time. A
- * batch holds everything of the commits it covers, and the header of the last. One is in flight; what is committed
- * meanwhile is for the next. After the first failed write every call fails: what is in the database is a whole earlier
- * state.
+ * Buffers the state's records and writes them to the database in background batches, one at a time. A batch contains
+ * complete commits and the header of the last one. After a failed write, all calls fail, and the database holds a
+ * consistent earlier state.
  */
 export class LevelStateStore implements RecordSink {
   readonly #db: ReopeningDatabase;
   readonly #clock: Clock;
   #generation: number;
-  /** The records that were written since the last commit and since the last batch; undefined is a removal. */
+  /** The records changed since the last batch. Undefined marks a deletion. */
   #pending = new Map<string, Buffer | undefined>();
   #pendingBytes = 0;
-  /** The header of the last commit; undefined when it is written. */
+  /** The header of the last commit; undefined once it is written. */
   #pendingHeader: StoredHeader | undefined;
   #written: StoredHeader | undefined;
-  /** The header of the batch in flight: it may have arrived when the disk was found full. */
+  /** The header of the batch in flight, which may have been written even if the disk was reported full. */
   #inFlight: StoredHeader | undefined;
   #writing: Promise<void> | undefined;
-  /** A timer that runs while something is committed and not being written. */
+  /** Runs while committed changes wait for the next batch. */
   #delay: Timer | undefined;
   #failure: MetaError | undefined;
 
@@ -95,7 +93,7 @@ export class LevelStateStore implements RecordSink {
     });
   }
 
-  /** Opens the store, and removes what an interrupted replace() has left. */
+  /** Opens the store, and removes leftovers from an interrupted replace(). */
   static async open(reopening: ReopeningDatabase, clock: Clock): Promise<LevelStateStore> {
     const db = reopening.current;
     const current = await reading(db.get(CURRENT));
@@ -117,17 +115,17 @@ export class LevelStateStore implements RecordSink {
     return this.#pendingBytes;
   }
 
-  /** True while what is committed waits in memory for space on the disk. */
+  /** True while committed changes wait in memory for disk space. */
   get isFull(): boolean {
     return this.#db.isFull;
   }
 
-  /** Makes a full disk a failure from now on, so that closing does not wait for space. */
+  /** Treats a full disk as a failure from now on, so that closing does not wait for space. */
   giveUpWaiting(): void {
     this.#db.giveUp();
   }
 
-  /** Resolves with what was found at open(), undefined when nothing was. Called once, before anything is written. */
+  /** Resolves with the stored state, or undefined for a fresh store. Call it once, before any write. */
   async load(): Promise<StoredView | undefined> {
     const bytes = await reading(this.#db.current.get(this.#key(HEADER)));
     if (bytes) {
@@ -146,8 +144,8 @@ export class LevelStateStore implements RecordSink {
   }
 
   delete(recordKey: string): void {
-    // Most records are written once under their key: if that is still pending, neither needs to reach the disk. But the
-    // id of a lease may be granted again, while the one before is on disk.
+    // Most keys are written only once, so a pending put and its deletion cancel out. Leases are the exception, because
+    // an id can be granted again while the earlier record is on disk.
     const pending = this.#pending.get(recordKey);
     if (pending && !recordKey.startsWith(LEASE_PREFIX)) {
       this.#pending.delete(recordKey);
@@ -159,10 +157,7 @@ export class LevelStateStore implements RecordSink {
     }
   }
 
-  /**
-   * Says that what was put and deleted since the last commit is complete and belongs to this header. Resolves when
-   * there is room for more.
-   */
+  /** Marks the changes since the last commit as complete, with this header. Resolves when the buffer has capacity. */
   async commit(header: StoredHeader): Promise<void> {
     this.#checkSound();
     this.#pendingHeader = header;
@@ -172,7 +167,7 @@ export class LevelStateStore implements RecordSink {
     this.#checkSound();
   }
 
-  /** Resolves when everything committed survives power loss. Rejects with NO_SPACE while the disk is full. */
+  /** Resolves when all commits are durable. Rejects with NO_SPACE while the disk is full. */
   async flush(): Promise<void> {
     await this.#db.unlessFull(this.#drain());
   }
@@ -181,17 +176,17 @@ export class LevelStateStore implements RecordSink {
   async view(): Promise<StoredView> {
     const wanted = this.#pendingHeader?.applied.index ?? 0;
     do {
-      await this.#db.unlessFull(this.#write()); // not until nothing is left: under load there always is something
+      await this.#db.unlessFull(this.#write()); // a full drain would never finish under load
       this.#checkSound();
     } while (this.#writing || (this.#written?.applied.index ?? 0) < wanted);
     assert(this.#written !== undefined, 'a view is taken of a state that was written');
-    // In this turn no batch is in flight, so database and #written agree.
+    // No batch is in flight now, so the database matches #written.
     return this.#view(this.#written, this.#db.current.snapshot());
   }
 
   /**
-   * Replaces everything by other records, durably and at once. `check` is called after the last record: when it throws,
-   * the old state stays.
+   * Replaces all records atomically and durably. `check` runs after the last record; if it throws, the old state is
+   * kept.
    */
   async replace(
     header: StoredHeader,
@@ -216,8 +211,8 @@ export class LevelStateStore implements RecordSink {
       { type: 'put' as const, key: CURRENT, value: Buffer.from(hex(next)) },
     ];
     await this.#batch(async (db) => {
-      // Makes all before it durable: LevelDB first writes its log as a table, and of keys behind all others there is no
-      // more to do. Where that fails, the next batch is refused with the reason.
+      // Make the earlier batches durable. compactRange() first flushes LevelDB's log to a table, and this range has
+      // nothing else to compact. If the flush fails, the next batch reports the error.
       await db.compactRange?.(BEHIND_ALL, BEHIND_ALL);
       await db.batch(flip, SYNCED);
     });
@@ -227,16 +222,14 @@ export class LevelStateStore implements RecordSink {
     await this.#db.write((db) => db.clear({ gte: old, lt: this.#key('') }));
   }
 
-  /**
-   * Resolves with the size of the tables of what is in force; with 0 where nobody can tell, and while the disk is full.
-   */
+  /** Resolves with the size of the current generation's tables, or 0 if it is unknown or the disk is full. */
   async tableBytes(): Promise<number> {
     const { current } = this.#db;
     if (this.isFull || !current.approximateSize) return 0;
     return current.approximateSize(this.#key(''), generationKey(this.#generation + 1, ''));
   }
 
-  /** Gives back what removed and replaced records take. Goes on beside reads and writes. */
+  /** Reclaims the space of deleted and overwritten records, concurrently with reads and writes. */
   async compactTables(): Promise<void> {
     await this.#db.unlessFull(this.#drain());
     const { current } = this.#db;
@@ -254,19 +247,18 @@ export class LevelStateStore implements RecordSink {
   }
 
   async #drain(): Promise<void> {
-    // Also what is written in the background meanwhile.
+    // Also wait for batches that start in the background.
     while ((this.#writing || this.#pendingHeader) && !this.#failure) await this.#write();
     this.#checkSound();
   }
 
   #writeLater(): void {
-    if (this.#writing) return; // it looks again when it is done
+    if (this.#writing) return; // #writeBatch() reschedules when it finishes
     this.#delay ??= this.#clock.setTimer(BATCH_DELAY_MS, () => void this.#write());
   }
 
   /**
-   * Resolves when the batch that is in flight, or else everything committed so far, is written or has failed. Never
-   * rejects.
+   * Resolves when the batch in flight, or else a new batch with all commits, is written or has failed. Never rejects.
    */
   #write(): Promise<void> {
     this.#delay?.cancel();
@@ -299,7 +291,7 @@ export class LevelStateStore implements RecordSink {
     try {
       await this.#db.write(write);
     } catch (error) {
-      if (error instanceof MetaError) this.#failure = error; // says by itself what it is
+      if (error instanceof MetaError) this.#failure = error; // already descriptive
       this.#failure ??= new MetaError(
         'FAILED',
         'Writing the metadata state failed, and nothing more is written. See the cause, mend the disk, restart the node.',
@@ -324,7 +316,7 @@ export class LevelStateStore implements RecordSink {
     };
   }
 
-  /** Passes rows on. A database that was closed because its disk was full is not a damaged one. */
+  /** Yields the rows. Reports NO_SPACE instead of DAMAGED if a full disk caused the database to be closed. */
   async *#whileOpen(db: LevelDatabase, rows: AsyncIterable<readonly StoredRecord[]>): ReturnType<typeof storedRows> {
     try {
       yield* rows;

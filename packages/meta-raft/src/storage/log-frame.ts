@@ -1,25 +1,25 @@
-// What the Raft log writes into one frame of the write-ahead log. Big-endian. The frame has its own checksum and its
-// own sequence (packages/wal); a frame is found whole or not at all, and so is a turn.
+// The encoding of a Raft log frame in the write-ahead log. Big-endian. A frame has its own checksum and sequence
+// (packages/wal), and is atomic.
 //
-//   frame kind 1: a turn, what all groups of the node wrote at once
-//   frame kind 2: a base, written when a group's log is compacted: that group's base and hard state, and the whole log of the
-//                 other groups once more (as a reset and entries), so that none of them holds old frames back
+//   frame kind 1: a turn, with the writes of all groups
+//   frame kind 2: a base, written at compaction: the compacted group's base and hard state, plus a rewrite of the other
+//                 groups' logs (as a reset and entries), so that they do not pin old frames
 //
 //   u8      format, 1
 //   u8      number of parts
 //   parts, one per group:
 //     u8      group
-//     u8      what follows: 1 reset, 2 base, 4 entries, 8 hard state (a sum). One that is added has the next bit and stands
-//             last: a version that does not know the bit refuses the frame
-//     reset:      u64 index, u64 term: the log is replaced by an empty one that begins after this position
-//     base:       u64 index, u64 term: everything up to here is gone; what follows it stays
+//     u8      content flags: 1 reset, 2 base, 4 entries, 8 hard state. A new field takes the next bit and goes last;
+//             a version that does not know the bit rejects the frame
+//     reset:      u64 index, u64 term: replaces the log with an empty one that starts after this position
+//     base:       u64 index, u64 term: discards the entries up to this position
 //     entries:    u32 count, u64 index of the first, then each: u64 term, u8 kind, u32 payload bytes, payload
-//                 They replace what the log holds from the first one's index on.
-//     hard state: u64 term, u64 voted for (0: nobody), u64 commit index
+//                 They replace all entries from the first index onward.
+//     hard state: u64 term, u64 voted for (0 for none), u64 commit index
 //
 //   entry kind: 1 empty, 2 command, 3 membership
 //
-// Example, group 1 appends its entry 7 of term 2, a command "x", and nothing else:
+// Example, group 1 appends only entry 7 of term 2, the command "x":
 //   01 01 | 01 04 | 00000001 0000000000000007 | 0000000000000002 02 00000001 78
 
 import { assert } from '@robustmq/stdx/assert';
@@ -49,12 +49,10 @@ const HARD_STATE = 8;
 const CONTENT = RESET | BASE | ENTRIES | HARD_STATE;
 const KINDS: readonly EntryKind[] = ['empty', 'command', 'membership'];
 const ENTRY_HEADER_BYTES = 13;
-/** A smaller payload is copied next to its header: one more part of a write costs more than the copy. */
+/** Smaller payloads are copied, because that is cheaper than another buffer in the vectored write. */
 const COPIED_BELOW_BYTES = 4 * KiB;
 
-/**
- * Returns pieces to be written one after the other. Large payloads are not copied, and must not change until written.
- */
+/** Returns the buffers to write, in order. Large payloads are not copied, and must not change until written. */
 export function encodeLogParts(parts: readonly LogPart[]): Buffer[] {
   assert(parts.length < 256, 'a node has fewer than 256 groups');
   const pieces: Buffer[] = [];
@@ -89,10 +87,7 @@ export function encodeLogParts(parts: readonly LogPart[]): Buffer[] {
   return pieces;
 }
 
-/**
- * Reads the parts of a frame, and copies the payloads out of it. Throws RangeError or UnexpectedEnd when it is
- * malformed.
- */
+/** Decodes a frame and copies its payloads. Throws RangeError or UnexpectedEnd if it is malformed. */
 export function decodeLogParts(payload: Buffer): LogPart[] {
   const read = new ByteReader(payload);
   const format = read.u8();

@@ -6,31 +6,31 @@ import type { LogPart } from './log-frame.js';
 const FRESH: HardState = { term: 0, votedFor: undefined, commitIndex: 0 };
 
 /**
- * One group's log as it is on disk, and in which frame of the write-ahead log each entry lies. The entries are the
- * core's own objects: the mirror costs two array slots per entry.
+ * Mirrors one group's on-disk log, and tracks the WAL frame of each entry. The entry objects are shared with the core,
+ * so the mirror costs two array slots per entry.
  *
- * The entries follow one another; when the base is known, the first is the one after it. While the log is replayed,
- * entries may be missing that lay in frames which were given back: then a reset or a base that follows has made them
- * unneeded. Until it comes the base is unknown, and it must have come in the end.
+ * Entries are consecutive, and start right after the base if it is known. During replay, entries from reclaimed frames
+ * may be missing. The base is then unknown until a later reset or base record makes those entries obsolete, which must
+ * happen before the replay ends.
  */
 export class LogMirror {
   readonly group: GroupId;
   #base: LogPosition | undefined;
   #phase: 'replayed' | 'open';
   #entries: Entry[] = [];
-  /** The frame that each entry was last written in; they never go down. */
+  /** The frame sequence in which each entry was last written; non-decreasing. */
   #sequences: number[] = [];
   #bytes = 0;
   hardState: HardState = FRESH;
 
-  /** `base` is undefined when the log is replayed from its middle: a base frame that follows says it. */
+  /** `base` is undefined if the replay starts mid-log. A later base frame provides it. */
   constructor(group: GroupId, base: LogPosition | undefined) {
     this.group = group;
     this.#base = base;
     this.#phase = base ? 'open' : 'replayed';
   }
 
-  /** Ends the replay; from here on nothing may be missing. */
+  /** Ends the replay. From now on, gaps are errors. */
   opened(): void {
     this.#phase = 'open';
   }
@@ -48,14 +48,14 @@ export class LogMirror {
     return this.#bytes;
   }
 
-  /** The oldest frame that is needed for an entry; undefined when there is no entry. */
+  /** The oldest frame that holds a live entry; undefined if the log is empty. */
   get firstSequence(): number | undefined {
     return this.#sequences[0];
   }
 
   /**
-   * Applies one group's part of a frame. Throws RangeError when it does not fit the log: never from the driver, only
-   * from a damaged file.
+   * Applies one group's part of a frame. Throws RangeError if it does not fit the log, which means that the file is
+   * damaged.
    */
   apply(part: LogPart, sequence: number): void {
     if (part.reset) {
@@ -76,7 +76,7 @@ export class LogMirror {
     if (keep > this.#entries.length) {
       if (this.#phase === 'open')
         throw new RangeError(`entry ${first.index} follows entry ${from + this.#entries.length - 1}`);
-      this.#base = undefined; // a later part says it
+      this.#base = undefined; // a later part provides it
       keep = 0;
     }
     this.#cut(Math.max(0, keep));
@@ -97,8 +97,7 @@ export class LogMirror {
   #forget(through: LogPosition): void {
     const first = this.#entries[0]?.index ?? through.index + 1;
     if (first > through.index + 1) {
-      // An earlier compaction's base, written after entries that a later one kept: the later one's base is still to
-      // come.
+      // This base is from an earlier compaction, and precedes a gap. The later compaction's base follows.
       if (!this.#base) return;
       throw new RangeError(`the log begins at ${first}, its base is ${through.index}`);
     }

@@ -15,17 +15,18 @@ import { decodeStateStream, encodeStateStream } from './state-stream.js';
 import type { StoredRecord } from './stored-rows.js';
 
 /**
- * Called after a batch is applied, with the result of each command, in order; with none after a snapshot was installed.
+ * Called after each applied batch with the commands' results in order, and with no results after a snapshot is
+ * installed.
  */
 export type ApplyListener = (results: readonly CommandResult[]) => void;
 
 const BEFORE_THE_LOG: AppliedState = { index: 0, term: 0, membership: undefined };
 
 /**
- * The metadata state behind Raft: applied in memory, written to a LevelDB behind it.
+ * The Raft state machine for metadata. It applies entries in memory and writes them to LevelDB in the background.
  *
- * An entry's result is given as soon as memory has it: the entry itself is durable in the log of a quorum, and a
- * restart applies it again. What the database holds is always the state after some applied entry.
+ * A result is returned as soon as it is in memory, because the entry is durable on a quorum and is replayed after a
+ * restart. The database always holds the state as of some applied entry.
  */
 export class MetaStateMachine implements StateMachine<CommandResult> {
   readonly watches = new WatchHub(() => this.#state.versions);
@@ -41,9 +42,9 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
   }
 
   /**
-   * Loads and checks what the database holds. Takes the database over: close() closes it. Rejects with MetaError
-   * DAMAGED or DIRECTORY_MISMATCH. With `reopening` a full disk is waited for, otherwise it is a failure.
-   * `onLoaded` is told now and then how many records have been loaded.
+   * Loads and validates the database, and takes ownership of it. Rejects with DAMAGED or DIRECTORY_MISMATCH. With
+   * `reopening`, writes wait for space on a full disk instead of failing. `onLoaded` periodically receives the number
+   * of loaded records.
    */
   static async open(
     db: LevelDatabase,
@@ -66,12 +67,12 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     return this.#applied;
   }
 
-  /** The state. An installed snapshot replaces it: ask for it at each use. */
+  /** Do not cache the state, because installing a snapshot replaces it. */
   get state(): MetaState {
     return this.#state;
   }
 
-  /** How many bytes are applied and not yet written to the database. */
+  /** The bytes that are applied but not yet written to the database. */
   get pendingBytes(): number {
     return this.#store.pendingBytes;
   }
@@ -99,13 +100,13 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
   }
 
   /**
-   * Applies a batch. It is synchronous up to the commit: no reader and no batch of the store ever meets half of it. The
-   * driver bounds its size.
+   * Applies a batch. It is synchronous until the commit, so readers and the store never see a partial batch. The driver
+   * bounds the batch size.
    */
   async apply(batch: ApplyBatch): Promise<readonly CommandResult[]> {
     const results: CommandResult[] = [];
     for (const entry of batch.entries) {
-      if (entry.index <= this.#applied.index) continue; // a replay
+      if (entry.index <= this.#applied.index) continue; // already applied
       this.#applyEntry(entry, results);
     }
     const { index, term } = this.#applied;
@@ -158,7 +159,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     await this.#store.replace({ ...header, applied }, loadedOnTheWay(next, records), () => finishLoading(next, header));
     this.#state = next;
     this.#applied = applied;
-    for (const listener of this.#listeners) listener([]); // who waits for a revision may have it now
+    for (const listener of this.#listeners) listener([]); // an awaited revision may now be available
     this.watches.changed();
   }
 

@@ -3,19 +3,19 @@ import { isDiskFull } from '@robustmq/wal';
 import { MetaError } from '../errors.js';
 
 const TEXT = /no space left on device|disk quota exceeded|ENOSPC|EDQUOT/i;
-/** LevelDB writes what its log holds, 4 MiB, to a table, and a new log. */
+/** On opening, LevelDB flushes up to 4 MiB of its log to a table and creates a new log. */
 const OPENING_BYTES = 8 * MiB;
 
-/** Tells whether the disk was full. LevelDB says so in words only, and wrapped in errors of the layers above it. */
+/** Returns whether the error indicates a full disk. LevelDB reports that only as text, wrapped in other errors. */
 export function isNoSpace(error: unknown): boolean {
   if (typeof error !== 'object' || error === null) return false;
-  const { message, cause } = error as { readonly message?: unknown; readonly cause?: unknown }; // whatever was thrown
+  const { message, cause } = error as { readonly message?: unknown; readonly cause?: unknown };
   return isDiskFull(error) || TEXT.test(String(message)) || isNoSpace(cause);
 }
 
 /**
- * Returns the error of a start on a full disk. It says that nothing is damaged: whoever replaced the node would lose
- * what it has.
+ * Returns the error for starting on a full disk. It stresses that nothing is lost, so that the operator does not
+ * replace the node.
  */
 export function noSpaceToOpen(cause: unknown, where = ''): MetaError {
   const what = `The metadata state${where} cannot be opened: its disk is full`;

@@ -16,7 +16,7 @@ import { LogMirror } from './log-mirror.js';
 
 export interface RaftLogStoreOptions {
   readonly directory: string;
-  /** Size of one file of the log, in bytes; packages/wal has the default and the reason. */
+  /** The size of a log file in bytes. packages/wal defines and explains the default. */
   readonly fileBytes?: number;
 }
 
@@ -30,16 +30,16 @@ export interface RaftLogStoreDeps {
 }
 
 /**
- * How much is written with one sync. The log goes on after a full disk when there is room for two groups: with the
- * standard of packages/wal that would be more than the ballast that is held for it. A turn has far less.
+ * The group-commit size. After a full disk, the WAL resumes only when two groups fit, which at its default size would
+ * exceed the ballast. A turn is far smaller.
  */
 const LOG_GROUP_BYTES = MiB;
-/** A longer log is not written once more when another is compacted: it will be compacted itself before long. */
+/** A larger log is not rewritten when another group compacts, because it will soon be compacted itself. */
 const REWRITTEN_BYTES_MAX = 16 * MiB;
-/** Milliseconds between two looks whether a full disk has space again. */
+/** The interval for checking whether a full disk has space again. */
 const SPACE_CHECK_MS = 250;
 
-/** A frame that is taken and not durable yet. */
+/** An accepted frame that is not yet durable. */
 interface WaitingFrame {
   readonly kind: number;
   readonly payload: ReturnType<typeof encodeLogParts>;
@@ -52,15 +52,15 @@ interface WaitingFrame {
 const BEFORE_THE_LOG: LogPosition = { index: 0, term: 0 };
 
 /**
- * The logs of all groups in one write-ahead log: a turn is one frame, so that one sync covers all groups and a turn
- * is found whole or not at all.
+ * Stores the Raft logs of all groups in one write-ahead log (WAL). Each turn is one frame, so it is atomic and needs
+ * one fsync for all groups.
  *
- * Compacting writes a base frame and then lets the write-ahead log reuse every file before the oldest frame that is
- * still needed. A group whose old entries alone would hold files back has them written once more with the base, so that
- * the log is never longer than what a busy group keeps plus what was written since.
+ * Compaction writes a base frame, and then lets the WAL reuse all files before the oldest live frame. The entries of
+ * other groups are rewritten with the base, so that an idle group does not pin old files. The WAL is thus bounded by
+ * what the busy group retains, plus new writes.
  *
- * A full disk is no failure: frames wait, in order, and are appended again until there is space. The write-ahead log
- * takes back the sequences of what it could not write, so each frame gets the one it had.
+ * A full disk is not a failure: frames are queued in order and retried until there is space. The WAL reuses the
+ * sequences of failed appends, so each frame keeps its sequence.
  */
 export class RaftLogStore implements LogStore {
   readonly #wal: Wal;
@@ -70,16 +70,16 @@ export class RaftLogStore implements LogStore {
   readonly #clock: Clock;
   readonly #waiting: WaitingFrame[] = [];
   #waitingBytes = 0;
-  /** The disk counts as full from the first frame that found no space until one did again. */
+  /** `full` from the first frame that fails for lack of space until a frame succeeds. */
   #space: 'enough' | 'full' = 'enough';
-  /** A timer that runs between two attempts. */
+  /** The retry timer while the disk is full. */
   #spaceCheck: Timer | undefined;
   #failure: MetaError | undefined;
   #compacting: Promise<void> = Promise.resolve();
 
   /**
-   * Rejects with DAMAGED when the log is anything but whole or torn at its very end, and DIRECTORY_MISMATCH when it is
-   * not ours.
+   * Rejects with DAMAGED for any damage other than a torn tail, and with DIRECTORY_MISMATCH if the log is in use or has
+   * another format.
    */
   static async open(options: RaftLogStoreOptions, deps: RaftLogStoreDeps): Promise<RaftLogStore> {
     const { directory, fileBytes } = options;
@@ -114,7 +114,7 @@ export class RaftLogStore implements LogStore {
     return this.#wal.bytesSinceCheckpoint;
   }
 
-  /** The groups that were found by open(), and not taken yet. */
+  /** The recovered groups that takeRecovered() has not returned yet. */
   get recoveredGroups(): readonly GroupId[] {
     return [...this.#recovered];
   }
@@ -130,19 +130,19 @@ export class RaftLogStore implements LogStore {
     this.#append(TURN_FRAME, complete, onDurable);
   }
 
-  /** Compacts one group's log at a time: each call waits for the one before. */
+  /** Compacts a group's log. Calls are serialized. */
   compact(group: GroupId, through: LogPosition): Promise<void> {
     const run = this.#compacting.then(() => this.#compact(group, through));
     this.#compacting = run.catch(() => {});
     return run;
   }
 
-  /** True while what is written waits for space on the disk. */
+  /** True while writes wait for disk space. */
   get isFull(): boolean {
     return this.#space === 'full';
   }
 
-  /** The size of what was taken and is not durable yet. */
+  /** The size of the accepted frames that are not yet durable. */
   get waitingBytes(): number {
     return this.#waitingBytes;
   }
@@ -160,14 +160,13 @@ export class RaftLogStore implements LogStore {
 
   async #compact(group: GroupId, through: LogPosition): Promise<void> {
     const compacted = this.#mirrors.get(group);
-    // A snapshot that was installed meanwhile may have moved the log beyond it.
+    // A newly installed snapshot may already have advanced the base.
     if (!compacted || through.index <= (compacted.base?.index ?? 0)) return;
     const sequence = await new Promise<number>((resolve, reject) => {
       const parts = [...this.#mirrors.values()].map((mirror) => basePart(mirror, { compacted, through }));
       const at = this.#append(BASE_FRAME, parts, (error) => (error ? reject(error) : resolve(at)));
     });
-    // A replay from there on gives every mirror as it is now: it finds this base frame, and every entry that a mirror
-    // holds.
+    // A replay from this sequence rebuilds every mirror, because it includes this base frame and all live entries.
     let firstNeeded = sequence;
     for (const mirror of this.#mirrors.values()) {
       firstNeeded = Math.min(firstNeeded, mirror.firstSequence ?? sequence);
@@ -175,21 +174,21 @@ export class RaftLogStore implements LogStore {
     try {
       await this.#wal.checkpoint(firstNeeded);
     } catch (error) {
-      // The log goes on, only longer; the next compaction frees more.
+      // A full disk only leaves the log longer. The next compaction reclaims the space.
       if (!(error instanceof WalError) || error.code !== 'DISK_FULL') throw this.#fail(error);
       this.#logger.warn({ err: error }, 'the raft log could not give back space');
     }
   }
 
   #append(kind: number, parts: readonly LogPart[], onDurable: (error?: Error) => void): number {
-    if (this.#failure) throw this.#failure; // the mirrors hold what the disk may not
+    if (this.#failure) throw this.#failure; // the mirrors may be ahead of the disk
     const payload = encodeLogParts(parts);
     const next = (this.#waiting.at(-1)?.sequence ?? -1) + 1;
     let sequence = next;
     try {
       if (!this.#spaceCheck) sequence = this.#wal.append(kind, payload, (error) => this.#written(error));
     } catch (error) {
-      // Only when nothing waits can the sequence not be told, and then there was no append that found the disk full.
+      // `next` is used only while the disk is full, in which case a queued frame determines it.
       if (error instanceof WalError && error.code === 'OVERLOADED') {
         throw new MetaError('OVERLOADED', `The raft log does not take more: ${error.message}`, { cause: error });
       }
@@ -202,11 +201,11 @@ export class RaftLogStore implements LogStore {
     return sequence;
   }
 
-  /** Takes the outcome of the oldest frame that was appended: they are told in order. */
+  /** Handles the outcome of the oldest pending frame. The WAL reports outcomes in order. */
   #written(error: Error | undefined): void {
     if (error instanceof WalError && error.code === 'DISK_FULL') {
       this.#space = 'full';
-      this.#spaceCheck ??= this.#checkLater(); // the log gave up all that waits, and gets it again
+      this.#spaceCheck ??= this.#checkLater(); // the WAL dropped all pending frames; append them again
       return;
     }
     this.#space = 'enough';
@@ -251,8 +250,8 @@ export class RaftLogStore implements LogStore {
 }
 
 /**
- * Returns base and hard state of one group, and its entries when they would hold back what the compacted group gives
- * free.
+ * Returns a group's part of a base frame: its base and hard state, plus its entries if they would pin reclaimable
+ * files.
  */
 function basePart(
   mirror: LogMirror,
@@ -262,7 +261,8 @@ function basePart(
   assert(mirror.base !== undefined, 'a log knows where it begins once it is open');
   if (mirror === compacted) return { group, reset: undefined, base: through, entries: [], hardState };
   if (mirror.bytes > REWRITTEN_BYTES_MAX) return { group, reset: undefined, base: mirror.base, entries: [], hardState };
-  // A reset, not a base: a replay that begins behind this group's first entries has only later ones so far.
+  // Use a reset instead of a base, because a replay that starts after this group's first entries has seen only later
+  // ones.
   return { group, reset: mirror.base, base: undefined, entries: [...mirror.entries], hardState };
 }
 
@@ -272,7 +272,7 @@ function replay(mirrors: Map<GroupId, LogMirror>, { kind, payload, sequence }: W
     for (const part of decodeLogParts(payload)) {
       let mirror = mirrors.get(part.group);
       if (!mirror) {
-        // Only a log that was never compacted begins with the first frame; else its base is still to come.
+        // The replay may start mid-log, so the base is unknown until a base frame or the end of the replay.
         mirror = new LogMirror(part.group, undefined);
         mirrors.set(part.group, mirror);
       }
@@ -284,7 +284,7 @@ function replay(mirrors: Map<GroupId, LogMirror>, { kind, payload, sequence }: W
   }
 }
 
-/** Checks that nothing is missing. A log without a base was never compacted: it must begin at 1. */
+/** Checks that no entries are missing. A log without a base was never compacted, so it must start at index 1. */
 function checkComplete(mirror: LogMirror): void {
   mirror.opened();
   if (mirror.base) return;

@@ -1,9 +1,9 @@
-// A database of the level family for which a full disk is no failure.
+// Wraps a Level database so that it recovers from a full disk.
 //
-// LevelDB after a write that found no space either refuses everything for good or, worse, goes on behind a torn record
-// of its log: what it acknowledges then is gone when it is opened next. So after the first such error nothing more is
-// written to it. It is closed; when there is space it is opened anew, which cuts the torn record off; its owner
-// verifies that everything it acknowledged before is there; and what failed is written again.
+// After a write fails for lack of space, LevelDB either rejects all writes permanently, or appends after a torn log
+// record. In the second case, acknowledged writes are lost at the next open. So this wrapper closes the database after
+// the first such error. Once there is space, it reopens the database, which truncates the torn record. The owner then
+// verifies that all acknowledged writes are present, and the failed write is retried.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -14,22 +14,22 @@ import type { LevelDatabase } from './level-database.js';
 import { isNoSpace } from './no-space.js';
 
 export interface ReopeningDeps {
-  /** Opens the database that was closed; rejects like openLevelDatabase(). */
+  /** Reopens the database. Rejects like openLevelDatabase(). */
   readonly open: () => Promise<LevelDatabase>;
-  /** Resolves with the bytes that may still be written where it lies. */
+  /** Resolves with the free space on the database's disk. */
   readonly freeBytes: () => Promise<number>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Looks at a database that was opened anew. Rejects when it does not hold what was acknowledged. */
+/** Verifies a reopened database. Rejects if acknowledged writes are missing. */
 export type Verification = (db: LevelDatabase) => Promise<void>;
 
-/** Milliseconds between two looks whether a full disk has space again. */
+/** The interval for checking whether a full disk has space again. */
 const SPACE_CHECK_MS = 250;
 /**
- * Opening writes what LevelDB's log holds into a table (at most its write buffer, 4 MiB) and a new log. An attempt that
- * finds too little space does no harm and is repeated; this only keeps attempts that cannot succeed apart.
+ * The minimum free space for a reopen attempt. Opening flushes up to 4 MiB and creates a new log. A failed attempt is
+ * harmless and is retried, so this only skips hopeless ones.
  */
 const REOPEN_BYTES = 1024 * 1024;
 
@@ -45,13 +45,13 @@ export class ReopeningDatabase {
   #verify: Verification = async () => {};
   #whoIsTold: (() => void)[] = [];
 
-  /** Without `reopening` a full disk is a failure like any other. */
+  /** Without `reopening`, a full disk is an ordinary failure. */
   constructor(db: LevelDatabase, reopening: ReopeningDeps | undefined) {
     this.#db = db;
     this.#reopening = reopening;
   }
 
-  /** The database, for reading. It is another one after a full disk: what was opened on the old one is closed. */
+  /** The current database, for reading. It is replaced after a full disk, which closes its iterators and snapshots. */
   get current(): LevelDatabase {
     return this.#db;
   }
@@ -60,14 +60,14 @@ export class ReopeningDatabase {
     return this.#space.kind === 'waiting';
   }
 
-  /** Sets what is called after each opening anew, before anything is written. */
+  /** Sets the check that runs after each reopen, before any write. */
   verifyWith(verify: Verification): void {
     this.#verify = verify;
   }
 
   /**
-   * Writes a batch; there is one write at a time. Resolves when it is done, however long the disk is full. What is
-   * written again may have arrived the first time, so it has to be a batch that may be repeated.
+   * Writes a batch, waiting as long as the disk is full. Only one write may be in flight. The batch must be idempotent,
+   * because a failed attempt may have been applied.
    */
   async write(write: (db: LevelDatabase) => Promise<void>): Promise<void> {
     for (;;) {
@@ -75,7 +75,7 @@ export class ReopeningDatabase {
         return await write(this.#db);
       } catch (error) {
         if (!this.#reopening || !isNoSpace(error) || this.#space.kind === 'given-up') throw error;
-        // Nothing is written before the verification: no acknowledged write lies behind a torn record.
+        // Verify before writing again, so that no acknowledged write follows a torn record.
         await this.#spaceReturned(this.#reopening, error).catch((failure: unknown) => {
           this.#space = { kind: 'given-up' };
           throw failure;
@@ -84,9 +84,9 @@ export class ReopeningDatabase {
     }
   }
 
-  /** Settles as `work` does, but rejects with NO_SPACE as soon as the disk is full. */
+  /** Settles like `work`, but rejects with NO_SPACE as soon as the disk is full. */
   async unlessFull<T>(work: Promise<T>): Promise<T> {
-    work.catch(() => {}); // told to whoever awaits it
+    work.catch(() => {}); // prevents an unhandled rejection
     if (this.isFull) throw noSpace();
     let told: (() => void) | undefined;
     const full = new Promise<never>((_, reject) => {
@@ -100,9 +100,7 @@ export class ReopeningDatabase {
     }
   }
 
-  /**
-   * Makes a full disk an error, NO_SPACE, also for those who wait now: a node that closes does not wait for its disk.
-   */
+  /** Fails current and future waits for space with NO_SPACE, so that shutdown does not block. */
   giveUp(): void {
     const space = this.#space;
     this.#space = { kind: 'given-up' };

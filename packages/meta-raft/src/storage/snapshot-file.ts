@@ -1,16 +1,16 @@
-// The metadata as a file, as `etcdctl snapshot save` writes it: what Maintenance.Snapshot hands out.
+// The snapshot file format, streamed by Maintenance.Snapshot and written by `etcdctl snapshot save`.
 //
-//   …          the state of each group as a stream (state-stream.ts), one behind the other
-//   table      for each of them: u8 group, u64 bytes; then u8, how many they are. Left out for `metadata` alone
-//   zeros      up to the next multiple of 512, of at least 8 bytes with the next field
-//   u64        the bytes of the streams and the table, big-endian: the last 8 bytes before the checksum
-//   32 bytes   SHA-256 of everything before
+//   …          each group's state stream (state-stream.ts), concatenated
+//   table      per group: u8 group, u64 bytes; then u8 group count. Omitted if `metadata` is the only group
+//   zeros      padding, so that the next field ends at a multiple of 512
+//   u64        the length of the streams and the table, big-endian
+//   32 bytes   SHA-256 of the preceding bytes
 //
 // A stream ends with a zero byte, and a table does not.
 //
-// etcdctl takes a file for whole when its length is 32 more than a multiple of 512, as a bolt database with its
-// checksum is. More of etcd's format it is not: `etcdctl snapshot status` and `snapshot restore` cannot read it,
-// restoreSnapshot() can.
+// etcdctl accepts a file as complete if its length is a multiple of 512 plus 32, like a bolt database with its
+// checksum. The format is otherwise not etcd's: restoreSnapshot() can read it, but `etcdctl snapshot status` and
+// `snapshot restore` cannot.
 
 import { createHash } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -28,11 +28,11 @@ const ROW_BYTES = 9;
 export interface GroupStream {
   readonly group: GroupId;
   readonly bytes: number;
-  /** Yields equal chunks at each call. */
+  /** Yields the same chunks on each call. */
   readonly chunks: () => AsyncIterable<Buffer>;
 }
 
-/** Returns the size of the file that holds these. */
+/** Returns the size of the file for these streams. */
 export function snapshotFileBytes(streams: readonly Pick<GroupStream, 'group' | 'bytes'>[]): number {
   return fileBytes(streams.reduce((sum, { bytes }) => sum + bytes, tableOf(streams).length));
 }
@@ -70,7 +70,7 @@ export async function* encodeSnapshotFile(streams: readonly GroupStream[]): Asyn
   yield Buffer.concat([trailer, sha.update(trailer).digest()]);
 }
 
-/** Compares the checksum, and returns the states in the file. Errors: MetaError DAMAGED. */
+/** Verifies the checksum and returns the file's state streams. Rejects with MetaError DAMAGED. */
 export async function openSnapshotFile(file: DiskFile): Promise<readonly GroupStream[]> {
   const size = await file.size();
   if (size < BLOCK_BYTES + SHA_BYTES || size % BLOCK_BYTES !== SHA_BYTES)

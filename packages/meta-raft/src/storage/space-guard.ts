@@ -1,8 +1,8 @@
-// Looks at the free space where a node keeps its data, so that writes are refused before the disk is full: what is left
-// then is for what makes room (removals, compaction), for the membership, and for what is under way.
+// Monitors free disk space, so that writes are rejected before the disk is full. The reserve is left for operations
+// that free space (deletes, compaction), membership changes and writes in flight.
 //
-// The reserve is only looked at; others may use it up. So some of it is held as ballast, and given up when nothing else
-// is free.
+// Other processes can consume the reserve. Part of it is therefore preallocated as a ballast file, which is deleted
+// when the disk is full.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -12,19 +12,17 @@ import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
 
 export interface SpaceGuardOptions {
   readonly directory: string;
-  /** The node is short of space with no more bytes free than this; at least 1 MiB. */
+  /** The node is low on disk at or below this many free bytes. At least 1 MiB is used. */
   readonly reserveBytes: number;
-  /** How many bytes are held to be given up. */
+  /** The size of the ballast file. */
   readonly ballastBytes: number;
-  /** Milliseconds between two looks when there is little space. */
+  /** The check interval while space is tight. */
   readonly checkMs: number;
 }
 
-/** The log needs that much at a time, and so does the state to be opened again: with less free nothing fits. */
+/** The minimum free space with which the log can append and the state database can reopen. */
 const NEEDED_BYTES = MiB;
-/**
- * The disk has space again only with so many times the reserve free, so that the state does not change all the time.
- */
+/** Hysteresis: the disk counts as recovered only with this multiple of the reserve free. */
 const RESUME_FACTOR = 1.25;
 
 export class SpaceGuard {
@@ -35,7 +33,7 @@ export class SpaceGuard {
   #state: 'running' | 'stopped' = 'running';
   #space: 'enough' | 'short' = 'enough';
   #freeBytes: number | undefined;
-  /** The look that the timer began last. */
+  /** The latest periodic check. */
   #looking: Promise<void> = Promise.resolve();
 
   constructor(
@@ -51,16 +49,16 @@ export class SpaceGuard {
     return this.#space;
   }
 
-  /** How many bytes were free at the last look; undefined when the disk cannot tell. */
+  /** The free bytes at the last check; undefined if the file system does not report them. */
   get freeBytes(): number | undefined {
     return this.#freeBytes;
   }
 
-  /** Makes room for the log and the state to be opened: with less free than is held for that, it could not be done. */
+  /** Releases the ballast if there is too little space to open the log and the state. */
   async makeRoom(): Promise<void> {
     const freeBytes = await this.#look();
     if (freeBytes === undefined || freeBytes >= this.#ballast.bytes) return;
-    await this.#giveBallastUp(); // also what there is of one that was cut short
+    await this.#giveBallastUp(); // also removes a partly written ballast file
   }
 
   async start(): Promise<void> {
@@ -68,14 +66,14 @@ export class SpaceGuard {
     this.#arm(this.#options.checkMs);
   }
 
-  /** Resolves when nothing is written any more. */
+  /** Resolves when the guard has stopped writing. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#timer?.cancel();
     await this.#looking;
   }
 
-  /** Looks now. Never rejects: a disk that cannot tell is not short. */
+  /** Checks the free space immediately. Never rejects, and keeps the previous result if the free space is unknown. */
   async check(): Promise<'enough' | 'short'> {
     const { logger } = this.#deps;
     const { directory } = this.#options;
@@ -93,7 +91,7 @@ export class SpaceGuard {
       logger.info({ directory, freeBytes }, 'the disk has space again');
       this.#space = 'enough';
     }
-    // After the judgement: what is given up makes the disk no less full.
+    // Release the ballast after the evaluation, so that it does not count as recovered space.
     if (freeBytes < NEEDED_BYTES && (await this.#ballast.isHeld())) await this.#giveBallastUp();
     return this.#space;
   }
@@ -102,10 +100,7 @@ export class SpaceGuard {
     return Math.max(this.#options.reserveBytes, NEEDED_BYTES);
   }
 
-  /**
-   * Resolves with the free bytes from which on the disk has space again: what was given up is to be held again before
-   * anything grows.
-   */
+  /** Resolves with the free bytes needed to resume writes, including space to recreate the ballast. */
   async #resumeBytes(): Promise<number> {
     return this.#reserveBytes * RESUME_FACTOR + ((await this.#ballast.isHeld()) ? 0 : this.#ballast.bytes);
   }

@@ -1,8 +1,7 @@
-// A copy of a group's state, beside its database: `state.copy`, in the format of a snapshot file.
+// Maintains `state.copy`, a backup of a group's state in the snapshot file format.
 //
-// It is written before the log gives up entries. So the copy and the log together have all that the database has, and a
-// database that is damaged is made again from them (repair/mend-metadata.ts). Nothing else reads it: a copy that cannot
-// be written, or is damaged itself, harms nobody.
+// The copy is written before each log compaction, so a damaged database can be rebuilt from the copy and the log
+// (repair/repair-metadata.ts). Nothing else reads it, so a missing or damaged copy is harmless.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -14,7 +13,7 @@ import type { StateSnapshot } from '../driver/state-machine.js';
 import { stateDirectoryIn } from './directories.js';
 import { encodeSnapshotFile } from './snapshot-file.js';
 
-/** Of a larger state there is none: it would be written again with every few thousand changes. */
+/** Larger states are not copied, because the copy is rewritten every few thousand changes. */
 const COPIED_BYTES_MAX = 8 * MiB;
 
 export interface StateCopyDeps {
@@ -41,7 +40,7 @@ export class StateCopy {
     return this.#deps.disk.exists(stateCopyPath(this.#directory, this.#name));
   }
 
-  /** Replaces the copy. Resolves also when that failed. */
+  /** Replaces the copy. Never rejects. */
   async write(take: () => Promise<StateSnapshot>): Promise<void> {
     const { disk, logger } = this.#deps;
     const path = stateCopyPath(this.#directory, this.#name);
@@ -80,7 +79,7 @@ export class StateCopy {
   }
 }
 
-/** Reads no further than is needed to know that it is too much. */
+/** Measures a snapshot, and stops as soon as it exceeds the limit. */
 async function sizeOf(snapshot: StateSnapshot): Promise<number> {
   let bytes = 0;
   for await (const chunk of snapshot.chunks()) {

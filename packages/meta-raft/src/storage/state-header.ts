@@ -1,19 +1,19 @@
-// The header of a stored state: everything of it that is no record. Big-endian.
+// The header of a stored state, with all fields that are not records. Big-endian.
 //
-//   u8      format: 1; 2 when members have addresses or ids are retired; 3 when members have incarnations
+//   u8      format: 1; 2 if members have addresses or ids are retired; 3 if members have incarnations
 //   u64     applied index
 //   u64     applied term
 //   u64     revision
 //   u64     compacted revision
 //   u64     log time, milliseconds since 1970
-//   u64     number of records            } the digest (record-writer.ts): counted again when loading, so that a
-//   u64     sum of their checksums       } store that lost records in its middle is found out
-//   u8      1 when a membership follows, else 0
-//   4 lists (u32 count, then u64 node ids): voters, outgoing voters, learners, learners to be
-//   u8      1 when a joint configuration is left by itself, else 0
+//   u64     number of records            } the digest (record-writer.ts), recomputed during loading
+//   u64     sum of their checksums       } to detect lost records
+//   u8      1 if a membership follows, else 0
+//   4 lists (u32 count, then u64 node ids): voters, outgoing voters, learners, next learners
+//   u8      1 if a joint configuration is left automatically, else 0
 //   formats 2 and 3: u32 count of addresses, then per address u64 node, u32 length and UTF-8; u32 count of retired ids, then u64 each
 //   format 3: u32 count of incarnations, then per incarnation u64 node, u32 length and UTF-8
-//   u32     CRC-32 of everything before
+//   u32     CRC-32 of the preceding bytes
 
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
@@ -50,7 +50,7 @@ export function encodeHeader({ applied, state, digest }: StoredHeader): Buffer {
   return out.u32(crc).finish();
 }
 
-/** Reads a header. Throws MetaError DAMAGED when it is not whole. */
+/** Decodes a header. Throws MetaError DAMAGED if it is corrupt. */
 export function decodeHeader(bytes: Buffer): StoredHeader {
   const bodyBytes = bytes.length - CRC_BYTES;
   if (bodyBytes < 1 || bytes.readUInt32BE(bodyBytes) !== crc32(bytes.subarray(0, bodyBytes))) {

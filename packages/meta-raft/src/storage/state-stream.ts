@@ -1,14 +1,13 @@
-// A state as a stream of bytes: what a snapshot file holds and what goes to a follower that fell behind.
-// Big-endian.
+// Serializes a state as a byte stream, for snapshot files and for lagging followers. Big-endian.
 //
 //   u32     magic 0x524d5153 ("RMQS")
 //   u8      format, 1
-//   bytes   the header (u32 length in front; state-header.ts)
+//   bytes   the header (u32 length prefix; state-header.ts)
 //   rows, each: u8 1, string record key (u32 length), bytes record (u32 length)
-//   u8      0: the end
+//   u8      0, the end marker
 //
-// Chunks are cuts of this stream anywhere, at most 256 KiB each. Every record carries its checksum and the header the
-// digest over all of them, so the stream needs none of its own.
+// The stream is split at arbitrary points into chunks of at most 256 KiB. It needs no checksum of its own, because each
+// record has one and the header has the digest of all records.
 
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
@@ -24,10 +23,7 @@ const MAGIC = 0x524d5153;
 const FORMAT = 1;
 const ROW = 1;
 const END = 0;
-/**
- * No record is larger than a key and a value within the request limit. A length beyond is damage, not a reason to wait
- * for more.
- */
+/** Records are bounded by the request size limit. A larger length indicates corruption, so stop buffering. */
 const RECORD_BYTES_MAX = 64 * MiB;
 
 export async function* encodeStateStream(view: StoredView): AsyncGenerator<Buffer> {
@@ -56,7 +52,7 @@ function cut(bytes: Buffer): { readonly chunks: Buffer[]; readonly rest: Buffer 
 
 export interface DecodedStateStream {
   readonly header: StoredHeader;
-  /** The records. Reading them throws MetaError DAMAGED when the stream is malformed or ends early. */
+  /** Iterating throws MetaError DAMAGED if the stream is malformed or truncated. */
   readonly records: AsyncIterable<readonly StoredRecord[]>;
 }
 
@@ -73,7 +69,7 @@ export async function decodeStateStream(chunks: AsyncIterable<Buffer>): Promise<
 
 async function* decodeRows(source: ChunkSource): AsyncGenerator<readonly StoredRecord[]> {
   for (;;) {
-    // The first row may wait for a chunk; those behind it are taken as far as they are here.
+    // Wait for the first row, then add all rows that are already buffered.
     const first = await source.next(readRow);
     if (first === 'end') break;
     const rows: StoredRecord[] = [first];
@@ -92,7 +88,7 @@ function readRow(read: ByteReader): StoredRecord | 'end' {
   return [read.string(), Buffer.from(read.bytes())];
 }
 
-/** Parses values that may lie across chunks. */
+/** Parses values that may span chunks. */
 class ChunkSource {
   readonly #chunks: AsyncIterator<Buffer>;
   #buffered: Buffer = Buffer.alloc(0);
@@ -114,7 +110,7 @@ class ChunkSource {
     }
   }
 
-  /** Parses a value; returns undefined when it is not all here. */
+  /** Parses a value, or returns undefined if it is incomplete. */
   tryNext<T>(parse: (read: ByteReader) => T): T | undefined {
     const read = new ByteReader(this.#buffered, this.#at);
     try {

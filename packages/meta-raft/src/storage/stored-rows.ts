@@ -1,4 +1,4 @@
-// The rows of a stored state as level-state-store.ts lays them out, for reading.
+// Reads the rows of a stored state, in the layout of level-state-store.ts.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -19,11 +19,11 @@ export interface RowSource {
 export const CURRENT = 'current';
 export const HEADER = 'h';
 
-/** How many rows, and bytes, are read per trip to the database's thread; by itself it would come back after 16 KiB. */
+/** The limits for one round trip to the database thread. The default would be only 16 KiB. */
 const ROWS_PER_READ = 1000;
 const READ_BYTES = MiB;
 
-/** Reads all records of a generation, in the order of their keys, without its header. */
+/** Reads a generation's records in key order, excluding the header. */
 export async function* storedRows(
   db: LevelDatabase,
   { generation, snapshot }: RowSource,
@@ -38,9 +38,9 @@ export async function* storedRows(
     for (;;) {
       const rows = await reading(next);
       if (rows.length === 0) return;
-      // The database's thread reads on while these are taken.
+      // Prefetch while the caller processes these rows.
       next = iterator.nextv(ROWS_PER_READ);
-      next.catch(() => {}); // told when it is awaited; nobody awaits it when the taker stops here
+      next.catch(() => {}); // prevents an unhandled rejection if the caller stops early
       yield rows.map(([key, value]) => [key.slice(prefix), value] as const);
     }
   } finally {
@@ -49,8 +49,8 @@ export async function* storedRows(
 }
 
 /**
- * Rejects with DAMAGED unless the database is exactly at one of the headers: the records are counted and their
- * checksums summed, so that one that is missing in the middle is found out.
+ * Rejects unless the database exactly matches one of the expected headers. Recomputes the digest to detect missing
+ * records.
  */
 export async function verifyStored(
   db: LevelDatabase,
@@ -71,14 +71,14 @@ export async function verifyStored(
 }
 
 /**
- * Turns a failed read into DAMAGED. LevelDB says so when a block does not pass its checksum: what cannot be read is not
+ * Converts a failed read, such as a LevelDB block checksum error, into DAMAGED. Unreadable data must not be treated as
  * absent.
  */
 export async function reading<T>(read: Promise<T>): Promise<T> {
   try {
     return await read;
   } catch (error) {
-    if (isNoSpace(error)) throw noSpaceToOpen(error); // it removes at a start what a replacement has left
+    if (isNoSpace(error)) throw noSpaceToOpen(error); // startup also writes, to clean up after replace()
     throw new MetaError('DAMAGED', `The metadata state cannot be read: ${errorMessage(error)}. ${REPAIR_OR_REPLACE}`, {
       cause: error,
     });

@@ -1,4 +1,4 @@
-// A real etcd for tests: Debian's etcd-server on loopback ports, with its data in a directory of its own.
+// Runs a real etcd (Debian's etcd-server) for tests, on loopback ports and with a temporary data directory.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,11 +10,12 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { connectEtcd } from '../client/connect-etcd.js';
 import { MetaError } from '../errors.js';
 
-/** Milliseconds an etcd may take until it answers, on a machine that does much else. */
+/** The startup timeout, generous enough for a busy machine. */
 const START_MS_MAX = 30_000;
 
 /**
- * Returns false, and says so once, where etcd is not installed: `(etcdInstalled('…') ? describe : describe.skip)(…)`.
+ * Returns whether etcd is installed, and prints a notice if not. Use it as `(etcdInstalled('…') ? describe :
+ * describe.skip)(…)`.
  */
 export function etcdInstalled(what: string): boolean {
   const installed = spawnSync('etcd', ['--version'], { stdio: 'ignore' }).error === undefined;
@@ -27,7 +28,7 @@ export class EtcdServer {
   readonly #directory: string;
   readonly #flags: readonly string[];
   #process: ChildProcess | undefined;
-  /** Whatever ends the test, no etcd outlives it. */
+  /** Kills etcd however the test process exits. */
   readonly #onExit = () => this.#process?.kill('SIGKILL');
 
   private constructor(parts: {
@@ -42,8 +43,8 @@ export class EtcdServer {
   }
 
   /**
-   * Resolves when it answers; with https when it has made its certificate (`--auto-tls`), which `ownCertificate` is
-   * then.
+   * Resolves when etcd responds. With https, resolves when it has generated its certificate (`--auto-tls`); see
+   * `ownCertificate`.
    */
   static async start(flags: readonly string[] = [], scheme: 'http' | 'https' = 'http'): Promise<EtcdServer> {
     const directory = await mkdtemp(join(tmpdir(), 'etcd-'));
@@ -58,7 +59,7 @@ export class EtcdServer {
       'listen-peer-urls': peer,
       'initial-advertise-peer-urls': peer,
       'initial-cluster': `test=${peer}`,
-      // A tenth of the defaults: it elects itself at once, and leases may be short.
+      // Well below the defaults, so that the election is fast and leases can be short.
       'heartbeat-interval': '20',
       'election-timeout': '200',
     };
@@ -73,12 +74,12 @@ export class EtcdServer {
     return server;
   }
 
-  /** Starts the same etcd again after kill(), on what it left. */
+  /** Restarts etcd with its existing data after kill(). */
   spawn(): void {
     this.#process = spawn('etcd', this.#flags, { stdio: 'ignore' });
   }
 
-  /** Deletes its data after kill(), which takes it back in time as a restore does. */
+  /** Deletes the data after kill(), which rolls etcd back like a restore. */
   async wipe(): Promise<void> {
     await rm(join(this.#directory, 'data'), { recursive: true });
   }
@@ -88,7 +89,7 @@ export class EtcdServer {
     try {
       await client.get('is anybody there');
     } catch (error) {
-      // With authentication enabled, that is an answer too.
+      // An authentication error also proves that etcd is up.
       if (!(error instanceof MetaError) || error.code !== 'UNAUTHENTICATED') throw error;
     } finally {
       await client.close();

@@ -1,7 +1,7 @@
-// Records what clients did and saw, in the order in which it happened.
+// Records client operations and their outcomes in order.
 //
-// One thread records, so a counter is a clock that no two events share; a history of several threads or machines needs
-// a clock that they share, and gets it as an argument.
+// The default clock is a counter, which gives unique timestamps within one thread. Pass a shared clock to record across
+// threads or machines.
 
 import type { KeyValue, MetaClient } from '../client/meta-client.js';
 import { MetaError } from '../errors.js';
@@ -10,7 +10,7 @@ import type { RegisterInput, RegisterOutput, SeenValue } from './register-model.
 
 export type RegisterOperation = ObservedOperation<RegisterInput, RegisterOutput>;
 
-/** How an operation ended for its client. `failed`: surely nothing was done. */
+/** An operation's outcome as seen by its client. `failed` means that it definitely had no effect. */
 export type OperationEnd<Output> =
   | { readonly end: 'returned'; readonly output: Output }
   | { readonly end: 'failed' }
@@ -33,7 +33,10 @@ export class History<Input, Output> {
     this.#now = now ?? (() => ++events);
   }
 
-  /** Records the call; what it returns is to be called once with how it ended. Never called is `unknown`. */
+  /**
+   * Records an invocation, and returns a function to call once with the outcome. Without that call, the outcome is
+   * `unknown`.
+   */
   begin(client: string, partition: string, input: Input): (end: OperationEnd<Output>) => void {
     const record: Draft<Input, Output> = {
       client,
@@ -53,12 +56,12 @@ export class History<Input, Output> {
     };
   }
 
-  /** All records, those of failed operations included, for a client oracle. */
+  /** All records, including failed operations, for a client oracle. */
   get records(): readonly HistoryRecord<Input, Output>[] {
     return this.#records;
   }
 
-  /** The operations for a linearizability checker: what failed never was. */
+  /** The operations for a linearizability checker, excluding failed ones. */
   get operations(): readonly ObservedOperation<Input, Output>[] {
     return this.#records.filter((record) => record.end !== 'failed');
   }
@@ -70,10 +73,7 @@ export class History<Input, Output> {
 
 export type RegisterHistory = History<RegisterInput, RegisterOutput>;
 
-/**
- * Does an operation on a client of the store and records it. Resolves whatever happens; rejects for what is no
- * MetaError.
- */
+/** Performs and records an operation. Rejects only for errors other than MetaError. */
 export async function recordOperation(
   history: RegisterHistory,
   { name, client }: { readonly name: string; readonly client: MetaClient },

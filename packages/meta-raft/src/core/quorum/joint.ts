@@ -1,11 +1,11 @@
-// Quorums of a configuration that may be joint: what counts needs a majority in both halves (Raft §6).
+// Quorums for a possibly joint configuration, which needs a majority in both halves (Raft §6).
 
 import type { LogIndex, Membership, NodeId } from '../types.js';
 import { majorityReached, majorityVote, type VoteResult } from './majority.js';
 
 type Voters = Pick<Membership, 'voters' | 'votersOutgoing'>;
 
-/** Returns the highest number that a quorum has reached; Infinity without any voter. */
+/** Returns the highest index that a quorum has reached, or Infinity if there are no voters. */
 export function quorumReached(voters: Voters, reachedBy: (voter: NodeId) => LogIndex): LogIndex {
   const incoming = majorityReached(voters.voters, reachedBy);
   return Math.min(incoming, majorityReached(voters.votersOutgoing, reachedBy));
