@@ -196,7 +196,7 @@ module.exports = {
       to: { pathNot: ['^packages/roles/src/api/', 'node_modules/zod/'] },
     },
     layer('bridges', ['stdx', 'mqtt-broker/src/client/'], 'a bridge is a client of its own broker'),
-    ...order('bridges', ['contract', 'link', 'mqtt', 'sinks', 'postgres', 'webhook', 'kafka', 'import']),
+    ...order('bridges', ['contract', 'client', 'queue', 'mqtt', 'sinks', 'postgres', 'webhook', 'kafka', 'import']),
     layer('node-runtime', ['stdx', 'wal', META_CLIENT], 'the runtime does not know what a service does'),
     {
       name: 'raft-core-pure',

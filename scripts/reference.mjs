@@ -119,7 +119,7 @@ function firstParagraphs(source) {
 }
 
 async function configurationReference() {
-  const { configurationReference: text } = await load('packages/node-runtime/src/config/reference.ts');
+  const { configurationReference: text } = await load('packages/node-runtime/src/config/generate-reference.ts');
   return text();
 }
 

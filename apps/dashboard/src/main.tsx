@@ -2,7 +2,7 @@ import { render } from 'preact';
 import { begin } from './data/login.js';
 import { askOverview } from './data/overview.js';
 import { App } from './shell/app.js';
-import { showDirectionMarks } from './shell/direction-marks.js';
+import { showDirectionMarks } from './shell/escape-bidi.js';
 
 if (!location.hash.startsWith('#in=')) askOverview();
 showDirectionMarks();

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import type { Payload, TopicRow } from '@robustmq/roles/api';
-import { clientOptions } from '../src/data/client-options.js';
-import { changed, fieldsOf, indented } from '../src/data/fields.js';
-import { chartsIn } from '../src/data/kept-charts.js';
-import { summaryOf } from '../src/data/measurements.js';
+import { clientOptions } from '../src/data/mqtt-cli-options.js';
+import { changed, fieldsOf, indented } from '../src/data/payload-fields.js';
+import { chartsIn } from '../src/data/pinned-charts.js';
+import { summaryOf } from '../src/data/sensor-fields.js';
 import { foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
 
 const payload = (text: string): Payload => ({ bytes: text.length, text, isCut: false });

@@ -1,15 +1,15 @@
 // The idle scenario: opens connections, holds them without traffic, and measures their cost to the broker.
 
+import { Opening } from './connection-ramp.js';
+import { Tally } from './counters.js';
+import { type ProcessorTime, readProcessorTime, readResidentBytes } from './cpu-usage.js';
 import { BenchError } from './errors.js';
+import { RunWait } from './interruptible-wait.js';
 import { checkIdlePlan, type IdlePlan } from './load-plan.js';
 import type { RunDeps } from './load-run.js';
 import { type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
-import { Opening } from './opening.js';
-import { Parting } from './parting.js';
-import { type ProcessorTime, readProcessorTime, readResidentBytes } from './processor-time.js';
 import { type IdleReport, latencyReport } from './report.js';
-import { RunWait } from './run-wait.js';
-import { Tally } from './tally.js';
+import { Parting } from './teardown.js';
 
 const TICK_MS = 100;
 

@@ -2,19 +2,19 @@
 // Loss, duplicates and ordering are checked over the whole run.
 
 import type { Clock } from '@robustmq/stdx/clock';
+import { Opening } from './connection-ramp.js';
+import { Tally } from './counters.js';
+import { type ProcessorTime, readProcessorTime, readResidentBytes } from './cpu-usage.js';
 import { BenchError } from './errors.js';
+import { RunWait } from './interruptible-wait.js';
 import { checkLoadPlan, deliveriesPerMessage, type LoadPlan } from './load-plan.js';
 import type { ConnectionDeps } from './mqtt-connection.js';
-import { Opening } from './opening.js';
-import { Parting } from './parting.js';
-import { type ProcessorTime, readProcessorTime, readResidentBytes } from './processor-time.js';
+import { Traffic } from './publish-scheduler.js';
 import { Publisher } from './publisher.js';
 import { type CoresReport, type LoadReport, latencyReport } from './report.js';
-import { RunWait } from './run-wait.js';
 import { SequenceAudit } from './sequence-audit.js';
 import { Subscriber, streamsOf } from './subscriber.js';
-import { Tally } from './tally.js';
-import { Traffic } from './traffic.js';
+import { Parting } from './teardown.js';
 
 export interface RunDeps extends ConnectionDeps {
   /** The offset from clock.now() to the system-wide monotonic clock, in milliseconds. */

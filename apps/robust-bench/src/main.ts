@@ -6,8 +6,8 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { parseCommandLine, type Request } from './command-line.js';
 import { BenchError } from './errors.js';
 import { IdleRun } from './idle-run.js';
-import { LiveLine } from './live-line.js';
 import { LoadRun, type RunDeps } from './load-run.js';
+import { LiveLine } from './progress-line.js';
 import { count, type Report, reportAsJson, reportAsTable } from './report.js';
 
 declare const __ROBUSTMQ_VERSION__: string; // injected by the bundler

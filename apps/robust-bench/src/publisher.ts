@@ -4,10 +4,10 @@
 // in one write. Sending k messages patches those fields in the first k copies and writes that part of the buffer.
 
 import { encodePublishFrame, type PacketReader } from '@robustmq/mqtt-broker/client';
+import type { Tally } from './counters.js';
 import { BATCH_BYTES, deliveriesPerMessage, type LoadPlan, type Target, topicNameOf } from './load-plan.js';
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 import { blankPayload, markOf, stampPayload } from './payload.js';
-import type { Tally } from './tally.js';
 
 export interface PublisherOwner {
   onReady(): void;

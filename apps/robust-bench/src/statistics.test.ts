@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { ticksOfMachine, ticksOfProcess } from './cpu-usage.js';
 import { Histogram } from './histogram.js';
 import { blankPayload, dueMsOf, isMarked, markOf, publisherOf, sequenceOf, stampPayload } from './payload.js';
-import { ticksOfMachine, ticksOfProcess } from './processor-time.js';
 import { SequenceAudit } from './sequence-audit.js';
 
 describe('Histogram', () => {

@@ -4,11 +4,11 @@ import { createBroker } from '@robustmq/mqtt-broker';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { IdleRun } from '../src/idle-run.js';
-import { LiveLine } from '../src/live-line.js';
 import { IDLE_DEFAULTS, LOAD_DEFAULTS, type LoadPlan, type Target } from '../src/load-plan.js';
 import { LoadRun, type RunDeps } from '../src/load-run.js';
+import { LiveLine } from '../src/progress-line.js';
 import { type LoadReport, reportAsJson, reportAsTable } from '../src/report.js';
-import { type Fault, UnfaithfulPeer } from './unfaithful-peer.js';
+import { type Fault, UnfaithfulPeer } from './faulty-broker.js';
 
 const SHORT = { ...LOAD_DEFAULTS, durationMs: 200, warmupMs: 50, drainMs: 5000, run: 1 } satisfies LoadPlan;
 

@@ -5,9 +5,9 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type BridgeNumbers, newBridgeNumbers } from './contract/bridge-numbers.js';
+import { type BridgeNumbers, newBridgeNumbers } from './contract/bridge-stats.js';
 import { BridgeError } from './errors.js';
-import type { Resend, ResendCount } from './link/resend.js';
+import type { Resend, ResendCount } from './queue/resend-dead-letters.js';
 
 /** An open connection to the target of a bridge. */
 export interface OpenSession {

@@ -1,13 +1,13 @@
 export { Bridge, type BridgeState } from './bridge.js';
-export type { BridgeNumbers } from './contract/bridge-numbers.js';
+export type { BridgeNumbers } from './contract/bridge-stats.js';
 export type { QueueRecord, QueueRecords, RetainedRecord } from './contract/queue-records.js';
-export { type Routed, Routes } from './contract/routes.js';
 export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink.js';
+export { type Routed, Routes } from './contract/topic-routes.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
 export { importMosquitto, includedBy, type MosquittoFile } from './import/mosquitto.js';
-export type { OwnBroker } from './link/own-session.js';
 export { registerBridgeMetrics } from './metrics.js';
-export { columnWarnings } from './postgres/columns.js';
+export { columnWarnings } from './postgres/column-mapping.js';
+export type { OwnBroker } from './queue/local-session.js';
 export {
   type BridgeSettings,
   checkBridge,

@@ -8,10 +8,16 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { Bridge } from './bridge.js';
-import { PRESETS, type Preset, whyNever } from './contract/presets.js';
-import { Routes, unshared } from './contract/routes.js';
+import { PRESETS, type Preset, whyNever } from './contract/cloud-presets.js';
 import type { Sink } from './contract/sink.js';
+import { Routes, unshared } from './contract/topic-routes.js';
+import { checkSink, type SinkSettings, sinkOf } from './create-sink.js';
 import { BridgeError } from './errors.js';
+import { checkLine } from './mqtt/check-connection.js';
+import { type Dial, dial, isBrokerUrl } from './mqtt/dial.js';
+import { MqttSession } from './mqtt/mqtt-session.js';
+import { ClosingMessages } from './mqtt/poison-messages.js';
+import type { RetainedHistory } from './mqtt/retained-sync.js';
 import {
   closeQueue,
   filtersWithoutRoute,
@@ -23,14 +29,8 @@ import {
   type QueueDeps,
   type QueueOptions,
   routesOf,
-} from './link/bridge-queue.js';
-import { Resend } from './link/resend.js';
-import { checkLine } from './mqtt/check-line.js';
-import { ClosingMessages } from './mqtt/closing-messages.js';
-import { type Dial, dial, isBrokerUrl } from './mqtt/dial.js';
-import { MqttSession } from './mqtt/mqtt-session.js';
-import type { RetainedHistory } from './mqtt/retained-sync.js';
-import { checkSink, type SinkSettings, sinkOf } from './sink-of.js';
+} from './queue/bridge-queue.js';
+import { Resend } from './queue/resend-dead-letters.js';
 import { SinkSession } from './sinks/sink-session.js';
 
 /** The `bridges.NAME` settings, as loaded by node-runtime. */

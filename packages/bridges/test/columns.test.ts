@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { Columns, columnWarnings, NoRow } from '../src/postgres/columns.js';
+import { Columns, columnWarnings, NoRow } from '../src/postgres/column-mapping.js';
 import { sinkMessage } from './sink-message.js';
 
 const valueIn = (payload: string, path: string) =>

@@ -2,13 +2,13 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { skipAloud } from '../../storage-adapter/test/servers.js';
-import { KafkaServer } from '../src/kafka/kafka-server.js';
+import { checkSink } from '../src/create-sink.js';
+import { KafkaServer } from '../src/kafka/kafka-connection.js';
 import { KafkaSink } from '../src/kafka/kafka-sink.js';
-import { answerScram } from '../src/kafka/login.js';
-import { partitionOf } from '../src/kafka/partition-of.js';
+import { partitionOf } from '../src/kafka/partitioner.js';
 import { beginLogin } from '../src/kafka/requests.js';
+import { answerScram } from '../src/kafka/sasl.js';
 import { dialSocket } from '../src/mqtt/dial.js';
-import { checkSink } from '../src/sink-of.js';
 import { hasKafkaMock, KafkaMock } from './kafka-mock.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
 

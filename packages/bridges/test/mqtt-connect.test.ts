@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { PRESETS } from '../src/contract/presets.js';
+import { PRESETS } from '../src/contract/cloud-presets.js';
 import { Routes } from '../src/index.js';
-import { checkLine } from '../src/mqtt/check-line.js';
+import { checkLine } from '../src/mqtt/check-connection.js';
 import { isBrokerUrl } from '../src/mqtt/dial.js';
 import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers } from './two-brokers.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseTopicTemplate, quoteTopic } from '@robustmq/mqtt-broker/client';
 import fc from 'fast-check';
-import { Routes } from '../src/contract/routes.js';
+import { Routes } from '../src/contract/topic-routes.js';
 
 const topicOf = (lines: string[], topic: string) => Routes.of(lines).find(topic)?.topic;
 

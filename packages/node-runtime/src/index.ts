@@ -1,10 +1,10 @@
 export { changedSettings } from './changed-settings.js';
 export { type Address, formatAddress, isLoopback, isWildcard, parseAddress } from './config/address.js';
-export { brokersBind, collidingListeners } from './config/colliding-listeners.js';
 export { readEnvironment } from './config/environment.js';
+export { configurationReference } from './config/generate-reference.js';
 export { type Config, type ConfigSources, type LoadedConfig, loadConfig } from './config/load-config.js';
+export { brokersBind, collidingListeners } from './config/port-conflicts.js';
 export { type GivenSetting, givenSettings, printConfig } from './config/print-config.js';
-export { configurationReference } from './config/reference.js';
 export { otherStorages } from './config/storage-settings.js';
 export {
   checkDataDirectory,
@@ -14,19 +14,19 @@ export {
   renewIdentity,
 } from './data-directory.js';
 export { RuntimeError } from './errors.js';
+export { withVisibleMarks } from './escape-control-characters.js';
 export { EXIT_CODES, type ExitCode } from './exit-codes.js';
 export { checkFileDescriptors } from './file-descriptors.js';
 export { type CheckResult, Health, type HealthReport } from './health.js';
 export { type HttpHandler, startHttpServer } from './http-server.js';
 export { loadHttpTls } from './http-tls.js';
-export { limitedSignal } from './limited-signal.js';
 export { bindFlag, listenError } from './listen-error.js';
 export { createLogger, type NodeLogger, type RuntimeLogger } from './logger.js';
 export { createMetrics, type NodeMetrics, type PrometheusMetrics } from './metrics.js';
 export { listNodes, type NodeRecord } from './node-record.js';
+export { PeerLiveness, type PeerState } from './peer-liveness.js';
 export { type NodeRegistration, registerNode } from './register-node.js';
-export { PeerLiveness, type PeerState } from './rpc-liveness.js';
 export { type RpcServer, startRpcServer } from './rpc-server.js';
 export { type RunContext, runMain } from './run-main.js';
 export { StartSteps } from './start-steps.js';
-export { withVisibleMarks } from './visible-marks.js';
+export { limitedSignal } from './timeout-signal.js';

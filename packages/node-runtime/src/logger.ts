@@ -11,8 +11,8 @@ import pino, { type DestinationStream } from 'pino';
 import pretty from 'pino-pretty';
 import type { Config } from './config/load-config.js';
 import { flattenError } from './error-report.js';
-import { type LogDestination, StandardOutput } from './standard-output.js';
-import { withVisibleMarks } from './visible-marks.js';
+import { withVisibleMarks } from './escape-control-characters.js';
+import { type LogDestination, StandardOutput } from './stdout-log-writer.js';
 
 /** The maximum length of a string field, in characters. */
 const TEXT_MAX = 1000;

@@ -10,7 +10,7 @@ import type {
   MetricsRegistry,
 } from '@robustmq/stdx/metrics';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
-import { openHandles } from './open-handles.js';
+import { openHandles } from './open-handle-metrics.js';
 
 export interface PrometheusMetrics extends MetricsRegistry {
   readonly contentType: string;

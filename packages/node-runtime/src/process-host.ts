@@ -2,7 +2,7 @@
 
 import { MessageChannel } from 'node:worker_threads';
 import { exitProcess } from './fatal.js';
-import type { SignalSource } from './shutdown.js';
+import type { SignalSource } from './shutdown-signals.js';
 
 export interface ProcessHost extends SignalSource {
   readonly variables: NodeJS.ProcessEnv | undefined;

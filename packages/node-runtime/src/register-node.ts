@@ -1,4 +1,4 @@
-// Registers this node in the metadata: a claim on its node id (node-claim.ts), kept alive by heartbeats. If the lease
+// Registers this node in the metadata: a claim on its node id (node-id-claim.ts), kept alive by heartbeats. If the lease
 // expires, the node registers again. If another process has taken the node id, this process must stop.
 
 import { randomUUID } from 'node:crypto';
@@ -13,9 +13,9 @@ import { pause } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { RuntimeError } from './errors.js';
 import type { CheckResult } from './health.js';
-import { limitedSignal } from './limited-signal.js';
-import { NodeClaim } from './node-claim.js';
+import { NodeClaim } from './node-id-claim.js';
 import type { NodeRecord } from './node-record.js';
+import { limitedSignal } from './timeout-signal.js';
 
 export interface RegisterNodeOptions {
   readonly node: Omit<NodeRecord, 'incarnation' | 'startedAt'>;

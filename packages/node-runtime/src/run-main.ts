@@ -11,7 +11,7 @@ import { RuntimeError } from './errors.js';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
 import type { RuntimeLogger } from './logger.js';
 import { type ProcessHost, thisProcess } from './process-host.js';
-import { exitCodeOfSignal, type StopReason, StopRequest } from './shutdown.js';
+import { exitCodeOfSignal, type StopReason, StopRequest } from './shutdown-signals.js';
 
 /** The shutdown deadline before the configuration is loaded, when there is almost nothing to close. */
 const DEADLINE_MS_BEFORE_CONFIG = 10_000;

@@ -8,7 +8,7 @@ import { Health } from '../src/health.js';
 import { startHttpServer } from '../src/http-server.js';
 import { loadHttpTls } from '../src/http-tls.js';
 import { createMetrics } from '../src/metrics.js';
-import { newAuthority } from './test-authority.js';
+import { newAuthority } from './test-ca.js';
 
 async function start() {
   const authority = await newAuthority('the office');

@@ -9,7 +9,7 @@ import { Health } from '../src/health.js';
 import { createLogger } from '../src/logger.js';
 import type { ProcessHost } from '../src/process-host.js';
 import { type Main, runMain } from '../src/run-main.js';
-import type { StopSignal } from '../src/shutdown.js';
+import type { StopSignal } from '../src/shutdown-signals.js';
 import { StartSteps } from '../src/start-steps.js';
 
 /** A process that is watched and does not end. */

@@ -14,7 +14,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { Health } from '../src/health.js';
 import { type RpcServer, startRpcServer } from '../src/rpc-server.js';
 import { loadRpcTls, type RpcTls } from '../src/tls/rpc-tls.js';
-import { newAuthority, type TestAuthority } from './test-authority.js';
+import { newAuthority, type TestAuthority } from './test-ca.js';
 
 let directory = '';
 const servers: RpcServer[] = [];

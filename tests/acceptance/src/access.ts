@@ -5,7 +5,7 @@ import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
-import { newAuthority } from '../../../packages/node-runtime/test/test-authority.js';
+import { newAuthority } from '../../../packages/node-runtime/test/test-ca.js';
 import { type ClientProgram, type Listener, type Login, Refused, type Transport } from './client.js';
 import type { Additions, Deployment } from './deployment.js';
 import type { Scenario } from './scenario.js';

@@ -51,7 +51,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'backlog-unsubscribed',
     what: 'a filter that leaves the configuration is unsubscribed, with what is queued for it',
-    file: 'packages/bridges/src/link/queue-changes.ts',
+    file: 'packages/bridges/src/queue/reconcile-subscriptions.ts',
     changes: [
       [
         'await subscribeHere(link, { topicFilter, qos: 0, isIdentified: true })',

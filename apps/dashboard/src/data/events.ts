@@ -1,7 +1,7 @@
 // The most recent events, from the live stream.
 import { signal } from '@preact/signals';
-import type { ApiEvent } from './contract.js';
-import { listen } from './live.js';
+import type { ApiEvent } from './api-types.js';
+import { listen } from './live-stream.js';
 
 const KEPT = 50;
 

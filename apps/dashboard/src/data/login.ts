@@ -1,7 +1,7 @@
 // The login state.
 import { signal } from '@preact/signals';
-import { get, loginEnded, post, Refusal } from './api.js';
-import type { Login, LoginRequest, Role } from './contract.js';
+import { get, loginEnded, post, Refusal } from './api-client.js';
+import type { Login, LoginRequest, Role } from './api-types.js';
 
 /** `undefined` until the server has responded, `null` if the user is not logged in. */
 export const login = signal<Login | null | undefined>();

@@ -1,8 +1,8 @@
 // The cluster overview. Every page uses it for the counts in the navigation and for the problem banner.
 import { signal } from '@preact/signals';
-import { get } from './api.js';
-import type { Figures, Overview, OverviewNow } from './contract.js';
-import { listen } from './live.js';
+import { get } from './api-client.js';
+import type { Figures, Overview, OverviewNow } from './api-types.js';
+import { listen } from './live-stream.js';
 
 export const overview = signal<Overview | undefined>();
 

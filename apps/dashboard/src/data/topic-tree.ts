@@ -1,9 +1,9 @@
 // The expanded part of the topic tree. The live stream sends new and changed rows.
 import { signal } from '@preact/signals';
-import { grouped } from '../grouped.js';
-import type { LiveEvents, Seen, TopicRow } from './contract.js';
-import { type Field, fieldsOf } from './fields.js';
-import { byInterest } from './measurements.js';
+import { grouped } from '../group-by.js';
+import type { LiveEvents, Seen, TopicRow } from './api-types.js';
+import { type Field, fieldsOf } from './payload-fields.js';
+import { byInterest } from './sensor-fields.js';
 
 export interface Reading {
   readonly timeMs: number;

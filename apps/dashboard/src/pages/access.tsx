@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import type { Role } from '../data/contract.js';
-import { want } from '../data/live.js';
+import { Problems } from '../components/problem-banner.js';
+import type { Role } from '../data/api-types.js';
+import { want } from '../data/live-stream.js';
 import { login, may } from '../data/login.js';
-import { link, place } from '../data/place.js';
-import { Problems } from '../pieces/problems.js';
+import { link, place } from '../data/router.js';
+import { Rules } from './access-rules.js';
+import { Changes } from './audit-log.js';
 import { Bans } from './bans.js';
-import { Changes } from './changes.js';
-import { Rules } from './rules.js';
 import { Users } from './users.js';
 
 interface Part {

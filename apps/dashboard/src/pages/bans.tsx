@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
-import { post, remove } from '../data/api.js';
-import type { Bans as BansAnswer, Done } from '../data/contract.js';
-import { useAnswer } from '../data/use-answer.js';
-import { ChangeForm, typed } from '../pieces/change-form.js';
-import { Confirm } from '../pieces/confirm.js';
-import { nowMs } from '../pieces/now.js';
-import { clockTime } from '../words.js';
+import { ChangeForm, typed } from '../components/change-form.js';
+import { Confirm } from '../components/confirm-button.js';
+import { nowMs } from '../components/current-time.js';
+import { post, remove } from '../data/api-client.js';
+import type { Bans as BansAnswer, Done } from '../data/api-types.js';
+import { useAnswer } from '../data/use-polling.js';
+import { clockTime } from '../format.js';
 
 const HOUR_MS = 3_600_000;
 const LENGTHS = [

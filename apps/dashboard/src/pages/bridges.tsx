@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
-import type { BridgeRow, Bridges as BridgesAnswer, OrphanedQueue } from '../data/contract.js';
-import { useAnswer } from '../data/use-answer.js';
-import { duration, whole } from '../words.js';
+import type { BridgeRow, Bridges as BridgesAnswer, OrphanedQueue } from '../data/api-types.js';
+import { useAnswer } from '../data/use-polling.js';
+import { duration, whole } from '../format.js';
 
 /** The table of bridges. Renders nothing if no bridge is configured. */
 export function Bridges(): JSX.Element | null {

@@ -1,16 +1,16 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { get, post, Refusal, remove, search } from '../data/api.js';
-import type { Client, Done, EndedClient, Events, Trace } from '../data/contract.js';
+import { State } from '../components/client-state.js';
+import { Confirm } from '../components/confirm-button.js';
+import { nowMs } from '../components/current-time.js';
+import { Title } from '../components/detail-title.js';
+import { EventLog, EventsSince } from '../components/event-log.js';
+import { get, post, Refusal, remove, search } from '../data/api-client.js';
+import type { Client, Done, EndedClient, Events, Trace } from '../data/api-types.js';
 import { may } from '../data/login.js';
-import { go, link } from '../data/place.js';
-import { useAnswer } from '../data/use-answer.js';
-import { Confirm } from '../pieces/confirm.js';
-import { EventLog, EventsSince } from '../pieces/event-log.js';
-import { nowMs } from '../pieces/now.js';
-import { State } from '../pieces/state.js';
-import { Title } from '../pieces/title.js';
-import { duration, plural, short } from '../words.js';
+import { go, link } from '../data/router.js';
+import { useAnswer } from '../data/use-polling.js';
+import { duration, plural, short } from '../format.js';
 
 const AGAIN_MS = 2000;
 const EVENTS_MAX = 20;

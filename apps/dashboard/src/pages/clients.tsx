@@ -1,17 +1,17 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { get } from '../data/api.js';
-import type { ClientRow, ClientState, Clients as ClientsAnswer, Overview } from '../data/contract.js';
-import { want } from '../data/live.js';
+import { State } from '../components/client-state.js';
+import { closest } from '../components/closest.js';
+import { Problems } from '../components/problem-banner.js';
+import { Picks } from '../components/segmented-control.js';
+import { Name } from '../components/truncated-name.js';
+import { useWindow } from '../components/use-virtual-list.js';
+import { get } from '../data/api-client.js';
+import type { ClientRow, ClientState, Clients as ClientsAnswer, Overview } from '../data/api-types.js';
+import { want } from '../data/live-stream.js';
 import { overview } from '../data/overview.js';
-import { choice, go, link, place, searched } from '../data/place.js';
-import { closest } from '../pieces/closest.js';
-import { Name } from '../pieces/name.js';
-import { Picks } from '../pieces/picks.js';
-import { Problems } from '../pieces/problems.js';
-import { State } from '../pieces/state.js';
-import { useWindow } from '../pieces/window.js';
-import { plural, short, whole } from '../words.js';
+import { choice, go, link, place, searched } from '../data/router.js';
+import { plural, short, whole } from '../format.js';
 import { ClientDetail } from './client-detail.js';
 import { FirstSteps } from './overview.js';
 

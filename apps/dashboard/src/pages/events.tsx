@@ -1,15 +1,15 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { get } from '../data/api.js';
-import type { ApiEvent, EventKind, Events as EventsAnswer } from '../data/contract.js';
+import { EventsSince } from '../components/event-log.js';
+import { Problems } from '../components/problem-banner.js';
+import { Picks } from '../components/segmented-control.js';
+import { Name } from '../components/truncated-name.js';
+import { get } from '../data/api-client.js';
+import type { ApiEvent, EventKind, Events as EventsAnswer } from '../data/api-types.js';
 import { recentEvents } from '../data/events.js';
-import { outage, want } from '../data/live.js';
-import { choice, link } from '../data/place.js';
-import { EventsSince } from '../pieces/event-log.js';
-import { Name } from '../pieces/name.js';
-import { Picks } from '../pieces/picks.js';
-import { Problems } from '../pieces/problems.js';
-import { clockSeconds } from '../words.js';
+import { outage, want } from '../data/live-stream.js';
+import { choice, link } from '../data/router.js';
+import { clockSeconds } from '../format.js';
 
 type Kind = 'all' | EventKind;
 const KINDS: readonly (readonly [Kind, string])[] = [

@@ -1,7 +1,7 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
+import { Command } from '../components/copyable-command.js';
 import { logIn, refusedLogin } from '../data/login.js';
-import { Command } from '../pieces/command.js';
-import { Mark } from '../shell/mark.js';
+import { Mark } from '../shell/logo.js';
 
 export function LoginPage(): JSX.Element {
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {

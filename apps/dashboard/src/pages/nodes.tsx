@@ -1,14 +1,14 @@
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { post } from '../data/api.js';
-import type { Done, NodeRow } from '../data/contract.js';
-import { want } from '../data/live.js';
+import { Confirm } from '../components/confirm-button.js';
+import { NodeState } from '../components/node-state.js';
+import { Problems } from '../components/problem-banner.js';
+import { post } from '../data/api-client.js';
+import type { Done, NodeRow } from '../data/api-types.js';
+import { want } from '../data/live-stream.js';
 import { may } from '../data/login.js';
 import { overview } from '../data/overview.js';
-import { Confirm } from '../pieces/confirm.js';
-import { NodeState } from '../pieces/node-state.js';
-import { Problems } from '../pieces/problems.js';
-import { plural, whole } from '../words.js';
+import { plural, whole } from '../format.js';
 import { Bridges } from './bridges.js';
 import { Settings } from './settings.js';
 

@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { post } from '../data/api.js';
-import type { Reloaded, Settings as SettingsAnswer } from '../data/contract.js';
-import { useAnswer } from '../data/use-answer.js';
+import { post } from '../data/api-client.js';
+import type { Reloaded, Settings as SettingsAnswer } from '../data/api-types.js';
+import { useAnswer } from '../data/use-polling.js';
 
 /** The explicit settings of the node that serves the dashboard. */
 export function Settings(): JSX.Element {

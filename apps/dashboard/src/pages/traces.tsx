@@ -1,16 +1,16 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { post, remove } from '../data/api.js';
-import type { Done, Trace, TraceEntry, Traces as TracesAnswer } from '../data/contract.js';
-import { listen, want } from '../data/live.js';
+import { ChangeForm, typed } from '../components/change-form.js';
+import { nowMs } from '../components/current-time.js';
+import { Problems } from '../components/problem-banner.js';
+import { Name } from '../components/truncated-name.js';
+import { post, remove } from '../data/api-client.js';
+import type { Done, Trace, TraceEntry, Traces as TracesAnswer } from '../data/api-types.js';
+import { listen, want } from '../data/live-stream.js';
 import { may } from '../data/login.js';
-import { go, link, place } from '../data/place.js';
-import { useAnswer } from '../data/use-answer.js';
-import { ChangeForm, typed } from '../pieces/change-form.js';
-import { Name } from '../pieces/name.js';
-import { nowMs } from '../pieces/now.js';
-import { Problems } from '../pieces/problems.js';
-import { clockSeconds, duration } from '../words.js';
+import { go, link, place } from '../data/router.js';
+import { useAnswer } from '../data/use-polling.js';
+import { clockSeconds, duration } from '../format.js';
 
 const KINDS = { client: 'client id', user: 'user', address: 'address', topic: 'topic or filter' } as const;
 

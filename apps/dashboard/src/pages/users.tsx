@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { get, post, remove } from '../data/api.js';
-import type { Done, Role, User, Users as UsersAnswer } from '../data/contract.js';
+import { ChangeForm, typed } from '../components/change-form.js';
+import { Confirm } from '../components/confirm-button.js';
+import { get, post, remove } from '../data/api-client.js';
+import type { Done, Role, User, Users as UsersAnswer } from '../data/api-types.js';
 import { login, ROLES } from '../data/login.js';
-import { useAnswer } from '../data/use-answer.js';
-import { ChangeForm, typed } from '../pieces/change-form.js';
-import { Confirm } from '../pieces/confirm.js';
+import { useAnswer } from '../data/use-polling.js';
 
 const MAY: Readonly<Record<Role | 'none', string>> = {
   none: 'MQTT only',

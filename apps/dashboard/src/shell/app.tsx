@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
-import { outage, startLive } from '../data/live.js';
+import { outage, startLive } from '../data/live-stream.js';
 import { login } from '../data/login.js';
 import { startOverview } from '../data/overview.js';
-import { type Page, place } from '../data/place.js';
+import { type Page, place } from '../data/router.js';
 import { Access } from '../pages/access.js';
 import { Clients } from '../pages/clients.js';
 import { Events } from '../pages/events.js';
@@ -12,11 +12,11 @@ import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
 import { Topics } from '../pages/topics.js';
 import { Traces } from '../pages/traces.js';
-import { Why } from '../pages/why.js';
-import { Head } from './head.js';
-import { KeysDialog, watchKeys } from './keys.js';
-import { Mark } from './mark.js';
-import { Rail } from './rail.js';
+import { Why } from '../pages/troubleshoot.js';
+import { Head } from './header.js';
+import { KeysDialog, watchKeys } from './keyboard-shortcuts.js';
+import { Mark } from './logo.js';
+import { Rail } from './sidebar.js';
 
 const VIEWS: Readonly<Record<Page, () => JSX.Element>> = {
   overview: Overview,

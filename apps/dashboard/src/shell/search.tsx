@@ -1,9 +1,9 @@
 import type { JSX, TargetedKeyboardEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { get } from '../data/api.js';
-import type { Clients, Topics } from '../data/contract.js';
-import { link, type Page, refine, searched } from '../data/place.js';
-import { Name } from '../pieces/name.js';
+import { Name } from '../components/truncated-name.js';
+import { get } from '../data/api-client.js';
+import type { Clients, Topics } from '../data/api-types.js';
+import { link, type Page, refine, searched } from '../data/router.js';
 
 const HINTS: Partial<Readonly<Record<Page, string>>> = {
   topics: 'Find topics: words, or garden/#',

@@ -5,8 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
-import { ClosedByServer, KafkaServer } from './kafka-server.js';
-import { logIn, MECHANISMS, type Mechanism, type User } from './login.js';
+import { ClosedByServer, KafkaServer } from './kafka-connection.js';
 import type { ProducerId } from './record-batch.js';
 import {
   type Address,
@@ -16,6 +15,7 @@ import {
   sendBatches,
   type Topic,
 } from './requests.js';
+import { logIn, MECHANISMS, type Mechanism, type User } from './sasl.js';
 
 const CLUSTER_AUTHORIZATION_FAILED = 31;
 const MAY_NOT_WRITE =

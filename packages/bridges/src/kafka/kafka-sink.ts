@@ -5,11 +5,11 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
-import { whyFailed } from './answers.js';
+import { whyFailed } from './error-codes.js';
 import { KafkaCluster, type KafkaClusterDeps, type KafkaClusterOptions } from './kafka-cluster.js';
-import { KafkaTopics } from './kafka-topics.js';
-import { KafkaWriter, type Outgoing } from './kafka-writer.js';
+import { KafkaWriter, type Outgoing } from './kafka-producer.js';
 import { type KafkaRecord, recordBytesMax } from './record-batch.js';
+import { KafkaTopics } from './topic-metadata.js';
 
 export interface KafkaOptions extends KafkaClusterOptions {
   /**

@@ -3,14 +3,14 @@
 
 import { clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { whyNever } from '../contract/presets.js';
+import type { ClientConnection } from '../client/client-connection.js';
+import { whyNever } from '../contract/cloud-presets.js';
 import type { QueueRecords } from '../contract/queue-records.js';
 import { BridgeError } from '../errors.js';
-import { isStray, type Queue } from '../link/bridge-queue.js';
-import type { ClientConnection } from '../link/client-connection.js';
-import { clientIdOf, connectToOwnSession, type OwnBroker } from '../link/own-session.js';
+import { isStray, type Queue } from '../queue/bridge-queue.js';
+import { clientIdOf, connectToOwnSession, type OwnBroker } from '../queue/local-session.js';
+import { type Line, type LineOptions, openLine } from './connect-remote.js';
 import type { Dial } from './dial.js';
-import { type Line, type LineOptions, openLine } from './open-line.js';
 import { needsPublishedAt, Relay, type RelayDeps, type RelayOptions } from './relay.js';
 import { RemoteSubscriptions } from './remote-subscriptions.js';
 import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';

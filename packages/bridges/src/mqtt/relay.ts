@@ -17,13 +17,13 @@ import {
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { BridgeNumbers } from '../contract/bridge-numbers.js';
+import { PacedAcks } from '../client/ack-pacer.js';
+import { type ClientConnection, reasonInWords } from '../client/client-connection.js';
+import type { BridgeNumbers } from '../contract/bridge-stats.js';
+import { type Preset, whyNotTopic } from '../contract/cloud-presets.js';
 import { type DeadLetter, REFUSED_HERE, refusedAtMsOf, toDeadLetter } from '../contract/dead-letter.js';
-import { type Preset, whyNotTopic } from '../contract/presets.js';
-import { NAMELESS, type Routes } from '../contract/routes.js';
-import { type ClientConnection, reasonInWords } from '../link/client-connection.js';
-import { PacedAcks } from '../link/paced-acks.js';
-import type { ClosingMessages } from './closing-messages.js';
+import { NAMELESS, type Routes } from '../contract/topic-routes.js';
+import type { ClosingMessages } from './poison-messages.js';
 import {
   hasPassed,
   propertyCountOf,
@@ -33,7 +33,7 @@ import {
   withoutIdentifiers,
   withProperty,
   withPublishedAt,
-} from './properties.js';
+} from './user-properties.js';
 
 export interface RelayOptions {
   readonly name: string;

@@ -4,10 +4,10 @@
 import { covers, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { unshared } from '../contract/routes.js';
+import { type ClientConnection, reasonInWords } from '../client/client-connection.js';
+import { unshared } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
-import { type ClientConnection, reasonInWords } from '../link/client-connection.js';
-import { ASKED_FOR, subscribeHere } from '../link/own-session.js';
+import { ASKED_FOR, subscribeHere } from '../queue/local-session.js';
 
 const RETAIN_HANDLING = { all: 0, none: 2 } as const;
 /** A backlog counts as drained after `quietMs` without a message, or after `longestMs` in total. */

@@ -9,9 +9,9 @@ import { hash } from 'node:crypto';
 import type { BridgeSessions, PublishPacket, RetainedState } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
+import type { ClientConnection } from '../client/client-connection.js';
 import type { QueueRecords, RetainedRecord } from '../contract/queue-records.js';
-import type { ClientConnection } from '../link/client-connection.js';
-import { clientIdOf } from '../link/own-session.js';
+import { clientIdOf } from '../queue/local-session.js';
 
 /** State that persists across reconnects. */
 export interface RetainedHistory {

@@ -2,7 +2,7 @@
 
 import type { ConnectPacket, PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { ClientConnection } from '../link/client-connection.js';
+import type { ClientConnection } from '../client/client-connection.js';
 
 /** The state is published again after this delay, because the will of the previous connection may overwrite it. */
 const AGAIN_MS = 5_000;

@@ -20,7 +20,7 @@ import type { Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
-import { Columns, NoRow } from './columns.js';
+import { Columns, NoRow } from './column-mapping.js';
 import { connectionOptions } from './connection-options.js';
 import { type Row, RowInserter } from './insert-rows.js';
 
@@ -39,7 +39,7 @@ export interface PostgresOptions extends TlsFiles {
   readonly url: string;
   /** The table name, qualified if its schema is not on the search path: `plant.readings`. */
   readonly table: string;
-  /** The template of each column; see columns.ts. */
+  /** The template of each column; see column-mapping.ts. */
   readonly columns: Readonly<Record<string, string>>;
   /** Identifies the bridge and its cluster in the checkpoint table. */
   readonly reader: string;

@@ -6,10 +6,11 @@
 
 import { covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { ClientConnection } from '../client/client-connection.js';
 import type { QueuedFilter } from '../contract/queue-records.js';
 import type { Sink } from '../contract/sink.js';
-import type { Queue } from '../link/bridge-queue.js';
-import type { ClientConnection } from '../link/client-connection.js';
+import { takePublishedAt } from '../mqtt/user-properties.js';
+import type { Queue } from '../queue/bridge-queue.js';
 import {
   connectToOwnSession,
   identifierOf,
@@ -17,8 +18,7 @@ import {
   replayFrom,
   streamsOf,
   subscribeHere,
-} from '../link/own-session.js';
-import { takePublishedAt } from '../mqtt/properties.js';
+} from '../queue/local-session.js';
 
 export interface SourceOptions {
   readonly queue: Queue;

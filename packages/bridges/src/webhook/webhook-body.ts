@@ -9,7 +9,7 @@ import { StringDecoder } from 'node:string_decoder';
 import type { Clock } from '@robustmq/stdx/clock';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import type { SinkMessage } from '../contract/sink.js';
-import { scanJson } from './large-json.js';
+import { scanJson } from './json-scanner.js';
 
 export interface WebhookRequest {
   /** Includes Content-Length, because many services reject chunked encoding. */

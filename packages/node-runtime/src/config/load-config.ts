@@ -9,15 +9,15 @@ import { nearestKey } from '@robustmq/stdx/nearest-key';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
-import type { Assignment } from './assignment.js';
 import { type Environment, readEnvironment, settingOfVariable } from './environment.js';
-import { explainIssue } from './explain-issue.js';
-import { literalValueWarning } from './literal-values.js';
-import { withIntendedPaths } from './paths.js';
+import { withIntendedPaths } from './path-expansion.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
+import type { Assignment } from './setting-assignment.js';
 import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './setting-tree.js';
 import { environmentAssignments, fileAssignments, flagAssignments, programAssignments } from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
+import { explainIssue } from './validation-messages.js';
+import { literalValueWarning } from './value-warnings.js';
 
 /** The validated settings of a node, including machine-dependent defaults. Keys match the configuration file. */
 export interface Config extends Settings {

@@ -3,10 +3,10 @@
 
 import * as z from 'zod';
 import { BROKER_OPTIONS } from './broker-options.js';
-import { acl, auth } from './mqtt-access.js';
-import { cluster } from './mqtt-cluster.js';
-import { listeners } from './mqtt-listeners.js';
-import { topics } from './mqtt-topics.js';
+import { acl, auth } from './mqtt-access-settings.js';
+import { cluster } from './mqtt-cluster-settings.js';
+import { listeners } from './mqtt-listener-settings.js';
+import { topics } from './mqtt-topic-settings.js';
 import { setting, settingsOf } from './setting.js';
 
 const limits = z.strictObject(settingsOf(BROKER_OPTIONS['mqtt.limits'])).prefault({});

@@ -9,7 +9,7 @@ import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
 import { bridgeContradictions, bridges } from './bridge-settings.js';
 import { BROKER_OPTIONS } from './broker-options.js';
-import { contradictions } from './contradictions.js';
+import { contradictions } from './cross-validation.js';
 import { meta } from './meta-settings.js';
 import { mqtt } from './mqtt-settings.js';
 import { address, DAY_MS, HOUR_MS, listenerAddress, setting, settingsOf } from './setting.js';

@@ -5,12 +5,12 @@ import { readTextFileSync, TextError } from '@robustmq/stdx/text-file';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { parse as parseToml, TomlError } from 'smol-toml';
 import { RuntimeError } from '../errors.js';
-import { type Assignment, readText, type Warn } from './assignment.js';
 import { settingOfVariable } from './environment.js';
-import { isPathSetting } from './paths.js';
+import { isPathSetting } from './path-expansion.js';
+import { type Assignment, readText, type Warn } from './setting-assignment.js';
 import { settingAt } from './setting-tree.js';
-import { findTomlLines, lineOf } from './toml-lines.js';
-import { explainTomlMistake } from './toml-mistakes.js';
+import { findTomlLines, lineOf } from './toml-line-numbers.js';
+import { explainTomlMistake } from './toml-syntax-errors.js';
 
 /** Settings that are part of storage keys. Stripping a trailing newline from them would select different data. */
 const NAMES_DATA = new Set(['prefix', 'namespace']);

@@ -351,7 +351,7 @@ function listenersOf({ mqtt }: Config): ListenerOptions[] {
     listeners.push({ kind: 'wss', ...wss.bind, ...commonOf(wss), ...webOf(wss), tls: tlsOf(wss) });
   }
   if (quic.bind !== 'off') {
-    const certificates = [{ cert: quic.cert ?? '', key: quic.key ?? '' }]; // both are there: contradictions.ts
+    const certificates = [{ cert: quic.cert ?? '', key: quic.key ?? '' }]; // both are there: cross-validation.ts
     const { max_connections: connectionsMax } = quic;
     const bound = connectionsMax === undefined ? {} : { connectionsMax };
     listeners.push({ kind: 'quic', ...quic.bind, ...bound, tls: { certificates } });
@@ -381,7 +381,7 @@ function tlsOf({
   min_version,
 }: Config['mqtt']['listeners']['tls']): Extract<ListenerOptions, { kind: 'tls' }>['tls'] {
   return {
-    certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // as many keys: contradictions.ts
+    certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // as many keys: cross-validation.ts
     ca,
     crl,
     pskFile: psk_file,

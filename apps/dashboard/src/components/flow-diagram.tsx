@@ -1,0 +1,216 @@
+import type { JSX } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import {
+  type Flow,
+  type FlowLayout,
+  hasTwoLines,
+  layOut,
+  NAME_HEIGHT,
+  NOTE_HEIGHT,
+  type PlacedBand,
+  type PlacedItem,
+} from '../charts/flow-layout.js';
+import { short, shortened } from '../format.js';
+import { useSize } from './use-size.js';
+
+const FATES = { arrives: 'arrives', waits: 'waits', lost: 'is lost', nobody: 'nobody receives it' };
+/** CSS class names. */
+const CLASSES = { arrives: '', waits: 'wait', lost: 'lost', nobody: 'ghost' };
+
+export function FlowKey(): JSX.Element {
+  return (
+    <p class="key">
+      <span>arrives</span>
+      <span class="wait">waits</span>
+      <span class="lost">is lost</span>
+    </p>
+  );
+}
+
+/** Shows publishers, topics and subscribers as a diagram, with an equivalent table below it. */
+export function FlowPicture({ flow, label }: { flow: Flow; label: string }): JSX.Element {
+  const [ref, { width }] = useSize<HTMLDivElement>();
+  const layout = useMemo(() => (width > 0 ? layOut(flow, width) : undefined), [flow, width]);
+  const [looked, look] = useState<PlacedItem>();
+  return (
+    <>
+      <div
+        class={`flow${layout?.isThin ? ' thin' : ''}${looked ? ' look' : ''}`}
+        ref={ref}
+        style={{ height: `${layout?.height ?? 190}px` }}
+      >
+        {layout && (
+          <>
+            <svg aria-hidden="true">
+              {layout.bands.map((band, index) => (
+                <Band key={`${band.from}\n${band.to}`} band={band} index={index} isLookedAt={touches(band, looked)} />
+              ))}
+              {layout.items.map((item) => (
+                <rect
+                  class="bar"
+                  key={`${item.column}${item.id}`}
+                  x={item.x}
+                  y={item.y}
+                  width="4"
+                  height={item.height}
+                />
+              ))}
+            </svg>
+            {layout.items.map((item) => (
+              <ItemName key={`${item.column}${item.id}`} item={item} layout={layout} width={width} onLook={look} />
+            ))}
+          </>
+        )}
+      </div>
+      <AsTable flow={flow} label={label} />
+    </>
+  );
+}
+
+const touches = (band: PlacedBand, item: PlacedItem | undefined): boolean =>
+  item !== undefined && (band.from === item.id || band.to === item.id);
+
+function Band({ band, index, isLookedAt }: { band: PlacedBand; index: number; isLookedAt: boolean }): JSX.Element {
+  const kind = CLASSES[band.fate];
+  const { x, y } = band.end;
+  return (
+    <>
+      <path class={`band ${kind}${isLookedAt ? ' hit' : ''}`} d={band.path(0)} stroke-width={band.width.toFixed(1)} />
+      {band.fate !== 'nobody' && <Dots band={band} index={index} isLookedAt={isLookedAt} />}
+      {band.fate === 'lost' && <path class="lost" stroke-width="2" d={`M${x - 17} ${y - 4}l8 8m0-8l-8 8`} />}
+      {band.fate === 'waits' &&
+        [0, 1, 2, 3, 4].map((bar) => (
+          <rect class="pile" key={bar} x={x - 23 + bar * 4} y={y - 5} width="2.4" height="10" />
+        ))}
+    </>
+  );
+}
+
+/** Animated dots along a band. Their density grows with the rate, and their speed is constant. */
+function Dots({ band, index, isLookedAt }: { band: PlacedBand; index: number; isLookedAt: boolean }): JSX.Element {
+  const lanes = Math.max(1, Math.min(5, Math.round(band.width / 9)));
+  const gap = Math.max(26, Math.min(90, 150 / Math.sqrt(band.rate + 1)));
+  return (
+    <>
+      {Array.from({ length: lanes }, (_, lane) => {
+        const gaps = [0, 1, 2, 3, 4].map((step) => Math.round(gap * (0.35 + 1.3 * scatter(index * 9 + lane, step))));
+        const length = gaps.reduce((sum, part) => sum + part, 0);
+        const from = Math.round(scatter(lane, index) * length);
+        const style = { '--to': `${from - length}px`, animationDuration: `${(length / 40).toFixed(2)}s` };
+        return (
+          <path
+            class={`dots ${CLASSES[band.fate]}${isLookedAt ? ' hit' : ''}`}
+            key={lane}
+            d={band.path(((lane - (lanes - 1) / 2) * band.width) / lanes)}
+            stroke-dasharray={gaps.map((part) => `0 ${part}`).join(' ')}
+            stroke-dashoffset={from}
+            style={style}
+          />
+        );
+      })}
+    </>
+  );
+}
+
+/** Hashes two numbers to a value from 0 to 1, so that the dots keep their positions when the diagram is redrawn. */
+function scatter(one: number, other: number): number {
+  let mixed = Math.imul(one ^ Math.imul(other + 1, 0x9e3779b1), 0x85ebca6b);
+  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
+  return ((mixed ^ (mixed >>> 16)) >>> 0) / 2 ** 32;
+}
+
+interface ItemNameProps {
+  readonly item: PlacedItem;
+  readonly layout: FlowLayout;
+  readonly width: number;
+  readonly onLook: (item: PlacedItem | undefined) => void;
+}
+
+/** Slightly above the average character width, in pixels. CSS truncates any remaining overflow. */
+const CHARACTER_WIDTH = 7.2;
+
+function ItemName({ item, layout, width, onLook }: ItemNameProps): JSX.Element {
+  const side = `${['l', 'm', 'r'][item.column]}${hasTwoLines(item) ? ' tall' : ''}`;
+  const style = nameBox(item, layout, width);
+  const isBeside = !hasTwoLines(item) && (!layout.isThin || item.column === 2);
+  const room = Number.parseFloat(style['width'] ?? '0') / CHARACTER_WIDTH - (isBeside ? item.note.length : 0);
+  const content = (
+    <>
+      <bdi title={item.id}>{item.href ? shortened(item.id, room) : item.id}</bdi>{' '}
+      <small class={CLASSES[item.fate ?? 'arrives']}>{item.note}</small>
+    </>
+  );
+  if (!item.href) {
+    return (
+      <span class={`who ${side}`} style={style}>
+        {content}
+      </span>
+    );
+  }
+  const looking = { onPointerEnter: () => onLook(item), onPointerLeave: () => onLook(undefined) };
+  return (
+    <a
+      class={side}
+      href={item.href}
+      style={style}
+      {...looking}
+      onFocus={() => onLook(item)}
+      onBlur={() => onLook(undefined)}
+    >
+      {content}
+    </a>
+  );
+}
+
+function nameBox(item: PlacedItem, { isThin, x, items }: FlowLayout, width: number): Record<string, string> {
+  const note = hasTwoLines(item) ? NOTE_HEIGHT : 0;
+  const top = item.column === 1 || isThin ? item.y - 23 - note : item.y + (item.height - note) / 2 - 12;
+  const box = (sides: Record<string, number>): Record<string, string> =>
+    Object.fromEntries(Object.entries({ top: Math.round(top), ...sides }).map(([side, size]) => [side, `${size}px`]));
+  // In a narrow diagram, a publisher and a topic on the same line share the space between their columns.
+  const isShared = items.some(({ column, y }) => column === 1 - item.column && Math.abs(y - item.y) < NAME_HEIGHT);
+  const part = item.column === 1 ? 0.56 : 0.44;
+  const narrow = isShared ? part * (x[1] - 6) : width / 3 - 6;
+  if (item.column === 1) {
+    const room = isThin ? narrow : Math.min(220, x[1] - x[0]);
+    return box({ left: x[1] + 4 - room, width: room });
+  }
+  if (item.column === 0) return box({ left: 0, width: isThin ? narrow : x[0] - 10 });
+  return isThin ? box({ right: 0, width: width - x[1] - 14 }) : box({ left: x[2] + 14, width: width - x[2] - 14 });
+}
+
+function AsTable({ flow, label }: { flow: Flow; label: string }): JSX.Element {
+  const bands = flow.bands.flat().filter((band) => band.fate !== 'nobody');
+  return (
+    <details class="astable">
+      <summary>As a table</summary>
+      <table>
+        <caption class="unseen">{label}</caption>
+        <thead>
+          <tr>
+            <th scope="col">From</th>
+            <th scope="col">To</th>
+            <th scope="col" class="num">
+              Messages a second
+            </th>
+            <th scope="col">State</th>
+          </tr>
+        </thead>
+        <tbody>
+          {bands.map((band) => (
+            <tr key={`${band.from}\n${band.to}`}>
+              <td>
+                <bdi>{band.from}</bdi>
+              </td>
+              <td>
+                <bdi>{band.to}</bdi>
+              </td>
+              <td class="num">{short(band.rate)}</td>
+              <td>{FATES[band.fate]}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </details>
+  );
+}

@@ -1,0 +1,47 @@
+import type { JSX, TargetedMouseEvent } from 'preact';
+import { useState } from 'preact/hooks';
+import { may } from '../data/login.js';
+import { type KeptChart, keptCharts, keyOf, removeKept } from '../data/pinned-charts.js';
+import { link } from '../data/router.js';
+import { type Span, SpanPicks, TimeChart } from './field-chart.js';
+import { Name } from './truncated-name.js';
+
+/** The pinned charts, except those of the selected topic. */
+export function KeptCharts({ besides }: { besides?: string }): JSX.Element | null {
+  const [span, setSpan] = useState<Span>('live');
+  const charts = keptCharts.value.filter(({ topic }) => topic !== besides);
+  if (charts.length === 0 || !may('read')) return null;
+  return (
+    <section>
+      <div class="title">
+        <h2>Kept charts</h2>
+        <div class="push">
+          <SpanPicks span={span} onPick={setSpan} />
+        </div>
+      </div>
+      <ul class="kept">
+        {charts.map((chart) => (
+          <li key={keyOf(chart)}>
+            <div class="title">
+              <a href={link('topics', { name: chart.topic })}>
+                <Name text={[chart.topic, ...chart.field].join(' › ')} />
+              </a>
+              <button type="button" class="plain push" onClick={(event) => remove(event, chart)}>
+                Remove<span class="unseen"> the chart of {chart.topic}</span>
+              </button>
+            </div>
+            <TimeChart chart={chart} span={span} />
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+/** Unpins a chart and moves the focus to the next one, for keyboard users. */
+function remove({ currentTarget }: TargetedMouseEvent<HTMLButtonElement>, chart: KeptChart): void {
+  const item = currentTarget.closest('li');
+  const next = (item?.nextElementSibling ?? item?.previousElementSibling)?.querySelector('button');
+  (next ?? document.getElementById('main'))?.focus();
+  removeKept(chart);
+}

@@ -1,0 +1,86 @@
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Problem } from '../data/api-types.js';
+import { outage, trouble, tryAgain } from '../data/live-stream.js';
+import { overview } from '../data/overview.js';
+import { link } from '../data/router.js';
+import { clockTime, duration } from '../format.js';
+import { Command } from './copyable-command.js';
+import { nowMs } from './current-time.js';
+
+/** The server repeats an update error at least this often while it persists. */
+const TROUBLE_MS = 6000;
+
+/** The banner of current problems and their remedies, most severe first. Minor problems appear only on the overview. */
+export function Problems({ all = false }: { all?: boolean }): JSX.Element | null {
+  const broken = outage.value;
+  const failed = !broken && trouble.value && nowMs.value - trouble.value.atMs < TROUBLE_MS ? trouble.value : undefined;
+  const problems = (overview.value?.problems ?? []).filter((problem) => all || problem.grave);
+  if (!broken && !failed && problems.length === 0) return null;
+  return (
+    <section class="problems" aria-label="Problems">
+      {broken && (
+        <div class="problem soft">
+          <span class="st wait" />
+          <p>
+            <b>These numbers are {duration(nowMs.value - broken.sinceMs)} old.</b>{' '}
+            <span class="more">{broken.why} The page keeps trying.</span>
+          </p>
+          <button type="button" class="plain" onClick={tryAgain}>
+            Try now
+          </button>
+        </div>
+      )}
+      {failed && (
+        <div class="problem soft">
+          <span class="st wait" />
+          <p>
+            <b>A part of this page is not up to date.</b> <span class="more">{failed.why}</span>
+          </p>
+        </div>
+      )}
+      {problems.map((problem) => (
+        <ProblemLine key={problem.id} problem={problem} />
+      ))}
+    </section>
+  );
+}
+
+function ProblemLine({ problem }: { problem: Problem }): JSX.Element {
+  const { grave, say, sinceMs, atMs, more, todo, client, topic } = problem;
+  const since = sinceMs === undefined ? '' : ` since ${clockTime(sinceMs, nowMs.value)}`;
+  const at = atMs === undefined ? '' : `, at ${clockTime(atMs, nowMs.value)}`;
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <div class={`problem${grave ? '' : ' minor'}`}>
+      <span class="st lost" />
+      <p>
+        <b>
+          {say}
+          {since || at}.
+        </b>{' '}
+        <span class="more">{more}</span>
+      </p>
+      <span class="row">
+        {client !== undefined && <a href={link('why', { client, does: 'get', topic })}>Why</a>}
+        {todo.length > 0 && (
+          <button type="button" class="plain" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+            What to do
+          </button>
+        )}
+      </span>
+      {isOpen && (
+        <ol>
+          {todo.map((step) => (
+            <li key={step.say}>
+              <div>
+                {step.say}
+                {step.command && <Command text={step.command} />}
+              </div>
+            </li>
+          ))}
+        </ol>
+      )}
+    </div>
+  );
+}

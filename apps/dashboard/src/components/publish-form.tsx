@@ -1,0 +1,94 @@
+import type { JSX, TargetedSubmitEvent } from 'preact';
+import { post } from '../data/api-client.js';
+import type { Outcome, Published } from '../data/api-types.js';
+import { link } from '../data/router.js';
+import { useResult } from './use-result.js';
+
+interface PublishFormProps {
+  readonly topic: string;
+  readonly text: string;
+  /** Called after a publish request has completed. */
+  readonly onPublished?: () => void;
+}
+
+type Answer = { readonly published: Published } | { readonly error: string };
+
+/** Publishes a message and lists the clients that received it. */
+export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX.Element {
+  const [answer, setAnswer] = useResult<Answer>();
+  const publish = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget);
+    const message = {
+      topic: String(form.get('topic')),
+      text: String(form.get('text')),
+      qos: Number(form.get('qos')),
+      retain: form.has('retain'),
+    };
+    setAnswer(
+      await post<Published>('/publish', message).then(
+        (published) => ({ published }),
+        (error: Error) => ({ error: error.message }),
+      ),
+    );
+    onPublished?.();
+  };
+  return (
+    <form class="form" onSubmit={publish}>
+      <label>
+        Topic
+        <input name="topic" defaultValue={topic} dir="auto" spellcheck={false} required />
+      </label>
+      <label>
+        Message
+        <textarea name="text" defaultValue={text} dir="auto" spellcheck={false} />
+      </label>
+      <div class="row">
+        <label>
+          QoS
+          <select name="qos" class="narrow">
+            <option>0</option>
+            <option selected>1</option>
+            <option>2</option>
+          </select>
+        </label>
+        <label class="tick">
+          <input type="checkbox" name="retain" /> Retain: also for who subscribes later
+        </label>
+        <button type="submit" class="main push">
+          Publish
+        </button>
+      </div>
+      <div role="status">{answer && <Said answer={answer} />}</div>
+    </form>
+  );
+}
+
+const OUTCOMES: Readonly<Record<Outcome, readonly [string, string]>> = {
+  got: ['', 'got it'],
+  will: ['wait', 'waits'],
+  not: ['lost', 'is lost'],
+};
+
+function Said({ answer }: { answer: Answer }): JSX.Element {
+  if ('error' in answer) return <p class="answer lost-t">{answer.error}</p>;
+  const { say, receivers } = answer.published;
+  return (
+    <div class="answer">
+      <p>
+        <b>{say}</b>
+      </p>
+      <ul>
+        {receivers.map(({ client, outcome, reason }) => (
+          <li key={client}>
+            <span class={`st ${OUTCOMES[outcome][0]}`}>{OUTCOMES[outcome][1]}</span>
+            <a href={link('clients', { id: client })}>
+              <bdi>{client}</bdi>
+            </a>
+            <span class="dim">{reason}</span>
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}

@@ -1,0 +1,17 @@
+import type { JSX } from 'preact';
+import { linePath } from '../charts/line-geometry.js';
+
+interface SparkProps {
+  readonly values: readonly (number | null)[];
+  readonly width?: number;
+  readonly height?: number;
+}
+
+/** A sparkline. It is hidden from screen readers, because the value is shown next to it. */
+export function Spark({ values, width = 56, height = 16 }: SparkProps): JSX.Element {
+  return (
+    <svg viewBox={`0 0 ${width} ${height}`} aria-hidden="true">
+      <path class="spark" d={linePath(values, { width, height, margin: 2, leastSpan: 0 })} />
+    </svg>
+  );
+}

@@ -1,0 +1,10 @@
+import { useEffect, useState } from 'preact/hooks';
+import { outage } from '../data/live-stream.js';
+
+/** Holds the result of an action. A result from before or during an outage is cleared when the server is back. */
+export function useResult<Result>(): [Result | undefined, (result: Result | undefined) => void] {
+  const [result, setResult] = useState<Result>();
+  const isDown = outage.value !== undefined;
+  useEffect(() => (isDown ? () => setResult(undefined) : undefined), [isDown]);
+  return [result, setResult];
+}

@@ -1,0 +1,69 @@
+// The client for the server's HTTP API.
+import type { ApiError } from './api-types.js';
+
+/** A failed request. `message` is suitable for display. */
+export class Refusal extends Error {
+  readonly status: number;
+  readonly code: string;
+  readonly fields: readonly { field: string; say: string }[];
+
+  constructor(error: ApiError) {
+    super(error.todo ? `${error.detail} ${error.todo}` : error.detail);
+    this.status = error.status;
+    this.code = error.code;
+    this.fields = error.fields ?? [];
+  }
+}
+
+type Query = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
+
+/** `{ a: 1, b: ['x', 'y'], c: undefined }` → "?a=1&b=x&b=y". */
+export function search(query: Query): string {
+  const params = new URLSearchParams();
+  for (const [name, value] of Object.entries(query)) {
+    if (value === undefined) continue;
+    for (const part of Array.isArray(value) ? value : [value]) params.append(name, String(part));
+  }
+  return params.size > 0 ? `?${params}` : '';
+}
+
+export const get = <Answer>(path: string, query: Query = {}, signal?: AbortSignal): Promise<Answer> =>
+  ask<Answer>(`${path}${search(query)}`, signal ? { signal } : {});
+
+export const post = <Answer>(path: string, body: object): Promise<Answer> => ask<Answer>(path, withBody('POST', body));
+
+export const put = <Answer>(path: string, body: object): Promise<Answer> => ask<Answer>(path, withBody('PUT', body));
+
+export const remove = <Answer>(path: string, query: Query): Promise<Answer> =>
+  ask<Answer>(`${path}${search(query)}`, withBody('DELETE', {}));
+
+const withBody = (method: string, body: object): RequestInit => ({
+  method,
+  headers: { 'content-type': 'application/json' },
+  body: JSON.stringify(body),
+});
+
+async function ask<Answer>(path: string, init: RequestInit): Promise<Answer> {
+  return (await request(path, init)).json(); // the API contract defines the response type
+}
+
+/** Notifies the login state when any request finds that the login has ended. */
+export const loginEnded = new EventTarget();
+
+/** Resolves to a successful response. Throws RequestError or AbortError. */
+export async function request(path: string, init: RequestInit): Promise<Response> {
+  // Without this header, a 401 requests Basic authentication and the browser opens its own login dialog.
+  const headers = { ...init.headers, 'x-requested-with': 'fetch' };
+  const response = await fetch(`/api/v1${path}`, { ...init, headers }).catch((error: Error) => {
+    if (error.name === 'AbortError') throw error;
+    throw new Refusal({ ...NO_ANSWER, detail: 'The server does not answer. Does it run?' });
+  });
+  if (response.ok) return response;
+  const { status } = response;
+  const problem: ApiError | undefined = isJson(response) ? await response.json().catch(() => undefined) : undefined;
+  if (problem?.code === 'LOGIN_NEEDED') loginEnded.dispatchEvent(new Event('ended'));
+  throw new Refusal(problem?.detail ? problem : { ...NO_ANSWER, status, detail: `The server answered ${status}.` });
+}
+
+const NO_ANSWER = { status: 0, title: 'No answer', code: 'NO_ANSWER' };
+const isJson = (response: Response): boolean => /[/+]json/.test(response.headers.get('content-type') ?? '');

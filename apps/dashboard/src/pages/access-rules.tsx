@@ -1,0 +1,146 @@
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { ChangeForm, typed } from '../components/change-form.js';
+import { Confirm } from '../components/confirm-button.js';
+import { TriedRules } from '../components/rule-preview.js';
+import { post, remove } from '../data/api-client.js';
+import type { Done, RuleSet, Rules as RulesAnswer, SetRules } from '../data/api-types.js';
+import { useAnswer } from '../data/use-polling.js';
+
+const NEW_SET = '50-dashboard';
+
+const OTHERWISE = { allow: 'Where none fits, the answer is yes.', deny: 'Where none fits, the answer is no.' };
+
+/** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
+export function Rules(): JSX.Element {
+  const { answer, error, again } = useAnswer<RulesAnswer>('/rules');
+  const sets = answer?.items ?? [];
+  const set = async (name: string, rules: readonly string[]): Promise<string> => {
+    const { say } = await (rules.length > 0 ? post<Done>('/rules', { name, rules }) : remove<Done>('/rules', { name }));
+    again();
+    return say;
+  };
+  return (
+    <>
+      <p>The first rule that fits decides. {answer && OTHERWISE[answer.otherwise]}</p>
+      {error && <p class="lost-t">{error}</p>}
+      <RuleTable configured={answer?.configured ?? []} sets={sets} onSet={set} />
+      <section>
+        <h2>Add a rule</h2>
+        <AddRule sets={sets} onSet={set} />
+        <p class="dim">
+          A rule begins with <code>allow</code> or <code>deny</code>, then <code>publish</code>, <code>subscribe</code>{' '}
+          or <code>all</code>. <code>user=</code> and <code>client=</code> say whom it concerns; without them it
+          concerns everybody. Rule sets count in the order of their names.
+        </p>
+      </section>
+    </>
+  );
+}
+
+type SetAll = (name: string, rules: readonly string[]) => Promise<string>;
+
+/** The form for a new rule. The first submit previews the affected clients, and the second adds the rule. */
+function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly onSet: SetAll }): JSX.Element {
+  const [tried, setTried] = useState<SetRules>();
+  const act = async (form: FormData): Promise<string | undefined> => {
+    const name = typed(form, 'name') ?? NEW_SET;
+    const before = sets.find((one) => one.name === name)?.rules ?? [];
+    const wanted = { name, rules: [...before, typed(form, 'rule') ?? ''] };
+    if (JSON.stringify(wanted) !== JSON.stringify(tried)) return void setTried(wanted);
+    setTried(undefined);
+    return await onSet(wanted.name, wanted.rules);
+  };
+  return (
+    <>
+      <ChangeForm verb={tried ? 'Add the rule' : 'Add…'} act={act}>
+        <label class="wide">
+          Rule
+          <input
+            name="rule"
+            class="mono"
+            placeholder="allow subscribe user=ann garden/#"
+            spellcheck={false}
+            required
+            onInput={() => setTried(undefined)}
+          />
+        </label>
+        <label>
+          As the last of
+          <input
+            name="name"
+            list="rule-sets"
+            defaultValue={sets.at(-1)?.name ?? NEW_SET}
+            required
+            onInput={() => setTried(undefined)}
+          />
+        </label>
+        <datalist id="rule-sets">
+          {sets.map(({ name }) => (
+            <option key={name} value={name} />
+          ))}
+        </datalist>
+      </ChangeForm>
+      {tried && <TriedRules {...tried} />}
+    </>
+  );
+}
+
+interface RuleTableProps {
+  readonly configured: readonly string[];
+  readonly sets: readonly RuleSet[];
+  readonly onSet: SetAll;
+}
+
+function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
+  const rows = [
+    ...configured.map((rule, index) => ({ rule, index, from: undefined, left: [] })),
+    ...sets.flatMap((from) =>
+      from.rules.map((rule, index) => ({ rule, index, from, left: from.rules.filter((_, other) => other !== index) })),
+    ),
+  ];
+  return (
+    <table class="rules stack">
+      <thead>
+        <tr>
+          <th scope="col" class="num">
+            <span class="unseen">Number</span>
+          </th>
+          <th scope="col">Rule</th>
+          <th scope="col">From</th>
+          <th scope="col">
+            <span class="unseen">Change</span>
+          </th>
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map(({ rule, index, from, left }, number) => (
+          <tr key={`${from?.name} ${index} ${rule}`}>
+            <td class="num dim">{number + 1}</td>
+            <td>
+              <code>
+                <bdi>{rule}</bdi>
+              </code>
+            </td>
+            <td class="dim" data-t="From">
+              {from?.name ?? 'the configuration'}
+            </td>
+            <td class="num">
+              {from && (
+                <Confirm
+                  label="Remove…"
+                  isPlain
+                  question={`Rule ${number + 1} holds no more, on every node: ${rule}`}
+                  more={<TriedRules name={from.name} rules={left} />}
+                  verb="Remove the rule"
+                  act={() => onSet(from.name, left)}
+                  isGrave
+                />
+              )}
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

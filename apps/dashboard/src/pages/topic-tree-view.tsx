@@ -1,0 +1,169 @@
+import type { JSX } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { closest } from '../components/closest.js';
+import { Spark } from '../components/sparkline.js';
+import { Name } from '../components/truncated-name.js';
+import { forFingers, scrollToRow, useWindow } from '../components/use-virtual-list.js';
+import type { TopicRow } from '../data/api-types.js';
+import type { Field } from '../data/payload-fields.js';
+import { go } from '../data/router.js';
+import { summaryOf } from '../data/sensor-fields.js';
+import { type Line, type MoreLine, parentOf, type TopicTree } from '../data/topic-tree.js';
+import { bytes, plural, short, whole } from '../format.js';
+
+const ROW = forFingers ? 40 : 28;
+const PAGE = 15;
+
+interface TopicLinesProps {
+  readonly tree: TopicTree;
+  readonly lines: readonly (Line | MoreLine)[];
+  readonly open: ReadonlySet<string>;
+  readonly chosen: string | undefined;
+  readonly onOpen: (path: string, isOpen: boolean) => void;
+}
+
+/** The topic tree as a virtualized list. Arrow keys navigate and expand, and Enter selects. */
+export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProps): JSX.Element {
+  const box = useRef<HTMLDivElement>(null);
+  const { from, to, focus: focusRow } = useWindow(box, lines.length, ROW);
+  const held = useRef<string>(undefined);
+  const indexOf = (path: string | undefined): number =>
+    lines.findIndex((line) => 'row' in line && line.row.path === path);
+  const tabbed = Math.max(0, indexOf(held.current ?? chosen));
+  // Scroll to the selected topic once, not on every message.
+  useLayoutEffect(() => {
+    const index = indexOf(chosen);
+    if (index >= 0 && box.current) scrollToRow(box.current, index, ROW);
+  }, [chosen]);
+  const focus = (index: number): void => {
+    const line = lines[Math.max(0, Math.min(lines.length - 1, index))];
+    if (!line || !('row' in line)) return;
+    held.current = line.row.path;
+    focusRow(lines.indexOf(line), `[data-line="${lines.indexOf(line)}"]`);
+  };
+  // Moves to the first child, if it has arrived. The server sends children shortly after a branch is expanded.
+  const enter = (path: string, index: number): void => {
+    const below = lines[index + 1];
+    if (below && 'row' in below && parentOf(below.row.path) === path) focus(index + 1);
+  };
+  const press = (event: KeyboardEvent, line: Line, index: number): void => {
+    const { path, isBranch } = line.row;
+    const isOpen = open.has(path);
+    const steps: Readonly<Record<string, () => void>> = {
+      ArrowDown: () => focus(index + 1),
+      ArrowUp: () => focus(index - 1),
+      PageDown: () => focus(index + PAGE),
+      PageUp: () => focus(index - PAGE),
+      Home: () => focus(0),
+      End: () => focus(lines.length - 1),
+      ArrowRight: () => (isBranch && !isOpen ? onOpen(path, true) : enter(path, index)),
+      ArrowLeft: () => (isBranch && isOpen ? onOpen(path, false) : focus(indexOf(parentOf(path)))),
+      Enter: () => go('topics', { name: path }),
+      ' ': () => go('topics', { name: path }),
+    };
+    const step = steps[event.key];
+    if (!step || event.ctrlKey || event.metaKey || event.altKey) return;
+    event.preventDefault();
+    step();
+  };
+  return (
+    <div class="scroll" ref={box}>
+      <div class="tree" role="tree" aria-label="Topics" style={{ paddingTop: `${from * ROW}px` }}>
+        {lines
+          .slice(from, to)
+          .map((line, offset) =>
+            'row' in line ? (
+              <Leaf
+                key={line.row.path}
+                line={line}
+                index={from + offset}
+                tree={tree}
+                isOpen={open.has(line.row.path)}
+                isChosen={line.row.path === chosen}
+                isTabbed={from + offset === tabbed}
+                onOpen={onOpen}
+                onPress={press}
+              />
+            ) : (
+              <More key={`more below ${line.branch}`} line={line} />
+            ),
+          )}
+        <div style={{ height: `${(lines.length - to) * ROW}px` }} />
+      </div>
+    </div>
+  );
+}
+
+interface LeafProps {
+  readonly line: Line;
+  readonly index: number;
+  readonly tree: TopicTree;
+  readonly isOpen: boolean;
+  readonly isChosen: boolean;
+  readonly isTabbed: boolean;
+  readonly onOpen: (path: string, isOpen: boolean) => void;
+  readonly onPress: (event: KeyboardEvent, line: Line, index: number) => void;
+}
+
+function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }: LeafProps): JSX.Element {
+  const { row, name, level } = line;
+  const fields = tree.fields(row);
+  const isNumber = !row.isBranch && fields[0]?.path === '' && fields[0].value !== undefined;
+  const value = inShort(row, fields);
+  const click = (event: MouseEvent): void => {
+    const isArrow = closest(event, 'i') !== null;
+    const isToggled = row.isBranch && (isArrow || isChosen);
+    if (row.isBranch) onOpen(row.path, isToggled ? !isOpen : true);
+    if (!isToggled) go('topics', { name: row.path });
+  };
+  return (
+    <div
+      class="leaf"
+      role="treeitem"
+      data-line={index}
+      tabIndex={isTabbed ? 0 : -1}
+      aria-level={level}
+      aria-selected={isChosen}
+      aria-expanded={row.isBranch ? isOpen : undefined}
+      onClick={click}
+      onKeyDown={(event) => onPress(event, line, index)}
+    >
+      <span class="n" style={{ paddingLeft: `${indentOf(level)}px` }}>
+        {level > INDENTED_MAX && <small title={`Level ${level}`}>{level}</small>}
+        <i class={row.isBranch ? '' : 'none'} />
+        <Name text={name === '' ? '(no name)' : name} />
+      </span>
+      {isNumber && <Spark values={tree.readings(row.path).map((reading) => reading.value)} />}
+      {row.isBranch && !row.value ? (
+        <span class="v dim">{plural(row.topics, 'topic')}</span>
+      ) : (
+        // The key recreates the element for each message, which restarts the highlight animation.
+        <span class="v new" key={row.atMs} title={value}>
+          {value}
+        </span>
+      )}
+      <span class="rt">{short(row.rate)}</span>
+    </div>
+  );
+}
+
+/** Deeper levels show a level number, because more indentation would push the names out of their column. */
+const INDENTED_MAX = 6;
+const indentOf = (level: number): number => (Math.min(level, INDENTED_MAX) - 1) * 16;
+
+/** Returns a short summary of a payload. */
+function inShort({ path, value }: TopicRow, fields: readonly Field[]): string {
+  if (!value) return '';
+  if (fields.some((field) => field.path !== '')) return summaryOf(path, fields);
+  return value.text === undefined || (value.isCut && /^\s*[[{]/.test(value.text)) ? bytes(value.bytes) : value.text;
+}
+
+function More({ line }: { line: MoreLine }): JSX.Element {
+  return (
+    <div class="leaf more">
+      <span class="n dim" style={{ paddingLeft: `${indentOf(line.level) + 20}px` }}>
+        and {whole(line.more)} more: search for a name
+      </span>
+    </div>
+  );
+}

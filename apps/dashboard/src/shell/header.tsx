@@ -1,0 +1,63 @@
+import type { JSX } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { Picks } from '../components/segmented-control.js';
+import { login, logOut } from '../data/login.js';
+import type { Page } from '../data/router.js';
+import { openKeys } from './keyboard-shortcuts.js';
+import { Pulse } from './live-indicator.js';
+import { Brand } from './logo.js';
+import { Search } from './search.js';
+import { setTheme, THEMES, theme } from './theme.js';
+
+export function Head({ page }: { page: Page }): JSX.Element {
+  return (
+    <header class="head">
+      <Brand isSmall />
+      <Search page={page} />
+      <Pulse />
+      <Menu />
+    </header>
+  );
+}
+
+const MAY = {
+  view: 'You see names and numbers. Payloads need the role read.',
+  read: 'You see names, numbers and payloads. Changes need the role operate.',
+  operate: 'You may see payloads, publish, and disconnect clients.',
+  admin: 'You may do everything here.',
+};
+
+function Menu(): JSX.Element {
+  const [isOpen, setOpen] = useState(false);
+  const menu = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    const away = (event: Event): void => {
+      if (menu.current && !event.composedPath().includes(menu.current)) setOpen(false);
+    };
+    document.addEventListener('click', away);
+    return () => document.removeEventListener('click', away);
+  }, []);
+  const { name, role } = login.value ?? { name: '', role: 'view' };
+  return (
+    // biome-ignore lint/a11y/noStaticElementInteractions: Escape closes the menu from each of its controls
+    <div class="menu" ref={menu} onKeyDown={(event) => event.key === 'Escape' && setOpen(false)}>
+      <button type="button" class="opener" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+        <bdi>{name}</bdi>
+      </button>
+      {isOpen && (
+        <div>
+          <p>
+            {MAY[role]} Your role is <b>{role}</b>.
+          </p>
+          <Picks label="Colours" choices={THEMES} chosen={theme.value} onPick={setTheme} />
+          <button type="button" class="plain" onClick={openKeys}>
+            Keys <kbd>?</kbd>
+          </button>
+          <button type="button" class="plain" onClick={logOut}>
+            Log out
+          </button>
+        </div>
+      )}
+    </div>
+  );
+}

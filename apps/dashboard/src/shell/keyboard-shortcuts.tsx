@@ -1,0 +1,80 @@
+import { signal } from '@preact/signals';
+import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { go, type Page } from '../data/router.js';
+
+const isOpen = signal(false);
+export const openKeys = (): void => {
+  isOpen.value = true;
+};
+
+const PAGE_KEYS: Readonly<Record<string, Page>> = {
+  o: 'overview',
+  t: 'topics',
+  c: 'clients',
+  w: 'why',
+  a: 'access',
+  n: 'nodes',
+};
+
+/** Registers the global shortcuts: "/" searches, "?" lists the shortcuts, and "g" plus a letter opens a page. */
+export function watchKeys(): () => void {
+  let key = '';
+  const press = (event: KeyboardEvent): void => {
+    if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
+    const before = key;
+    key = event.key;
+    // There is no timeout between the two keys, for accessibility.
+    const page = before === 'g' ? PAGE_KEYS[key] : undefined;
+    if (page) go(page);
+    if (key === '?') openKeys();
+    if (key !== '/') return;
+    event.preventDefault();
+    document.querySelector<HTMLInputElement>('#find')?.select();
+  };
+  document.addEventListener('keydown', press);
+  return () => document.removeEventListener('keydown', press);
+}
+
+const isTyping = (target: EventTarget | null): boolean =>
+  target instanceof HTMLElement && /^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName);
+
+const ROWS: readonly (readonly [readonly string[], string])[] = [
+  [['/'], 'search'],
+  [['↑', '↓'], 'move in the tree and in lists'],
+  [['→', '←'], 'open and close a branch'],
+  [['Enter'], 'show it'],
+  [['g', 'o', 't', 'c', 'w', 'a', 'n'], 'g, then the first letter of a page: go there'],
+  [['Esc'], 'close, go back'],
+];
+
+export function KeysDialog(): JSX.Element {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const isShown = isOpen.value;
+  useEffect(() => {
+    if (isShown) dialog.current?.showModal();
+  }, [isShown]);
+  const closed = (): void => {
+    isOpen.value = false;
+  };
+  return (
+    <dialog ref={dialog} aria-labelledby="keys-title" onClose={closed}>
+      <h2 id="keys-title">Keys</h2>
+      <dl>
+        {ROWS.map(([keys, does]) => (
+          <div key={does}>
+            <dt>
+              {keys.map((key) => (
+                <kbd key={key}>{key}</kbd>
+              ))}
+            </dt>
+            <dd>{does}</dd>
+          </div>
+        ))}
+      </dl>
+      <form method="dialog">
+        <button type="submit">Close</button>
+      </form>
+    </dialog>
+  );
+}

@@ -1,0 +1,34 @@
+import { describe, expect, test } from '@jest/globals';
+import { ago, bytes, duration, plural, short, whole } from '../src/format.js';
+
+describe('numbers and times in words', () => {
+  test.each([
+    [0, '0'],
+    [0.001, '<0.01'],
+    [0.034, '0.03'],
+    [0.5, '0.5'],
+    [9.96, '10'],
+    [312, '312'],
+    [18_214, '18.2k'],
+    [999_600, '1.0M'],
+  ])('%p a second is written %p', (value, text) => expect(short(value)).toBe(text));
+
+  test('whole numbers have commas', () => expect(whole(24_857.4)).toBe('24,857'));
+  test('one is singular', () => expect([plural(1, 'client'), plural(0, 'client')]).toEqual(['1 client', '0 clients']));
+
+  test.each([
+    [32_000, '32 s'],
+    [14 * 60_000, '14 min'],
+    [3 * 3_600_000, '3 h'],
+    [6 * 86_400_000, '6 days'],
+  ])('%p ms last %p', (length, text) => expect(duration(length)).toBe(text));
+
+  test('what has just happened is now', () => expect([ago(9000, 10_000), ago(0, 10_000)]).toEqual(['now', '10 s ago']));
+
+  test.each([
+    [1, '1 byte'],
+    [1023, '1,023 bytes'],
+    [1024, '1.0 KiB'],
+    [64 * 2 ** 20, '64.0 MiB'],
+  ])('%p bytes are %p', (count, text) => expect(bytes(count)).toBe(text));
+});

@@ -1,0 +1,312 @@
+// A minimal MQTT client connection, used for both the local and the remote broker.
+
+import type { Duplex } from 'node:stream';
+import {
+  ClientFrameDecoder,
+  type ClientPacketHandler,
+  type ConnackPacket,
+  type ConnectPacket,
+  type DisconnectPacket,
+  encodeConnect,
+  encodeDisconnect,
+  encodeSubscribe,
+  encodeUnsubscribe,
+  frameOfPacket,
+  PINGREQ,
+  PLAIN_PROFILE,
+  type ProtocolVersion,
+  type PublishPacket,
+  ReasonCode,
+  type SubscribePacket,
+  type SubscriptionAckPacket,
+  type UnreadablePublish,
+} from '@robustmq/mqtt-broker/client';
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { BridgeError } from '../errors.js';
+import { GatheredPackets } from './write-buffer.js';
+
+export interface ConnectionEvents {
+  onPublish(packet: PublishPacket): void;
+  /** Called with a PUBLISH that cannot be decoded. If absent, such a packet closes the connection. */
+  onUnreadable?(packet: UnreadablePublish): void;
+  onPuback(packetId: number, reasonCode: ReasonCode): void;
+  /** Called exactly once, including after close(). */
+  onClosed(why: BridgeError): void;
+}
+
+/** The timeout for a response to CONNECT, SUBSCRIBE or UNSUBSCRIBE. The connection is closed when it expires. */
+const ANSWER_MS = 30_000;
+/** The packet id of SUBSCRIBE and UNSUBSCRIBE. PUBLISH packets never use it. */
+const REQUEST_ID = 65_535;
+/** The CONNACK of a broker that does not support MQTT 5: return code 1, without properties. */
+const NO_MQTT_5 = Buffer.from([0x20, 2, 0, 1]);
+
+/** Formats a reason code, such as `quota exceeded (0x97)`. */
+export function reasonInWords(code: ReasonCode): string {
+  const [name = 'reason code'] = Object.entries(ReasonCode).find(([, value]) => value === code) ?? [];
+  return `${name.replace('QoS', 'Qos').replace(/[A-Z]/g, ' $&').toLowerCase()} (0x${code.toString(16)})`;
+}
+
+interface ConnectionDeps {
+  readonly clock: Clock;
+  readonly events: ConnectionEvents;
+  /** The name of the broker in error messages. Default: `the remote broker`. */
+  readonly peer?: string;
+}
+
+export class ClientConnection implements ClientPacketHandler {
+  readonly #stream: Duplex;
+  readonly #events: ConnectionEvents;
+  readonly #clock: Clock;
+  readonly #peer: string;
+  readonly #decoder: ClientFrameDecoder;
+  readonly version: ProtocolVersion;
+  readonly #gathered = new GatheredPackets();
+  #willFlush = false;
+  #waiting: { readonly resolve: (packet: unknown) => void; readonly reject: (error: Error) => void } | undefined;
+  #closedBecause: BridgeError | undefined;
+  /** The error from the broker's DISCONNECT packet. */
+  #said: BridgeError | undefined;
+  #keepAlive: Timer | undefined;
+  #isHeard = true;
+  /** One callback per outstanding PINGREQ, oldest first. */
+  readonly #pings: (() => void)[] = [];
+  /** Whether a request has timed out. */
+  hasTimedOut = false;
+  /** The Maximum Packet Size from the broker's CONNACK. */
+  packetBytesMax = Number.POSITIVE_INFINITY;
+  /** Called when the stream has drained. */
+  onDrain: (() => void) | undefined;
+
+  constructor(stream: Duplex, version: ProtocolVersion, { clock, events, peer = 'the other side' }: ConnectionDeps) {
+    const closed = `${peer} has closed the connection`;
+    this.#peer = peer;
+    this.#stream = stream;
+    this.version = version;
+    this.#clock = clock;
+    this.#events = events;
+    this.#decoder = new ClientFrameDecoder(this, version);
+    stream.on('data', (chunk: Buffer) => this.#onBytes(chunk));
+    stream.on('drain', () => this.onDrain?.());
+    stream.on('error', (error: NodeJS.ErrnoException) =>
+      this.#end(error.code === 'ECONNRESET' || error.code === 'EPIPE' ? closed : errorMessage(error)),
+    );
+    stream.on('end', () => this.#end(closed));
+    stream.on('close', () => this.#end('the connection is closed'));
+  }
+
+  get isOpen(): boolean {
+    return this.#closedBecause === undefined;
+  }
+
+  /** Throws the close reason if the connection is closed. */
+  assertOpen(): void {
+    if (this.#closedBecause !== undefined) throw this.#closedBecause;
+  }
+
+  /** Whether the stream signals backpressure. */
+  get isFull(): boolean {
+    return this.#stream.writableNeedDrain;
+  }
+
+  /** Errors: UNREACHED. */
+  connect(packet: ConnectPacket): Promise<ConnackPacket> {
+    assert(packet.protocolVersion === this.version, 'a connection speaks one version');
+    return this.#ask<ConnackPacket>(encodeConnect(packet));
+  }
+
+  /** Errors: UNREACHED. */
+  async subscribe(
+    subscriptions: SubscribePacket['subscriptions'],
+    properties?: SubscribePacket['properties'],
+  ): Promise<SubscriptionAckPacket['reasonCodes']> {
+    const packet = { packetId: REQUEST_ID, subscriptions, properties };
+    return (await this.#ask<SubscriptionAckPacket>(encodeSubscribe(packet, this.version))).reasonCodes;
+  }
+
+  /** Errors: UNREACHED. */
+  async unsubscribe(topicFilters: readonly string[]): Promise<void> {
+    const packet = { packetId: REQUEST_ID, topicFilters, properties: undefined };
+    await this.#ask<SubscriptionAckPacket>(encodeUnsubscribe(packet, this.version));
+  }
+
+  publish(packet: PublishPacket, bytesMax = Number.POSITIVE_INFINITY): 'written' | 'too large' {
+    const frame = frameOfPacket(packet, this.version);
+    if (frame.bytes > bytesMax) return 'too large';
+    this.#gathered.addPublish(frame, packet);
+    this.#flushSoon();
+    return 'written';
+  }
+
+  acknowledge(packetId: number): void {
+    this.#gathered.addPuback(packetId);
+    this.#flushSoon();
+  }
+
+  /** Sends PINGREQ periodically, and closes the connection if nothing is received for 1.5 keep-alive intervals. */
+  keepAlive(seconds: number): void {
+    if (seconds === 0 || !this.isOpen) return;
+    this.#keepAlive = this.#clock.setTimer((seconds * 1000 * 3) / 4, () => {
+      if (!this.#isHeard) {
+        this.close(`nothing came for ${seconds} seconds`);
+        return;
+      }
+      this.#isHeard = false;
+      this.ping(() => {});
+      this.keepAlive(seconds);
+    });
+  }
+
+  /** Calls back when the broker has read everything written so far. Never calls back if the connection closes first. */
+  ping(onResponse: () => void): void {
+    this.#pings.push(onResponse);
+    this.#write(PINGREQ);
+  }
+
+  pause(): void {
+    this.#stream.pause();
+  }
+
+  resume(): void {
+    this.#stream.resume();
+  }
+
+  /** Sends DISCONNECT and closes the connection. `why` is logged. */
+  close(why: string): void {
+    if (!this.isOpen) return;
+    const goodbye = encodeDisconnect(
+      { reasonCode: ReasonCode.normalDisconnection },
+      PLAIN_PROFILE[this.version],
+      'client',
+    );
+    if (goodbye !== undefined) this.#gathered.add(goodbye);
+    this.#flush();
+    this.#stream.end();
+    this.#end(why);
+  }
+
+  #ask<Answer>(bytes: Buffer): Promise<Answer> {
+    assert(this.#waiting === undefined, 'one question at a time');
+    return new Promise<Answer>((resolve, reject) => {
+      if (this.#closedBecause !== undefined) {
+        reject(this.#closedBecause);
+        return;
+      }
+      const late = this.#clock.setTimer(ANSWER_MS, () => {
+        this.hasTimedOut = true;
+        this.close(`no answer within ${ANSWER_MS / 1000} seconds`);
+      });
+      this.#waiting = {
+        resolve: (packet) => {
+          late.cancel();
+          resolve(packet as Answer); // only one request is outstanding
+        },
+        reject: (error) => {
+          late.cancel();
+          reject(error);
+        },
+      };
+      this.#write(bytes);
+    });
+  }
+
+  #answer(packet: unknown): void {
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    waiting?.resolve(packet);
+  }
+
+  #write(bytes: Buffer): void {
+    this.#gathered.add(bytes);
+    this.#flushSoon();
+  }
+
+  /** Coalesces the writes of the current task into one flush. */
+  #flushSoon(): void {
+    if (this.#willFlush) return;
+    this.#willFlush = true;
+    queueMicrotask(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#willFlush = false;
+    const all = this.#gathered.take();
+    if (!this.#stream.writable) return;
+    if (all.length > 1) this.#stream.cork();
+    for (const bytes of all) this.#stream.write(bytes);
+    if (all.length > 1) this.#stream.uncork();
+  }
+
+  #onBytes(chunk: Buffer): void {
+    if (!this.isOpen) return;
+    this.#isHeard = true;
+    if (this.version === 5 && chunk.equals(NO_MQTT_5)) {
+      this.#answer({ sessionPresent: false, reasonCode: ReasonCode.unsupportedProtocolVersion });
+      return;
+    }
+    try {
+      this.#decoder.push(chunk);
+    } catch (error) {
+      this.close(`${this.#peer} breaks the protocol: ${errorMessage(error)}`);
+    }
+  }
+
+  #end(why: string): void {
+    if (this.#closedBecause !== undefined) return;
+    const error = this.#said ?? new BridgeError('UNREACHED', why);
+    this.#closedBecause = error;
+    this.#keepAlive?.cancel();
+    this.#stream.destroy();
+    this.#waiting?.reject(error);
+    this.#waiting = undefined;
+    this.#events.onClosed(error);
+  }
+
+  // Called by the decoder.
+
+  onConnack(packet: ConnackPacket): void {
+    this.packetBytesMax = packet.properties?.maximumPacketSize ?? Number.POSITIVE_INFINITY;
+    this.#answer(packet);
+  }
+
+  onSuback(packet: SubscriptionAckPacket): void {
+    this.#answer(packet);
+  }
+
+  onUnsuback(packet: SubscriptionAckPacket): void {
+    this.#answer(packet);
+  }
+
+  onPublish(packet: PublishPacket): void {
+    this.#events.onPublish(packet);
+  }
+
+  onUnreadablePublish(packet: UnreadablePublish): void {
+    if (this.#events.onUnreadable === undefined) this.close(`${this.#peer} breaks the protocol: ${packet.why}`);
+    else this.#events.onUnreadable(packet);
+  }
+
+  onPuback(packetId: number, reasonCode: ReasonCode): void {
+    this.#events.onPuback(packetId, reasonCode);
+  }
+
+  onPingresp(): void {
+    this.#pings.shift()?.();
+  }
+
+  onPubrec(): void {}
+  onPubrel(): void {}
+  onPubcomp(): void {}
+  onAuth(): void {}
+
+  onDisconnect({ reasonCode, properties }: DisconnectPacket): void {
+    const code = `0x${reasonCode.toString(16)}`;
+    const isTakenOver = reasonCode === ReasonCode.sessionTakenOver;
+    const why = isTakenOver
+      ? `another client has the client id (${code})`
+      : (properties?.reasonString ?? reasonInWords(reasonCode));
+    this.#said = new BridgeError(isTakenOver ? 'TAKEN_OVER' : 'UNREACHED', `${this.#peer} disconnects: ${why}`);
+  }
+}

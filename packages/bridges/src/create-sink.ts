@@ -1,0 +1,121 @@
+// Validates the settings of a sink and creates it, according to the URL scheme.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { maskUrl } from '@robustmq/stdx/url-secrets';
+import type { Sink } from './contract/sink.js';
+import type { TlsFiles } from './contract/tls-files.js';
+import { Routes } from './contract/topic-routes.js';
+import { BridgeError } from './errors.js';
+import { KafkaSink } from './kafka/kafka-sink.js';
+import type { Address } from './kafka/requests.js';
+import { fixedNames, mayBeTopicName } from './kafka/topic-names.js';
+import { dialSocket } from './mqtt/dial.js';
+import { Columns } from './postgres/column-mapping.js';
+import { PostgresSink } from './postgres/postgres-sink.js';
+import { WebhookSink } from './webhook/webhook-sink.js';
+
+export interface SinkSettings extends TlsFiles {
+  readonly url: readonly string[];
+  readonly out: readonly string[];
+  readonly username?: string | undefined;
+  readonly password?: string | undefined;
+  /** Webhook settings. */
+  readonly batch?: number | undefined;
+  readonly concurrency?: number | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** PostgreSQL settings. */
+  readonly table?: string | undefined;
+  readonly columns?: Readonly<Record<string, string>> | undefined;
+}
+
+type Target = 'web server' | 'database' | 'Kafka';
+
+const KAFKA_PORT = 9092;
+
+const TARGETS: ReadonlyMap<string, Target> = new Map([
+  ['http:', 'web server'],
+  ['https:', 'web server'],
+  ['postgres:', 'database'],
+  ['postgresql:', 'database'],
+  ['kafka:', 'Kafka'],
+  ['kafkas:', 'Kafka'],
+]);
+
+/** Errors: INVALID_URL, INVALID_ROUTE, INVALID_COLUMN. */
+export function checkSink({ url, out, table, columns = {} }: SinkSettings): void {
+  const [first = ''] = url;
+  const target = targetOf(first);
+  if (target === undefined)
+    throw new BridgeError(
+      'INVALID_URL',
+      `${maskUrl(first)} leads nowhere: an address begins with mqtt, mqtts, ws, wss, http, https, postgres, kafka or kafkas`,
+    );
+  if (target === 'Kafka') {
+    checkKafka(url, Routes.of(out).names);
+    return;
+  }
+  if (url.length > 1) throw new BridgeError('INVALID_URL', `a ${target} has one address, and url names ${url.length}`);
+  if (target === 'web server') return;
+  if (table === undefined || Object.keys(columns).length === 0)
+    throw new BridgeError('INVALID_COLUMN', `a database needs table and columns, such as columns = { ${EXAMPLE} }`);
+  new Columns(columns);
+}
+
+/** Errors: INVALID_URL, INVALID_ROUTE. */
+function checkKafka(urls: readonly string[], names: readonly string[]): void {
+  const kinds = new Set(urls.map((url) => new URL(url).protocol));
+  if (kinds.size > 1)
+    throw new BridgeError('INVALID_URL', 'url names servers of one Kafka: all with kafka, or all with kafkas');
+  const wrong = names.find((name) => !mayBeTopicName(name));
+  if (wrong !== undefined)
+    throw new BridgeError(
+      'INVALID_ROUTE',
+      `${wrong} is no name of a topic in Kafka, which has no levels: write "${wrong} -> NAME" with a-z, A-Z, 0-9, . _ and -`,
+    );
+}
+
+const EXAMPLE = `time = "\${time}", celsius = "\${json.temperature}"`;
+
+/** Creates the sink for validated settings. `reader` identifies the bridge and the cluster whose log it reads. */
+export function sinkOf(
+  settings: SinkSettings,
+  { reader, clock }: { readonly reader: string; readonly clock: Clock },
+): Sink {
+  const {
+    username,
+    password = '',
+    batch = 1,
+    concurrency = 1,
+    headers = {},
+    table = '',
+    columns = {},
+    ca,
+    cert,
+    key,
+  } = settings;
+  const [first = ''] = settings.url;
+  const tls = { ca, cert, key };
+  if (targetOf(first) === 'Kafka')
+    return new KafkaSink(
+      {
+        addresses: settings.url.map(kafkaAddress),
+        tls: first.startsWith('kafkas:') ? tls : undefined,
+        user: username === undefined ? undefined : { name: username, password },
+        topics: fixedNames(Routes.of(settings.out).names),
+      },
+      { clock, dial: dialSocket },
+    );
+  const url = new URL(first);
+  if (username !== undefined) url.username = encodeURIComponent(username);
+  if (settings.password !== undefined) url.password = encodeURIComponent(password);
+  if (targetOf(first) === 'web server')
+    return new WebhookSink({ url: url.href, batch, concurrency, headers, ...tls }, clock);
+  return new PostgresSink({ url: url.href, table, columns, reader, ...tls });
+}
+
+function kafkaAddress(url: string): Address {
+  const { hostname, port } = new URL(url);
+  return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(port || KAFKA_PORT) };
+}
+
+const targetOf = (url: string): Target | undefined => TARGETS.get(new URL(url).protocol);

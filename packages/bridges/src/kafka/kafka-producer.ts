@@ -1,0 +1,279 @@
+// An idempotent Kafka producer that preserves the order within each partition.
+//
+//   - A partition's next batch is sent after all in-sync replicas have the previous one (acks=all).
+//   - An error defers only the records of its partition. They stay queued here, because Kafka recognizes a retried
+//     batch only if it has the same producer id, sequence number and length.
+//   - A rejected batch is bisected until the offending records are found.
+
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import type { Deferral } from '../contract/sink.js';
+import { BridgeError } from '../errors.js';
+import { DUPLICATE, needsNewProducer, UNKNOWN_TOPIC, whyFailed, whyRefused } from './error-codes.js';
+import type { KafkaCluster } from './kafka-cluster.js';
+import { ClosedByServer } from './kafka-connection.js';
+import { partitionOf } from './partitioner.js';
+import { encodeRecordBatch, type KafkaRecord, type ProducerId } from './record-batch.js';
+import type { KafkaTopics } from './topic-metadata.js';
+import { isTopicName } from './topic-names.js';
+
+type Outcome =
+  | { readonly kind: 'written' }
+  | { readonly kind: 'refused'; readonly why: string }
+  | ({ readonly kind: 'deferred' } & Deferral);
+
+export interface Outgoing {
+  readonly topic: string;
+  readonly record: KafkaRecord;
+  readonly bytes: number;
+  isQueued: boolean;
+  outcome: Outcome | undefined;
+}
+
+interface Batch {
+  readonly records: Outgoing[];
+  bytes: number;
+  /** The number of send attempts. A batch is immutable after the first attempt. */
+  attempts: number;
+  /** How many times the broker closed the connection in response to this batch. */
+  closings: number;
+}
+
+interface Partition {
+  readonly topic: string;
+  readonly partition: number;
+  /** The sequence number of the next record. */
+  sequence: number;
+  readonly batches: Batch[];
+}
+
+const WRITTEN: Outcome = { kind: 'written' };
+/** By default, a topic accepts batches of up to 1 MiB. */
+const BATCH_BYTES_MAX = 900 * 1024;
+/** Azure Event Hubs closes the connection for a request above 1,046,528 bytes. A larger record is sent alone. */
+const REQUEST_BYTES_MAX = 1_000_000;
+/** The size of the batch header, the partition header and the topic name. */
+const BATCH_OVERHEAD_BYTES = 384;
+/** A record above REQUEST_BYTES_MAX is rejected after it has caused this many disconnects. */
+const CLOSINGS_MAX = 5;
+/** A longer throttle time defers the records, so that other brokers are not delayed. */
+const THROTTLE_WAIT_MS_MAX = 1000;
+/** The limit on partitions with sequence state. Above it, sequences restart under a new producer id. */
+const NUMBERED_MAX = 100_000;
+
+export class KafkaWriter {
+  readonly #cluster: KafkaCluster;
+  readonly #topics: KafkaTopics;
+  readonly #clock: Clock;
+  readonly #partitions = new Map<string, Partition>();
+  /** The partition of each record that an earlier write() left queued. */
+  readonly #leftIn = new WeakMap<Outgoing, Partition>();
+  #producer: ProducerId | undefined;
+
+  constructor(cluster: KafkaCluster, topics: KafkaTopics, clock: Clock) {
+    this.#cluster = cluster;
+    this.#topics = topics;
+    this.#clock = clock;
+  }
+
+  /** Errors: UNREACHED, REFUSED. */
+  async producerId(): Promise<ProducerId> {
+    if (this.#producer !== undefined && this.#partitions.size <= NUMBERED_MAX) return this.#producer;
+    this.#producer = await this.#cluster.producerId();
+    for (const [name, partition] of this.#partitions) {
+      partition.sequence = 0;
+      if (partition.batches.length === 0) this.#partitions.delete(name);
+    }
+    return this.#producer;
+  }
+
+  /** Sets the outcome of each record. A deferred record may be written by a later call. Errors: REFUSED. */
+  async write(records: readonly Outgoing[], signal: AbortSignal): Promise<void> {
+    const open = records.filter(isOpen);
+    for (const record of open) record.outcome = undefined;
+    try {
+      const producer = await this.producerId();
+      const missing = await this.#topics.find([...new Set(open.map(({ topic }) => topic))].filter(isTopicName), signal);
+      const byLeader = new Map<number, Partition[]>();
+      for (const partition of this.#enqueue(open, missing)) {
+        const leader = this.#topics.leadersOf(partition.topic)?.[partition.partition];
+        if (leader === undefined) this.#onError(partition, missing.get(partition.topic) ?? UNKNOWN_TOPIC);
+        else if (byLeader.get(leader)?.push(partition) === undefined) byLeader.set(leader, [partition]);
+      }
+      await Promise.all([...byLeader].map(([leader, some]) => this.#drain(leader, some, { producer, signal })));
+    } catch (error) {
+      const why = whyUnreached(error);
+      for (const record of open) record.outcome ??= { kind: 'deferred', why };
+    }
+    signal.throwIfAborted();
+  }
+
+  /** Queues the records and returns their partitions. */
+  #enqueue(records: readonly Outgoing[], missing: ReadonlyMap<string, number>): Set<Partition> {
+    const partitions = new Set<Partition>();
+    for (const record of records) {
+      const partition = record.isQueued ? this.#leftIn.get(record) : this.#partitionFor(record);
+      if (partition === undefined) {
+        record.outcome = this.#withoutTopic(record.topic, missing.get(record.topic));
+        continue;
+      }
+      partitions.add(partition);
+      if (record.isQueued) continue;
+      record.isQueued = true;
+      const last = partition.batches.at(-1);
+      if (last?.attempts === 0 && last.bytes + record.bytes <= BATCH_BYTES_MAX) {
+        last.records.push(record);
+        last.bytes += record.bytes;
+      } else partition.batches.push(batchOf([record]));
+    }
+    return partitions;
+  }
+
+  #partitionFor({ topic, record }: Outgoing): Partition | undefined {
+    const count = this.#topics.leadersOf(topic)?.length;
+    if (count === undefined) return undefined;
+    const partition = partitionOf(record.key, count);
+    const name = `${topic} ${partition}`;
+    const known = this.#partitions.get(name) ?? { topic, partition, sequence: 0, batches: [] };
+    this.#partitions.set(name, known);
+    return known;
+  }
+
+  #withoutTopic(topic: string, errorCode: number | undefined): Outcome {
+    if (errorCode === undefined)
+      return { kind: 'refused', why: `${topic} is no name of a topic in Kafka: a-z, A-Z, 0-9, . _ and -` };
+    return { kind: this.#topics.refuses(topic, errorCode) ? 'refused' : 'deferred', why: whyFailed(topic, errorCode) };
+  }
+
+  /** Sends requests to one broker until each of its partitions is empty or deferred. */
+  async #drain(
+    leader: number,
+    partitions: readonly Partition[],
+    { producer, signal }: { readonly producer: ProducerId; readonly signal: AbortSignal },
+  ): Promise<void> {
+    let left = partitions;
+    while (left.length > 0) {
+      const afterMs = this.#cluster.throttleMsOf(leader);
+      if (afterMs > THROTTLE_WAIT_MS_MAX || producer !== this.#producer) {
+        const why = afterMs > 0 ? 'the bridge has exceeded its quota in Kafka' : 'the bridge needs a new producer id';
+        for (const partition of left) this.#defer(partition, { why, afterMs });
+        return;
+      }
+      if (afterMs > 0) await pause(this.#clock, afterMs, signal);
+      const sent = inOneRequest(left);
+      try {
+        const codes = await this.#cluster.send(
+          leader,
+          sent.map((partition) => encode(partition, producer)),
+        );
+        const again = sent.filter((partition, index) => this.#onResponse(partition, at(codes, index)) === 'go on');
+        left = [...left.slice(sent.length), ...again.filter(({ batches }) => batches.length > 0)];
+      } catch (error) {
+        const why = whyUnreached(error);
+        if (error instanceof ClosedByServer) this.#onClosed(at(sent, 0));
+        for (const partition of left) {
+          this.#topics.expire(partition.topic);
+          this.#defer(partition, { why });
+        }
+        return;
+      }
+    }
+  }
+
+  #onResponse(partition: Partition, errorCode: number): 'go on' | 'stop' {
+    const { batches } = partition;
+    const { records, attempts } = at(batches, 0);
+    const why = whyRefused(errorCode);
+    if (errorCode === 0 || errorCode === DUPLICATE) {
+      partition.sequence = (partition.sequence + records.length) % 2 ** 31;
+      settle(batches.splice(0, 1), WRITTEN);
+    } else if (why === undefined) {
+      this.#onError(partition, errorCode);
+      return 'stop';
+    } else {
+      if (attempts > 1) this.#forgetProducer();
+      const half = Math.ceil(records.length / 2);
+      if (records.length === 1) settle(batches.splice(0, 1), { kind: 'refused', why });
+      else batches.splice(0, 1, batchOf(records.slice(0, half)), batchOf(records.slice(half)));
+    }
+    return 'go on';
+  }
+
+  /** Handles an error that is not caused by the records. */
+  #onError(partition: Partition, errorCode: number): void {
+    const { topic, batches } = partition;
+    const why = whyFailed(topic, errorCode);
+    const leaders = this.#topics.leadersOf(topic);
+    // A broker also reports a moved partition as unknown. Only the metadata shows that it no longer exists.
+    const isGone = errorCode === UNKNOWN_TOPIC && leaders !== undefined && partition.partition >= leaders.length;
+    const isRefused = this.#topics.refuses(topic, errorCode) && (errorCode !== UNKNOWN_TOPIC || leaders === undefined);
+    if (needsNewProducer(errorCode)) this.#forgetProducer();
+    if (isGone || isRefused) {
+      if (at(batches, 0).attempts > (isGone || leaders === undefined ? 0 : 1)) this.#forgetProducer();
+      settle(batches.splice(0), { kind: isGone ? 'deferred' : 'refused', why });
+    } else {
+      this.#defer(partition, { why });
+      this.#topics.expire(topic);
+    }
+  }
+
+  #onClosed({ batches }: Partition): void {
+    const batch = at(batches, 0);
+    if (batch.bytes <= REQUEST_BYTES_MAX || ++batch.closings < CLOSINGS_MAX) return;
+    this.#forgetProducer();
+    const why = 'the message is larger than a request may be: the server closes the connection when it comes';
+    settle(batches.splice(0, 1), { kind: 'refused', why });
+  }
+
+  /** Also required after dropping a batch that Kafka may have, or Kafka would treat the next batch as a duplicate. */
+  #forgetProducer(): void {
+    this.#producer = undefined;
+  }
+
+  #defer(partition: Partition, deferral: Deferral): void {
+    const outcome = { kind: 'deferred', ...deferral } as const;
+    for (const record of partition.batches.flatMap(({ records }) => records)) {
+      record.outcome = outcome;
+      this.#leftIn.set(record, partition);
+    }
+  }
+}
+
+const isOpen = ({ outcome }: Outgoing): boolean => outcome === undefined || outcome.kind === 'deferred';
+
+function batchOf(records: Outgoing[]): Batch {
+  const bytes = records.reduce((sum, record) => sum + record.bytes, BATCH_OVERHEAD_BYTES);
+  return { records, bytes, attempts: 0, closings: 0 };
+}
+
+function settle(batches: readonly Batch[], outcome: Outcome): void {
+  for (const { records } of batches)
+    for (const record of records) {
+      record.outcome = outcome;
+      record.isQueued = false;
+    }
+}
+
+/** Returns the leading partitions whose next batches fit in one request. */
+function inOneRequest(partitions: readonly Partition[]): readonly Partition[] {
+  let bytes = 0;
+  const count = partitions.findIndex(({ batches }) => {
+    bytes += at(batches, 0).bytes;
+    return bytes > REQUEST_BYTES_MAX;
+  });
+  return count < 0 ? partitions : partitions.slice(0, Math.max(1, count));
+}
+
+function encode({ topic, partition, sequence, batches }: Partition, producer: ProducerId) {
+  const batch = at(batches, 0);
+  batch.attempts++;
+  const records = batch.records.map(({ record }) => record);
+  return { topic, partition, records: encodeRecordBatch(records, { producer, sequence }) };
+}
+
+/** Returns the message of an UNREACHED error, and rethrows any other error. */
+function whyUnreached(error: unknown): string {
+  if (error instanceof BridgeError && error.code === 'UNREACHED') return error.message;
+  throw error;
+}

@@ -1,0 +1,82 @@
+// SASL authentication with a Kafka broker.
+
+import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto';
+import { promisify } from 'node:util';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { BridgeError } from '../errors.js';
+import type { KafkaServer } from './kafka-connection.js';
+import { beginLogin, sendLogin } from './requests.js';
+
+/** Strongest first. */
+export const MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const;
+export type Mechanism = (typeof MECHANISMS)[number];
+
+export interface User {
+  readonly name: string;
+  readonly password: string;
+}
+
+const derive = promisify(pbkdf2);
+type ScramHash = 'sha256' | 'sha512';
+
+const UNSUPPORTED_MECHANISM = 33;
+const NO_LOGIN_WANTED = 34;
+/** RFC 7677 requires at least 4,096 iterations. This many take about one second of CPU time. */
+const ITERATIONS_MAX = 1_000_000;
+
+/** Resolves with false if the broker does not offer the mechanism. Errors: REFUSED, UNREACHED. */
+export async function logIn(server: KafkaServer, user: User, mechanism: Mechanism): Promise<boolean> {
+  const { errorCode } = await server.ask(beginLogin(mechanism));
+  if (errorCode === UNSUPPORTED_MECHANISM) return false;
+  if (errorCode === NO_LOGIN_WANTED) throw refused('this address of Kafka takes no login: leave username out');
+  if (errorCode !== 0) throw refused(`Kafka refuses the login with error ${errorCode}`);
+  if (mechanism === 'PLAIN') await say(server, `\0${user.name}\0${user.password}`);
+  else await logInWithScram(server, user, mechanism === 'SCRAM-SHA-512' ? 'sha512' : 'sha256');
+  return true;
+}
+
+async function logInWithScram(server: KafkaServer, { name, password }: User, hash: ScramHash): Promise<void> {
+  const nonce = randomBytes(18).toString('base64');
+  const first = `n=${name.replaceAll('=', '=3D').replaceAll(',', '=2C')},r=${nonce}`;
+  const challenge = await say(server, `n,,${first}`);
+  const { answer, serverProof } = await answerScram({ first, challenge, password }, hash);
+  if (fieldsOf(await say(server, answer)).v !== serverProof)
+    throw refused('the server does not know the password either: it is not the Kafka that it claims to be');
+}
+
+/** Computes the SCRAM client-final message and the expected server signature (RFC 5802). Errors: REFUSED. */
+export async function answerScram(
+  { first, challenge, password }: { readonly first: string; readonly challenge: string; readonly password: string },
+  hash: ScramHash,
+): Promise<{ readonly answer: string; readonly serverProof: string }> {
+  const { r = '', s = '', i = '' } = fieldsOf(challenge);
+  const iterations = Number(i);
+  if (!r.startsWith(fieldsOf(first).r ?? ' ') || !(iterations > 0 && iterations <= ITERATIONS_MAX))
+    throw refused('Kafka answers the login with a challenge that is none');
+  const salted = await derive(password, Buffer.from(s, 'base64'), iterations, hash === 'sha512' ? 64 : 32, hash);
+  const sign = (key: Buffer, text: string): Buffer => createHmac(hash, key).update(text).digest();
+  const answer = `c=biws,r=${r}`;
+  const all = `${first},${challenge},${answer}`;
+  const key = sign(salted, 'Client Key');
+  const signature = sign(createHash(hash).update(key).digest(), all);
+  const proof = Buffer.from(key.map((byte, at) => byte ^ (signature[at] ?? 0)));
+  return {
+    answer: `${answer},p=${proof.toString('base64')}`,
+    serverProof: sign(sign(salted, 'Server Key'), all).toString('base64'),
+  };
+}
+
+/** Sends a SASL message and resolves with the response. Some servers just close the connection on a wrong password. */
+async function say(server: KafkaServer, text: string): Promise<string> {
+  const { errorCode, why, words } = await server.ask(sendLogin(text)).catch((cause: unknown) => {
+    throw new BridgeError('UNREACHED', `${errorMessage(cause)} at the login: check username and password`, { cause });
+  });
+  if (errorCode !== 0) throw refused(`Kafka refuses the login${why && `: ${why}`}`);
+  return words;
+}
+
+/** Parses `a=1,b=2`. */
+const fieldsOf = (text: string): Readonly<Partial<Record<'r' | 's' | 'i' | 'v', string>>> =>
+  Object.fromEntries(text.split(',').map((field) => [field.slice(0, 1), field.slice(2)]));
+
+const refused = (why: string): BridgeError => new BridgeError('REFUSED', why);

@@ -1,0 +1,45 @@
+// Tests the connection to a remote broker and reports its limits and permissions, without publishing.
+
+import { ReasonCode } from '@robustmq/mqtt-broker/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import { reasonInWords } from '../client/client-connection.js';
+import { type Routes, unshared } from '../contract/topic-routes.js';
+import { IGNORED } from '../queue/local-session.js';
+import { type LineOptions, openLine } from './connect-remote.js';
+import type { Dial } from './dial.js';
+import { requestFor } from './remote-subscriptions.js';
+
+/**
+ * Connects with a clean session and a separate client id, so that a running bridge is not disturbed. Returns one line
+ * per finding. Errors: UNREACHED, REFUSED, INVALID_URL.
+ */
+export async function checkLine(
+  options: LineOptions & { readonly in: Routes },
+  { clock, dial }: { readonly clock: Clock; readonly dial: Dial },
+): Promise<string[]> {
+  const events = { ...IGNORED, onUnreadable: () => {} };
+  const { connection, connack } = await openLine(
+    { ...options, clientId: `${options.clientId}-check`, isTransient: true, notify: false },
+    { clock, dial, events },
+  );
+  const { maximumQoS = 2, maximumPacketSize, receiveMaximum, retainAvailable } = connack.properties ?? {};
+  const found = [`the other side lets the bridge in, with MQTT ${connection.version === 5 ? '5' : '3.1.1'}`];
+  if (maximumPacketSize !== undefined) found.push(`it takes messages of up to ${maximumPacketSize} bytes`);
+  if (receiveMaximum !== undefined && receiveMaximum < 100)
+    found.push(
+      `it takes ${receiveMaximum} messages at one time: raise that there for a slow line (Mosquitto: max_inflight_messages)`,
+    );
+  if (maximumQoS === 0) found.push('it takes QoS 0 only: messages that are under way when the line breaks are lost');
+  if (retainAvailable === 0) found.push('it keeps no retained messages: they arrive, and are not kept there');
+  for (const filter of options.in.filters) {
+    // Do not join the share group, which would take messages away from running bridges.
+    const topicFilter = unshared(filter);
+    const [code = ReasonCode.unspecifiedError] = await connection.subscribe([requestFor(topicFilter, 'none')]);
+    const isAllowed = code < ReasonCode.unspecifiedError;
+    found.push(
+      `it ${isAllowed ? 'allows' : 'refuses'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${reasonInWords(code)}`}`,
+    );
+  }
+  connection.close('the check has ended');
+  return found;
+}

@@ -1,0 +1,176 @@
+// Connects to a remote broker with MQTT 5, falling back to MQTT 3.1.1.
+
+import {
+  BRIDGE_PATH,
+  type ConnackPacket,
+  type ConnectPacket,
+  clusterNamedIn,
+  type ProtocolVersion,
+  ReasonCode,
+} from '@robustmq/mqtt-broker/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import { maskUrl } from '@robustmq/stdx/url-secrets';
+import { ClientConnection, type ConnectionEvents, reasonInWords } from '../client/client-connection.js';
+import type { Preset } from '../contract/cloud-presets.js';
+import { BridgeError } from '../errors.js';
+import { IGNORED } from '../queue/local-session.js';
+import type { Dial, TlsOptions } from './dial.js';
+import { stateWill } from './state-topic.js';
+
+export interface LineOptions {
+  /** Tried in order until one responds. */
+  readonly urls: readonly string[];
+  /** The client id on the remote broker. */
+  readonly clientId: string;
+  readonly username: string | undefined;
+  readonly password: string | undefined;
+  readonly tls: TlsOptions;
+  readonly preset: Preset;
+  /** Whether to use a clean session. */
+  readonly isTransient?: boolean;
+  readonly keepAliveSeconds: number;
+  /** Whether to publish the connection state on the remote broker; see state-topic.ts. */
+  readonly notify: boolean;
+  /** The id of this cluster, exchanged with RobustMQ brokers for loop detection. */
+  readonly clusterId: string;
+}
+
+export interface Line {
+  readonly connection: ClientConnection;
+  readonly connack: ConnackPacket;
+}
+
+interface LineDeps {
+  readonly clock: Clock;
+  readonly dial: Dial;
+  readonly events: ConnectionEvents;
+}
+
+/** The maximum number of inbound messages in flight. */
+const RECEIVE_MAXIMUM = 1024;
+/** The session expiry interval on the remote broker. */
+const SESSION_SECONDS = 7 * 24 * 3600;
+
+interface Spoken {
+  readonly version: ProtocolVersion;
+  /** Sets the bridge flag, which stops the remote broker from echoing messages, like No Local in MQTT 5. */
+  readonly bridge: boolean;
+}
+
+const MQTT_5: Spoken = { version: 5, bridge: false };
+/** Tried in order, because some brokers, such as NATS, do not support the bridge flag. */
+const MQTT_311: readonly Spoken[] = [
+  { version: 4, bridge: true },
+  { version: 4, bridge: false },
+];
+
+/** Permanent refusals. Mosquitto reports a wrong password as "not authorized". */
+const FINAL: ReadonlyMap<ReasonCode, string> = new Map([
+  [ReasonCode.badUserNameOrPassword, 'the user name or password is wrong'],
+  [ReasonCode.notAuthorized, 'the user name or password is wrong, or this client may not connect'],
+  [ReasonCode.clientIdentifierNotValid, 'it does not take the client id; set client_id'],
+  [ReasonCode.banned, 'this client is banned'],
+]);
+
+/** The remote broker rejected the protocol version, or closed the connection without a CONNACK. */
+type NotLetIn = 'unsupported' | BridgeError;
+
+/** Errors: UNREACHED, REFUSED, INVALID_URL. */
+export async function openLine(options: LineOptions, deps: LineDeps): Promise<Line> {
+  let failure: unknown;
+  for (const url of options.urls) {
+    try {
+      return await negotiate(url, options, deps);
+    } catch (error) {
+      if (error instanceof BridgeError && error.code === 'REFUSED') throw error;
+      failure = error;
+    }
+  }
+  throw failure;
+}
+
+async function negotiate(url: string, options: LineOptions, deps: LineDeps): Promise<Line> {
+  const first = await letIn(url, MQTT_5, { options, deps });
+  if (isLine(first)) return first;
+  if (first !== 'unsupported') {
+    // RabbitMQ 3 closes the connection on an MQTT 5 CONNECT, but so does a network failure. MQTT 3.1.1 has neither
+    // properties nor negative acknowledgements, so retry MQTT 5 once the remote broker is known to be reachable.
+    const probe = await letInOld(url, { options, deps: { ...deps, events: IGNORED } });
+    probe.connection.close('the other side is reachable');
+    const second = await letIn(url, MQTT_5, { options, deps });
+    if (isLine(second)) return second;
+  }
+  return await letInOld(url, { options, deps });
+}
+
+interface Attempt {
+  readonly options: LineOptions;
+  readonly deps: LineDeps;
+}
+
+const isLine = (outcome: Line | NotLetIn): outcome is Line => outcome !== 'unsupported' && 'connack' in outcome;
+
+async function letInOld(url: string, attempt: Attempt): Promise<Line> {
+  let outcome: Line | NotLetIn = 'unsupported';
+  for (const how of MQTT_311) {
+    outcome = await letIn(url, how, attempt);
+    if (isLine(outcome)) return outcome;
+  }
+  if (outcome === 'unsupported') throw new BridgeError('REFUSED', `${maskUrl(url)} speaks neither MQTT 5 nor 3.1.1`);
+  const advice = 'if it is running, check the port, whether it wants TLS (mqtts), and whether it wants a certificate';
+  throw new BridgeError('UNREACHED', `${outcome.message}, before CONNACK in MQTT 5 and 3.1.1: ${advice}`);
+}
+
+async function letIn(url: string, how: Spoken, { options, deps }: Attempt): Promise<Line | NotLetIn> {
+  const stream = await deps.dial(url, options.tls);
+  let isLetIn = false;
+  const onClosed = (why: BridgeError) => {
+    if (isLetIn) deps.events.onClosed(why);
+  };
+  const connection = new ClientConnection(stream, how.version, {
+    clock: deps.clock,
+    events: { ...deps.events, onClosed },
+  });
+  let connack: ConnackPacket;
+  try {
+    connack = await connection.connect(connectPacket(options, how));
+  } catch (error) {
+    if (connection.hasTimedOut || !(error instanceof BridgeError)) throw error;
+    return error;
+  }
+  const { reasonCode, properties } = connack;
+  if (reasonCode === ReasonCode.success && clusterNamedIn(properties) === options.clusterId) {
+    connection.close('it leads back');
+    const why = `${maskUrl(url)} is this server itself, or a node of its cluster: name another broker`;
+    throw new BridgeError('REFUSED', why);
+  }
+  isLetIn = reasonCode === ReasonCode.success;
+  if (isLetIn) return { connection, connack };
+  connection.close('the other side has refused the bridge');
+  if (reasonCode === ReasonCode.unsupportedProtocolVersion) return 'unsupported';
+  const final = FINAL.get(reasonCode);
+  const reason = final === undefined ? reasonInWords(reasonCode) : `${final} (0x${reasonCode.toString(16)})`;
+  const said = properties?.reasonString === undefined ? '' : `; it says: ${properties.reasonString}`;
+  throw new BridgeError(
+    final === undefined ? 'UNREACHED' : 'REFUSED',
+    `the other side refuses the bridge: ${reason}${said}`,
+  );
+}
+
+function connectPacket(options: LineOptions, { version, bridge }: Spoken): ConnectPacket {
+  const { clientId, username, password, keepAliveSeconds, notify, clusterId, preset, isTransient = false } = options;
+  const named = preset.takesConnectProperties && { userProperties: [[BRIDGE_PATH, clusterId] as const] };
+  const kept = !isTransient && { sessionExpiryInterval: SESSION_SECONDS };
+  const properties = { ...kept, receiveMaximum: RECEIVE_MAXIMUM, ...named };
+  return {
+    protocolVersion: version,
+    clientId,
+    cleanStart: isTransient,
+    keepAlive: keepAliveSeconds,
+    will: notify ? stateWill(clientId) : undefined,
+    username,
+    password: password === undefined ? undefined : Buffer.from(password),
+    properties: version === 5 ? properties : undefined,
+    bridge,
+  };
+}

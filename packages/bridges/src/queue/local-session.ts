@@ -1,0 +1,116 @@
+// The persistent session of a bridge on the local broker, which serves as its queue. It has these subscriptions:
+//
+//   $replay/latest,acknowledged/<filter>    an `out` filter within one stream; QoS 0 messages are queued too
+//   <filter>                                any other `out` filter
+//   $replay/range-…,acknowledged/<filter>   the backlog of a stream filter that was removed from the configuration
+//   <filter> at QoS 0                       the backlog of any other removed filter [MQTT-3.8.4-4]
+//   $bridge/in/<filter>                     a marker for a subscription on the remote broker; matches nothing
+
+import type { Duplex } from 'node:stream';
+import { type BridgeSessions, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import { hash32 } from '@robustmq/stdx/hash32';
+import { ClientConnection, type ConnectionEvents, reasonInWords } from '../client/client-connection.js';
+import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter.js';
+import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
+import { BridgeError } from '../errors.js';
+
+/** The part of the local broker's API that bridges use. */
+export interface OwnBroker {
+  /**
+   * Opens an in-process connection, or returns undefined while the broker accepts no clients. With `publishedAt`, each
+   * message carries its publish time in a user property.
+   */
+  openLink(options: { readonly publishedAt: boolean }): Duplex | undefined;
+  consume(
+    filter: string,
+    options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now' },
+  ): AsyncIterable<StreamEntry>;
+  readonly insight: {
+    readonly bridges: BridgeSessions;
+    endClient(clientId: string, what: 'session'): Promise<unknown>;
+  };
+}
+
+export interface OwnSessionOptions {
+  readonly name: string;
+  /** The maximum number of messages in flight. */
+  readonly window: number;
+  /** Whether messages carry their publish time. */
+  readonly publishedAt: boolean;
+}
+
+export interface OwnSessionDeps {
+  readonly broker: OwnBroker;
+  readonly clock: Clock;
+  readonly events: ConnectionEvents;
+}
+
+export interface OwnSubscription {
+  readonly topicFilter: string;
+  readonly qos?: 0 | 1;
+  /** Whether its messages carry a subscription identifier, computed by identifierOf(). */
+  readonly isIdentified?: boolean;
+  readonly noLocal?: boolean;
+}
+
+export const ASKED_FOR = '$bridge/in/';
+export const IGNORED: ConnectionEvents = { onPublish: () => {}, onPuback: () => {}, onClosed: () => {} };
+const NEVER_EXPIRES = 0xffff_ffff;
+const IDENTIFIER_MAX = 0x0fff_ffff;
+
+export const clientIdOf = (name: string): string => `$bridge/${name}`;
+
+export const identifierOf = (topicFilter: string): number => (hash32(topicFilter) % IDENTIFIER_MAX) + 1;
+
+export const replayFrom = (start: string, filter: string): string => `$replay/${start},acknowledged/${filter}`;
+
+export const streamsOf =
+  (broker: OwnBroker): ReadStream =>
+  (filter, from) =>
+    broker.consume(filter, { from, until: 'now' });
+
+/** Connects to the session, which starts the delivery of its messages. Errors: UNREACHED. */
+export async function connectToOwnSession(
+  { name, window, publishedAt }: OwnSessionOptions,
+  deps: OwnSessionDeps,
+): Promise<ClientConnection> {
+  const stream = deps.broker.openLink({ publishedAt });
+  if (stream === undefined) throw new BridgeError('UNREACHED', 'this broker takes no clients now');
+  const { clock, events } = deps;
+  // The subscriptions use No Local, so the bridge receives its own dead letters only during a resend.
+  const prefix = deadLetterPrefix(name);
+  const onPublish = (packet: PublishPacket): void => {
+    if (!packet.topicName.startsWith(prefix)) events.onPublish(packet);
+    else if (isInbound(packet)) connection.acknowledge(packet.packetId);
+    else events.onPublish(fromDeadLetter(name, packet));
+  };
+  const connection = new ClientConnection(stream, 5, { clock, peer: 'this broker', events: { ...events, onPublish } });
+  const { reasonCode } = await connection.connect({
+    protocolVersion: 5,
+    clientId: clientIdOf(name),
+    cleanStart: false,
+    keepAlive: 0,
+    will: undefined,
+    username: undefined,
+    password: undefined,
+    properties: { sessionExpiryInterval: NEVER_EXPIRES, receiveMaximum: window },
+    bridge: false,
+  });
+  if (reasonCode !== ReasonCode.success)
+    throw new BridgeError('UNREACHED', `this broker refuses the bridge: ${reasonInWords(reasonCode)}`);
+  return connection;
+}
+
+/** Subscribes on the local broker. An existing subscription resumes at its cursor. Errors: UNREACHED. */
+export async function subscribeHere(
+  link: ClientConnection,
+  { topicFilter, qos = 1, isIdentified = false, noLocal = true }: OwnSubscription,
+): Promise<void> {
+  const [code = ReasonCode.unspecifiedError] = await link.subscribe(
+    [{ topicFilter, qos, noLocal, retainAsPublished: true, retainHandling: 1 }],
+    isIdentified ? { subscriptionIdentifiers: [identifierOf(topicFilter)] } : undefined,
+  );
+  if (code >= ReasonCode.unspecifiedError)
+    throw new BridgeError('UNREACHED', `this broker refuses the subscription to ${topicFilter}`);
+}

@@ -1,0 +1,89 @@
+// Reconciles the subscriptions of a bridge's session with its configuration, without losing messages.
+//
+//   - A subscription that is no longer configured is retired: it queues nothing new, and is removed once it is drained.
+//   - Its successor is created before it is retired, so that no message falls into a gap between the two.
+//   - Each step is durable and idempotent. A crash between steps may cause duplicates, but no loss.
+
+import type { BridgeSubscription } from '@robustmq/mqtt-broker/client';
+import type { ClientConnection } from '../client/client-connection.js';
+import type { QueuedFilter } from '../contract/queue-records.js';
+import { ASKED_FOR, replayFrom, subscribeHere } from './local-session.js';
+
+export interface QueueChanges {
+  readonly added: readonly QueuedFilter[];
+  /** Replay subscriptions created by an earlier version, which are not pinned to their stream. */
+  readonly unpinned: readonly BridgeSubscription[];
+  readonly retired: readonly BridgeSubscription[];
+  readonly drained: readonly BridgeSubscription[];
+}
+
+/** Returns the subscription that queues new messages for the filter. */
+export const activeFor = (all: readonly BridgeSubscription[], { filter, shard }: QueuedFilter) =>
+  all.find((one) => one.state === 'active' && one.filter === filter && one.replay?.shard === shard);
+
+/** Returns the required changes, or undefined if the session has only the configured subscriptions and backlogs. */
+export function changesOf(
+  all: readonly BridgeSubscription[],
+  wanted: readonly QueuedFilter[],
+): QueueChanges | undefined {
+  const current = wanted.flatMap((one) => activeFor(all, one) ?? []);
+  const added = wanted.filter((one) => activeFor(all, one) === undefined);
+  const others = all.filter((one) => !current.includes(one) && !one.filter.startsWith(ASKED_FOR));
+  const changes = {
+    added,
+    unpinned: current.filter(({ replay }) => replay?.isPinned === false),
+    retired: others.filter(({ state }) => state === 'active'),
+    drained: others.filter(({ state }) => state === 'drained'),
+  };
+  return Object.values(changes).some(({ length }) => length > 0) ? changes : undefined;
+}
+
+interface ChangeDeps {
+  readonly link: ClientConnection;
+  readonly look: () => Promise<readonly BridgeSubscription[]>;
+  readonly isIdentified: boolean;
+}
+
+/** A subscription that is retired without a backlog is removed by the next call. Errors: UNREACHED, StorageError. */
+export async function applyChanges(
+  { added, unpinned, retired, drained }: QueueChanges,
+  deps: ChangeDeps,
+): Promise<void> {
+  const { link, look, isIdentified } = deps;
+  if (drained.length > 0) await link.unsubscribe(drained.map(({ topicFilter }) => topicFilter));
+  for (const { topicFilter } of unpinned) await subscribeHere(link, { topicFilter, isIdentified });
+  // Add plain subscriptions first. A backlog ends where a new replay starts, and they must cover everything after it.
+  const plain = added.filter(({ shard }) => shard === undefined);
+  for (const { filter } of plain) await subscribeHere(link, { topicFilter: filter, isIdentified });
+  const left = new Set(retired);
+  const replays = added.filter(({ shard }) => shard !== undefined);
+  for (const { filter } of replays) {
+    const topicFilter = replayFrom('latest', filter);
+    const inOtherStream = retired.find((one) => one.topicFilter === topicFilter);
+    if (inOtherStream !== undefined && left.delete(inOtherStream)) await retire(link, inOtherStream, []);
+    await subscribeHere(link, { topicFilter, isIdentified });
+  }
+  const now = await look();
+  const successors = replays.flatMap((one) => activeFor(now, one) ?? []);
+  for (const { topicFilter } of left) {
+    const subscription = now.find((one) => one.topicFilter === topicFilter);
+    if (subscription !== undefined) await retire(link, subscription, successors);
+  }
+}
+
+async function retire(
+  link: ClientConnection,
+  { topicFilter, filter, replay }: BridgeSubscription,
+  successors: readonly BridgeSubscription[],
+): Promise<void> {
+  if (replay === undefined) return await subscribeHere(link, { topicFilter, qos: 0, isIdentified: true });
+  const { shard, cursor, end } = replay;
+  const starts = successors.flatMap((one) => (one.replay?.shard === shard ? one.replay.cursor : []));
+  const until = starts.length === 0 ? end : Math.max(...starts);
+  if (cursor < until)
+    await subscribeHere(link, {
+      topicFilter: replayFrom(`range-${shard}-${cursor}-${until}`, filter),
+      isIdentified: true,
+    });
+  await link.unsubscribe([topicFilter]);
+}

@@ -1,0 +1,103 @@
+// Resends the dead letters of a bridge. They are not republished. Instead, the bridge's session subscribes to their
+// offset range and drains it like the backlog of a retired filter. No other subscriber receives them, and a resend
+// survives a restart. The queue record stores the last resent offset, so that each dead letter is resent once.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { resumeOffset } from '../contract/checkpoint.js';
+import { deadLetterPrefix, isInbound } from '../contract/dead-letter.js';
+import type { QueueRecords } from '../contract/queue-records.js';
+import type { StreamEntry } from '../contract/read-stream.js';
+import type { Routes } from '../contract/topic-routes.js';
+import { connectToOwnSession, IGNORED, type OwnBroker, replayFrom, streamsOf, subscribeHere } from './local-session.js';
+
+export interface ResendDeps {
+  readonly broker: OwnBroker;
+  readonly clock: Clock;
+  readonly records: QueueRecords;
+}
+
+export interface ResendCount {
+  readonly letters: number;
+  /** Dead letters whose topic matches no `out` route. */
+  readonly unrouted: number;
+  /** Whether counting stopped at the limit. */
+  readonly hasMore: boolean;
+}
+
+/** Counting is limited because an operator is waiting for the result. */
+const COUNTED_MAX = 10_000;
+
+export class Resend {
+  /** Whether begin() must be called before the next session opens. */
+  isRequested = false;
+  readonly #name: string;
+  readonly #out: Routes;
+  readonly #deps: ResendDeps;
+
+  constructor(name: string, out: Routes, deps: ResendDeps) {
+    this.#name = name;
+    this.#out = out;
+    this.#deps = deps;
+  }
+
+  /** Errors: MetaError, StorageError. */
+  async request(): Promise<ResendCount> {
+    const count = await countDeadLetters(this.#name, this.#deps, this.#out);
+    this.isRequested ||= count.letters > 0 || count.hasMore;
+    return count;
+  }
+
+  /** Errors: those of queueDeadLetters(). */
+  async begin(): Promise<void> {
+    this.isRequested = false;
+    try {
+      await queueDeadLetters(this.#name, this.#deps);
+    } catch (error) {
+      this.isRequested = true;
+      throw error;
+    }
+  }
+}
+
+/** Counts the outbound dead letters that have not been resent. Errors: MetaError, StorageError. */
+export async function countDeadLetters(name: string, deps: ResendDeps, out?: Routes): Promise<ResendCount> {
+  const count = { letters: 0, unrouted: 0, hasMore: false };
+  for await (const letter of pending(name, deps)) {
+    if (isInbound(letter)) continue;
+    count.hasMore = count.letters + count.unrouted === COUNTED_MAX;
+    if (count.hasMore) break;
+    const topic = letter.topicName.slice(deadLetterPrefix(name).length);
+    count[out !== undefined && out.find(topic) === undefined ? 'unrouted' : 'letters']++;
+  }
+  return count;
+}
+
+/** Adds the dead letters to the queue, which must have no reader. Errors: UNREACHED, MetaError, StorageError. */
+export async function queueDeadLetters(name: string, deps: ResendDeps): Promise<void> {
+  const { broker, records } = deps;
+  let first: StreamEntry | undefined;
+  let last: StreamEntry | undefined;
+  for await (last of pending(name, deps)) first ??= last;
+  const [record, shard] = [await records.get(name), broker.insight.bridges.shardOf(filterOf(name))];
+  if (first === undefined || last === undefined || record === undefined || shard === undefined) return;
+  const next = last.position + 1;
+  const topicFilter = replayFrom(`range-${shard}-${first.position}-${next}`, filterOf(name));
+  const link = await connectToOwnSession({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
+  try {
+    // No Local must be off, because the bridge published these messages itself.
+    await subscribeHere(link, { topicFilter, isIdentified: true, noLocal: false });
+  } finally {
+    link.close('the dead letters are queued');
+  }
+  await records.put(name, { ...record, resent: { next, last: { shard, publishedAtMs: last.publishedAtMs } } });
+}
+
+const filterOf = (name: string): string => `${deadLetterPrefix(name)}#`;
+
+async function* pending(name: string, { broker, records }: ResendDeps): AsyncGenerator<StreamEntry> {
+  const [filter, read] = [filterOf(name), streamsOf(broker)];
+  if (broker.insight.bridges.shardOf(filter) === undefined) return;
+  const { resent = { next: 0 } } = (await records.get(name)) ?? {};
+  const position = await resumeOffset(resent, { filter, read });
+  if (position !== undefined) yield* read(filter, { position });
+}

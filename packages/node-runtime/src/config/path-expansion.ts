@@ -1,0 +1,30 @@
+// Normalizes path settings. The shell does not expand `~` in a file or after `--set key=`, and a variable from an env
+// file with CRLF line endings ends with a carriage return.
+
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import type { Assignment, Warn } from './setting-assignment.js';
+import { settingAt } from './setting-tree.js';
+
+const PATH_SETTING = /^(?:data_path|data_dirs|cert|key|ca|crl|\w+_file)$/;
+
+export const isPathSetting = (path: readonly string[]): boolean =>
+  PATH_SETTING.test(settingAt(path)?.path.at(-1) ?? '');
+
+/**
+ * Expands `~` and strips a trailing newline. If the literal path exists it is left unchanged, because it may hold data.
+ */
+export function withIntendedPaths(assignment: Assignment, warn: Warn): Assignment {
+  const { path, value, origin } = assignment;
+  if (!isPathSetting(path)) return assignment;
+  const intendedOf = (written: unknown): unknown => {
+    if (typeof written !== 'string') return written;
+    const intended = written.replace(/[\r\n]+$/, '').replace(/^~(?=\/|$)/, () => homedir());
+    if (intended === written || !existsSync(written)) return intended;
+    warn(
+      `${origin}: ${path.join('.')} is taken literally as ${JSON.stringify(written)}, because that exists. If ${intended} is meant, stop the server and move it there`,
+    );
+    return written;
+  };
+  return { ...assignment, value: Array.isArray(value) ? value.map(intendedOf) : intendedOf(value) };
+}

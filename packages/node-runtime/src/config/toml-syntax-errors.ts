@@ -1,0 +1,98 @@
+// Explains TOML syntax errors and suggests a correction. The parser supplies the position, and the intended value is
+// guessed from the offending line. Each explanation is a single line, because it is also logged.
+
+import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
+import { settingAt } from './setting-tree.js';
+import { findTomlLines, pathAtLine, type TomlLines } from './toml-line-numbers.js';
+import { plainNumber } from './unit-hints.js';
+
+export interface TomlMistake {
+  /** The 1-based line number. */
+  readonly line: number;
+  readonly column: number;
+  /** The parser's error message. */
+  readonly reason: string;
+}
+
+/** Matches a secret under a misspelled key, in an inline table, or in a URL. */
+const MAY_HOLD_SECRET = /(?:pas+(?!s?word_file)|pwd?|secret|token|authorization)\w*"?\s*=|:[^=]*@/i;
+
+export function explainTomlMistake(text: string, mistake: TomlMistake): string {
+  const lines = text.split(/\r?\n/);
+  const written = lines[mistake.line - 1] ?? '';
+  const before = findTomlLines(lines.slice(0, mistake.line - 1).join('\n'));
+  const path = pathAtLine(text, mistake.line);
+  if (/redefine/.test(mistake.reason)) return twice(path, before) ?? mistake.reason;
+  const [, key = '', value] = /^\s*([^=]*?)\s*=\s*(.*?)\s*$/.exec(written) ?? [];
+  const odd = CURLY.test(value ?? '') ? undefined : oddCharacterIn(written.replace(/"[^"]*"|'[^']*'|#.*|\t/g, ''));
+  const isSecret = settingAt(path)?.secret === true || MAY_HOLD_SECRET.test(written);
+  if (odd !== undefined) return `the line contains ${odd}: type it again`;
+  if (value === undefined) return noAssignment(written) ?? mistake.reason;
+  const meant = (better: string) => `write ${key} = ${isSecret ? '…' : better}`;
+  const name = path.at(-1) ?? '';
+  return valueMistake(value, { name, meant }) ?? `${mistake.reason}${isSecret ? '' : ` in ${written.trim()}`}`;
+}
+
+/** Explains a table or key that is defined twice. */
+function twice(path: readonly string[], before: TomlLines): string | undefined {
+  const own = path.join('\0');
+  const isRelated = (known: string) => known.startsWith(`${own}\0`) || own.startsWith(`${known}\0`);
+  const written = [...before];
+  const first = written.find(([known]) => known === own) ?? written.find(([known]) => isRelated(known));
+  if (first === undefined) return undefined;
+  const [known, line] = first;
+  const there = known.replaceAll('\0', '.');
+  return `${there} is already in line ${line}: write its settings together there, each once`;
+}
+
+function noAssignment(written: string): string | undefined {
+  const line = written.trim();
+  if (line.startsWith('```')) return 'this is the code fence of Markdown: remove the line';
+  if (line.startsWith('['))
+    return `a table is written [name], alone in its line, and not ${line.replace(/=.*/, '= …')}`;
+  const [, key, colon, value] = /^([\w.-]+)\s*(:?)\s*(.*)$/.exec(line) ?? [];
+  if (key === undefined) return undefined;
+  if (colon === ':') return `write ${key} = …, with = in the place of the colon`;
+  if (value === '') return `${key} has no value: write ${key} = …`;
+  return `a setting is written key = value, and not ${key} with a blank. For a mosquitto.conf see docs/mosquitto.md`;
+}
+
+interface Written {
+  /** The last segment of the setting's key. */
+  readonly name: string;
+  /** Formats the suggested line with a corrected value. Omits the value if it is a secret. */
+  readonly meant: (better: string) => string;
+}
+
+const NO_VALUE = /^(#.*)?$/;
+/** Matches a value in typographic quotes, as inserted by word processors. */
+const CURLY = /^[\u2018-\u201e\u00ab\u00bb]\s*(.*?)\s*[\u2018-\u201e\u00ab\u00bb]?$/;
+
+function valueMistake(value: string, { name, meant }: Written): string | undefined {
+  if (NO_VALUE.test(value)) return 'there is no value behind =';
+  const curly = CURLY.exec(value)?.[1];
+  if (curly !== undefined) return `text stands in straight quotes: ${meant(quoted(curly))}`;
+  if (/^["']/.test(value)) return textMistake(value, meant);
+  if (/^[[{]/.test(value)) return undefined;
+  const plain = value.replace(/\s+#.*$/, '');
+  const number = plainNumber(plain, name);
+  if (number !== undefined) return `a number has no unit: ${meant(number.replace(/ .*/, ''))}`;
+  if (/^\d{1,3}(,\d{3})+$/.test(plain)) return `a number has no comma: ${meant(plain.replaceAll(',', ''))}`;
+  if (/^\d+,\d+$/.test(plain)) return `a part of a number stands behind a point: ${meant(plain.replace(',', '.'))}`;
+  if (/^(true|yes|on)$/i.test(plain)) return meant('true');
+  if (/^(false|no|off)$/i.test(plain)) return plain === 'off' ? meant('"off"') : meant('false');
+  return /^[+-]?\d[\d_.]*$/.test(plain) ? undefined : `text stands in quotes: ${meant(quoted(plain))}`;
+}
+
+function textMistake(value: string, meant: Written['meant']): string {
+  const quote = value.charAt(0);
+  const end = value.indexOf(quote, 1);
+  if (end === -1) return `the quote before the value is not closed: ${meant(`${quote}…${quote}`)}`;
+  const inside = value.slice(1, end);
+  if (quote === '"' && inside.includes('\\'))
+    return `a backslash in double quotes begins a sign of its own: ${meant(`'${inside}'`)}`;
+  return 'something follows the closing quote: a comment begins with #, and text that holds quotes stands in the other kind';
+}
+
+/** Quotes the text, avoiding escapes where possible. */
+const quoted = (text: string): string => (/["\\]/.test(text) ? `'${text}'` : `"${text}"`);
