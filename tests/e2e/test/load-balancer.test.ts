@@ -1,5 +1,5 @@
-// HAProxy in front of three nodes, with the configuration that docs/load-balancers.md prints. `.ci/run` installs it; where it
-// is absent this test is skipped, and says so.
+// HAProxy in front of three nodes, with the configuration that docs/load-balancers.md prints. `.ci/run` installs
+// HAProxy; without it, this test is skipped with a notice.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
