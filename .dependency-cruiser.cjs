@@ -205,7 +205,7 @@ module.exports = {
       from: { path: '^packages/meta-raft/src/core/', ...production },
       to: { pathNot: ['^packages/meta-raft/src/core/', '^packages/stdx/'] },
     },
-    contained('aedes', ['^packages/mqtt-broker/src/(connection/)?aedes']),
+    contained('aedes', ['^packages/mqtt-broker/src/(aedes|connection/broker-hooks\\.ts)']),
     contained('level', ['/level-[^/]+\\.ts$']),
     contained('memory-level', ['/level-[^/]+\\.ts$']),
     contained('@grpc/grpc-js', ['/(service|client|transport|gen)/', '/rpc-[^/]+\\.ts$', '^apps/', '/start-meta\\.ts$']),

@@ -7,16 +7,17 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { Access } from './access/access.js';
+import { authenticateInOrder } from './access/authenticator.js';
 import { type Authorizer, both, reservedTopicsAuthorizer } from './access/authorizer.js';
 import type { Bans } from './access/bans.js';
 import type { PolicyRights } from './access/current-rights.js';
 import { DenialCause } from './access/denial-cause.js';
 import { Permission } from './access/permission.js';
-import type { AedesControlPlane } from './connection/aedes/control-plane.js';
+import type { BrokerAedes } from './aedes/broker-aedes.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
 import { ClientHooks, type ClientHooksDeps } from './connection/client-hooks.js';
 import { ClientLog } from './connection/client-log.js';
-import { type ConnectionDeps, type ControlPlane, newConnectionCounters } from './connection/connection-deps.js';
+import { type ConnectionDeps, newConnectionCounters } from './connection/connection-deps.js';
 import { sharedByConnections } from './connection/shared-by-connections.js';
 import type { WaitingMemory } from './delivery/waiting-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
@@ -54,8 +55,8 @@ export interface BrokerDeps<Opened = never> {
   readonly clusterId?: () => Promise<string>;
   /** The level of lines that say why a client, or what it asked for, was refused. Default `info`. */
   readonly refusalsAt?: 'info' | 'warn';
-  /** Is told of clients in the place of the registry of aedes, and passes all calls on to it. */
-  readonly control?: ((registry: ControlPlane) => ControlPlane) | undefined;
+  /** The instance of `robustmq/aedes` that starts this broker. Default: one is created on first use. */
+  readonly aedesInstance?: Pick<BrokerAedes, 'attach'> | undefined;
   /** Opens the listeners of the options. Default: in this process. */
   readonly openListener?: OpenListener | undefined;
   /** Awaited before the listeners open, so that bridges subscribe before a client can publish. */
@@ -74,7 +75,6 @@ export interface BrokerParts {
   readonly engine: ObservedEngine;
   readonly options: ResolvedBrokerOptions;
   readonly deps: BrokerDeps;
-  readonly plane: AedesControlPlane;
   readonly messages: ProgramMessages;
 }
 
@@ -85,11 +85,12 @@ export function hooksOf({ options, deps }: Pick<BrokerParts, 'options' | 'deps'>
 }
 
 /** Collects the parts that all connections of a broker share. */
-export function connectionDepsOf({ engine, options, deps, plane }: BrokerParts): ConnectionDeps {
+export function connectionDepsOf({ engine, options, deps }: BrokerParts): ConnectionDeps {
   const { clock, logger = nullLogger } = deps;
   const reached = deps.reached ?? new LimitReport(clock, logger);
-  const allowed = authorizerOf(deps);
-  const authorizer = plane.authorizer ? both(allowed, plane.authorizer) : allowed;
+  const authorizer = authorizerOf(deps);
+  const authenticators = [...(deps.access?.authenticators ?? []), ...(deps.hooks?.authenticators ?? [])];
+  const authenticate = authenticateInOrder(authenticators, options.auth);
   const memory = { waiting: deps.waiting, packetBytesMax: options.limits.largePacketsBytesMax };
   const shared = sharedByConnections(clock, memory);
   shared.turn.traces = reached.events.traces;
@@ -97,7 +98,9 @@ export function connectionDepsOf({ engine, options, deps, plane }: BrokerParts):
   return {
     serves: 'clients',
     engine,
-    control: deps.control === undefined ? plane : deps.control(plane),
+    authenticate: (credentials, last) =>
+      (last ? authenticateInOrder([...authenticators, last], options.auth) : authenticate)(credentials),
+    extension: { current: undefined },
     enhanced: new Map(
       [...(deps.access?.enhanced ?? []), ...(deps.hooks?.enhancedAuthenticators ?? [])].map((one) => [one.method, one]),
     ),

@@ -1,4 +1,4 @@
-// A running broker: listeners, connections, the control plane, and the engine they all stand on.
+// A running broker: listeners, connections, and the engine.
 
 import { type Duplex, duplexPair } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
@@ -10,11 +10,9 @@ import type { Access } from './access/access.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { Ban } from './access/ban.js';
 import type { Bans } from './access/bans.js';
+import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import { type BrokerDeps, type BrokerParts, connectionDepsOf, hooksOf } from './broker-deps.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
-import { AedesControlPlane } from './connection/aedes/control-plane.js';
-import type { RobustAedes } from './connection/aedes/robust-aedes.js';
-import { checkAedesSeam } from './connection/aedes/seam-check.js';
 import { bridgeLinkDeps, type LinkOptions } from './connection/bridge-link.js';
 import type { ClientHooksDeps } from './connection/client-hooks.js';
 import { Connection } from './connection/connection.js';
@@ -62,8 +60,7 @@ const LINK_BYTES = 64 * 1024;
 const REFUSED_AT_ONCE = 64;
 
 export class Broker implements AsyncDisposable {
-  /** The control plane: an aedes instance, for its events and its registry of clients. */
-  readonly aedes: RobustAedes;
+  #aedes: BrokerAedes<Broker> | undefined;
   readonly #engine: ObservedEngine;
   readonly #messages: ProgramMessages;
   readonly #onClosed: (() => Promise<void>) | undefined;
@@ -71,7 +68,6 @@ export class Broker implements AsyncDisposable {
   readonly #hooks: ClientHooksDeps;
   /** Given to new connections; open ones keep theirs. */
   #connectionDeps: ConnectionDeps;
-  readonly #plane: AedesControlPlane;
   readonly #sys: SysTopics;
   readonly #access: Access | undefined;
   readonly #bans: Bans | undefined;
@@ -102,19 +98,17 @@ export class Broker implements AsyncDisposable {
   };
 
   private constructor(parts: BrokerParts) {
-    const { engine, options, deps, plane, messages } = parts;
+    const { engine, options, deps, messages } = parts;
     const { clock, logger = nullLogger, metrics = nullMetrics } = deps;
     this.#engine = engine;
     this.#messages = messages;
     this.#onClosed = deps.onClosed;
     this.#options = options;
     this.#hooks = hooksOf(parts);
-    this.#plane = plane;
     this.#access = deps.access;
     this.#bans = deps.bans;
     this.#openListener = deps.openListener ?? openListener;
     this.#connections = new ChurnSet();
-    this.aedes = plane.aedes;
     this.#connectLimiter = new ConnectLimiter(options.connects, clock);
     this.#sockets = new OpenSockets(options.connects.connectionsMax + REFUSED_AT_ONCE, (address) =>
       this.#countRejected('connections', address),
@@ -137,23 +131,16 @@ export class Broker implements AsyncDisposable {
   static async open(engine: ObservedEngine, options: ResolvedBrokerOptions, deps: BrokerDeps<Broker>): Promise<Broker> {
     const { clock, logger = nullLogger, hooks } = deps;
     registerClusterMetrics(deps.metrics ?? nullMetrics, () => engine.clusterNumbers);
-    const nextTurn = () => new Promise<void>((resolve) => clock.setImmediate(resolve));
-    await checkAedesSeam({ logger, nextTurn });
-    const authenticators = [...(deps.access?.authenticators ?? []), ...(hooks?.authenticators ?? [])];
     const messages = new ProgramMessages(engine, {
       limits: options.limits.topics,
       clock,
       logger,
       durability: deps.storage?.capabilities.durability,
     });
-    const plane = await AedesControlPlane.open({
-      authenticators,
-      anonymous: options.auth,
-      path: messages,
-      logger,
-      hooks: hooks?.aedes ?? {},
-    });
-    const broker = new Broker({ engine, options, deps, plane, messages });
+    const broker = new Broker({ engine, options, deps, messages });
+    if (deps.aedesInstance)
+      broker.#attachAedes(deps.aedesInstance as BrokerAedes<Broker>); // aedes.ts passes it
+    else if (hooks?.aedes) void broker.aedes;
     try {
       await deps.beforeListening?.(broker);
       for (const listener of options.listeners) broker.#listeners.push(await broker.#listen(listener));
@@ -163,6 +150,21 @@ export class Broker implements AsyncDisposable {
     }
     broker.#sys.start();
     return broker;
+  }
+
+  /** The aedes API of this broker. It is created on first use, and knows the clients that are connected then. */
+  get aedes(): BrokerAedes<Broker> {
+    return this.#aedes ?? this.#attachAedes(hostedAedes(this.#hooks));
+  }
+
+  #attachAedes(aedes: BrokerAedes<Broker>): BrokerAedes<Broker> {
+    const { extension, authenticate, rights } = this.#connectionDeps;
+    this.#aedes = aedes;
+    extension.current = aedes.attach(this, { authenticate, timeoutMs: this.#hooks.timeoutMs });
+    if (!aedes.isStandalone) rights?.add(aedes.authorizer);
+    for (const connection of this.#connections) connection.joinExtension();
+    if (this.#state === 'closed') aedes.onBrokerClosed();
+    return aedes;
   }
 
   /**
@@ -534,7 +536,7 @@ export class Broker implements AsyncDisposable {
     if (this.#connections.size > 0) await emptied;
     this.#sockets.close();
     await Promise.all(listeners);
-    await this.#plane.close();
+    this.#aedes?.onBrokerClosed();
     assert(this.#connections.size === 0, 'a broker that has closed serves nobody');
     assert(this.#turnedAway === 0, 'who was turned away has gone with the others');
     this.#connectionDeps.wheel.close();

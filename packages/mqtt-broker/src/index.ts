@@ -7,8 +7,13 @@ export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
 export type { BrokerNetwork, ClusterPlace } from './cluster/other-brokers.js';
-export type { AedesHooks } from './connection/aedes/hooks.js';
-export type { BrokerHooks, ConnectRequest, PublishAnswer, SubscribeAnswer } from './connection/broker-hooks.js';
+export type {
+  AedesHooks,
+  BrokerHooks,
+  ConnectRequest,
+  PublishAnswer,
+  SubscribeAnswer,
+} from './connection/broker-hooks.js';
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
 export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/local-message.js';

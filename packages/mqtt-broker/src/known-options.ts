@@ -82,7 +82,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   signal: OBJECT,
   prng: OBJECT,
   newClientId: FUNCTION,
-  control: internal(FUNCTION),
+  aedesInstance: internal(having('attach')),
   access: internal(having('rulesWith')),
   rights: internal(having('mayRead')),
   bans: internal(having('onChange')),

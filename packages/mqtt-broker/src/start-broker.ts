@@ -71,7 +71,7 @@ const SOCKETS_BYTES_MIN = 16 * MiB;
  * Starts a broker: recovers sessions and retained messages, then opens the listeners. Storage and meta stay the
  * caller's: close the broker first, then them.
  *
- * Errors: INVALID_OPTION, STORAGE_IN_USE, ADDRESS_IN_USE, CONTROL_PLANE_UNFIT; StorageError and MetaError of what it
+ * Errors: INVALID_OPTION, STORAGE_IN_USE, ADDRESS_IN_USE; StorageError and MetaError of what it
  * stands on.
  */
 export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {

@@ -9,7 +9,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
-import type { Aedes as AedesOfBefore } from 'aedes';
+import type { Aedes as LibraryAedes } from 'aedes';
 import { type IClientOptions, type IPublishPacket, MqttClient } from 'mqtt';
 import { Aedes, type AedesOptions, type Client } from '../src/aedes.js';
 import { duplexPair } from './duplex-pair.js';
@@ -66,8 +66,8 @@ describe('A server of node:net with aedes.handle', () => {
       if (client) events.push(`publish ${topic} ${payload} ${typeof messageId} ${client.id}`);
     });
     aedes.on('ack', (packet, { id }) => events.push(`ack ${packet.cmd} ${'topic' in packet && packet.topic} ${id}`));
-    const asBefore: AedesOfBefore = aedes; // what server factories take
-    const server = createServer(asBefore.handle);
+    const asLibrary: LibraryAedes = aedes; // what server factories take
+    const server = createServer(asLibrary.handle);
     opened.push(server);
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const { port } = server.address() as { port: number };

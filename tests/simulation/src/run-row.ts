@@ -13,9 +13,6 @@ interface SeedOptions {
 /** By the arguments of the process: from, count, seconds, stride, until, story. */
 export async function runSeeds(simulate: (options: SeedOptions) => Promise<SeedReport>): Promise<void> {
   const [from = '1', count = '1', seconds = '60', stride = '1', until = 'end', story = 'none'] = process.argv.slice(2);
-  // aedes sets its heartbeat by the real clock, and a broker that was killed does not end it: the whole broker would
-  // stay in memory, and the next seeds would run slower and slower.
-  globalThis.setInterval = (() => undefined) as unknown as typeof setInterval;
   let rejection: unknown;
   process.on('unhandledRejection', (reason) => {
     rejection ??= reason;

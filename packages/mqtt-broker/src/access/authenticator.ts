@@ -1,6 +1,6 @@
 // Finds out who a client is.
 
-import type { ProtocolVersion } from '../protocol/packets.js';
+import type { ConnectPacket, ProtocolVersion } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { claimedInLog } from './claimed-name.js';
@@ -13,6 +13,11 @@ export interface Credentials {
   readonly password: Buffer | undefined;
   readonly peer: PeerAddress;
   readonly version: ProtocolVersion;
+}
+
+export function credentialsOf(connect: ConnectPacket, peer: PeerAddress): Credentials {
+  const { clientId, username, password, protocolVersion: version } = connect;
+  return { clientId, username, password, peer, version };
 }
 
 export type Authentication =

@@ -44,7 +44,7 @@ export interface CurrentRights {
 export class PolicyRights implements CurrentRights {
   readonly #acl: Acl;
   readonly #program: Authorizer | undefined;
-  readonly #authorizer: Authorizer;
+  #authorizer: Authorizer;
   #changes = 0;
 
   constructor(acl: Acl, program: Authorizer | undefined) {
@@ -52,6 +52,11 @@ export class PolicyRights implements CurrentRights {
     this.#acl = acl;
     this.#program = program;
     this.#authorizer = program === undefined ? ruled : both(ruled, program);
+  }
+
+  /** Adds an authorizer that is asked last. */
+  add(authorizer: Authorizer): void {
+    this.#authorizer = both(this.#authorizer, authorizer);
   }
 
   /** The rights that clients would have under other rules. */

@@ -1,4 +1,4 @@
-// A client as programs for aedes know it: made when its connection comes, with an id from its CONNECT on.
+// The Client of aedes. The library's own class parses its socket itself, so it cannot represent our connections.
 
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -6,57 +6,49 @@ import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { systemClock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { AedesOptions, AedesPublishPacket, Subscription } from 'aedes';
+import type { AedesPublishPacket, Subscription } from 'aedes';
+import type { ExtendedConnection } from '../connection/extension.js';
 import type { ClientObserver } from '../delivery/client-observer.js';
-import type { SessionPort } from '../delivery/client-port.js';
 import type { DeliveredMessage } from '../delivery/local-message.js';
 import { type LinkToSession, NO_PACKET } from '../engine/engine-contract.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import { calledBack } from './called-back.js';
+import { asError, callHandler, type Handlers } from './handlers.js';
 import { asSubscription, ofGiven, ofSubscription, type PublishInput } from './packets.js';
 
-type HandlerName =
-  | 'preConnect'
-  | 'authenticate'
-  | 'authorizePublish'
-  | 'authorizeSubscribe'
-  | 'authorizeForward'
-  | 'published';
+export type Done = (error?: Error) => void;
 
-/** The handlers of aedes 1.x. A program may put others in their place at any time. */
-export type Handlers = { [Name in HandlerName]: NonNullable<AedesOptions[Name]> };
-
-/** The broker, as its clients see it. */
+/** The aedes instance, as its clients use it. */
 export interface ClientOwner extends Handlers {
   readonly id: string;
-  /** The longest keep-alive in seconds; 0 is no limit. */
+  readonly clients: Readonly<Record<string, Client>>;
+  /** The longest keep alive in seconds; 0 is no limit. */
   readonly keepaliveLimit: number;
-  /** The longest client id of MQTT 3.1, in characters. */
+  /** The longest MQTT 3.1 client id, in characters. */
   readonly maxClientsIdLength: number;
-  /** Whether the program says who a client is, with an authenticate handler of its own. */
-  readonly vouchesForNames: boolean;
-  /** Whether the authorizeForward handler is the program's. */
-  readonly seesDeliveries: boolean;
-  /** The client may publish this. */
-  onAllowed(client: Client, packet: PublishPacket): void;
-  /** The client has its session. */
+  /** Whether the instance has started the broker; otherwise it follows the rules of a host broker. */
+  readonly isStandalone: boolean;
+  /** Whether the authenticate handler overrides the host's rule for clients without a user name. */
+  readonly admitsAnonymous: boolean;
+  /** Whether the program has replaced the default handler. */
+  hasHandler(name: keyof Handlers): boolean;
+  onAllowed(client: Client | undefined, packet: PublishPacket): void;
   onJoined(client: Client): void;
   onLeft(client: Client): void;
-  /** Tells those who listen to the event; what they throw is a line in the log. */
+  /** Emits an event of the instance. */
   tell(event: string, ...values: readonly unknown[]): void;
-  /** Tells it as a message below `$SYS/<id>/`. */
+  /** Calls every listener; one that throws or rejects is logged. */
+  emitOn(emitter: EventEmitter, event: string, values: readonly unknown[]): void;
+  /** Wraps a callback of the program so that its failure is logged. */
+  guarded(callback: Done | undefined): Done;
+  /** Publishes below `$SYS/<id>/`. */
   announce(name: string, payload: string): void;
   numbered(message: DeliveredMessage): AedesPublishPacket;
-  readonly clients: Readonly<Record<string, Client>>;
 }
 
-type Done = (error?: Error) => void;
-
-/** Calls of a program that may wait until the client is connected. */
+/** Calls that may be queued until the client is connected. */
 const WAITING_MAX = 1000;
-/** The answer of SUBACK of MQTT 3 to what is refused. */
+/** The MQTT 3 return code of a refused subscription. */
 const REFUSED = 128;
 
 interface WillTerms {
@@ -87,10 +79,12 @@ export class Client extends EventEmitter implements ClientObserver {
   readonly conn: Duplex;
   /** The request of a WebSocket. */
   readonly req?: IncomingMessage;
-  /** Details of the other end of a proxy, as a server factory has found them. */
+  /** The client's address, from a server factory or from the broker's listener. */
   readonly connDetails: unknown;
   /** Null until CONNECT is accepted by the preConnect handler. */
   id = null as unknown as string; // as the types of aedes have it
+  /** The authenticated user name, from the event `client` on. */
+  declare username?: string | undefined;
   clean = true;
   version = null as unknown as number; // the same
   connecting = false;
@@ -99,23 +93,23 @@ export class Client extends EventEmitter implements ClientObserver {
   closed = false;
   /** Subscriptions by topic filter. */
   readonly subscriptions: Record<string, Subscription> = Object.create(null);
-  /** Set while the published handler has not called back: nothing more is read of the client. */
+  /** Set while the published handler has not called back: the client's next message waits. */
   publishing: Promise<void> | undefined;
-  /**
-   * When emptyOutgoingQueue() was called, in milliseconds since 1970: messages that waited then are not sent any more.
-   */
+  /** When emptyOutgoingQueue() was called, in milliseconds since 1970. Older messages are not sent. */
   emptiedAtMs = 0;
-  /** The reason for the end of the connection: the socket has failed, or the program closes it. */
+  /** Why the connection ends, if the socket has failed or a handler has passed an error. */
   failure: Error | undefined;
   /** Topic and delay of its will; not its payload, which is a view of the socket's buffer. */
   willTerms: WillTerms | undefined;
   /** Ends the connection. */
   onClosing: () => void;
+  /** Routes deliveries through authorizeForward. Idempotent. */
+  installForwardHandler: () => void = () => {};
   #link: LinkToSession | undefined;
   #waiting: Waiting[] = [];
-  /** Packets under way at QoS 1 and 2, while somebody listens to acknowledgements. */
+  /** QoS 1 packets in flight, for the event `ack`. */
   readonly #sent = new Map<number, AedesPublishPacket>();
-  /** Callbacks of subscribe(), by what it asked for. */
+  /** Callbacks of subscribe(), by their requests. */
   readonly #subscribing = new Map<readonly SubscriptionRequest[], Done>();
 
   constructor(broker: ClientOwner, conn: Duplex, req?: IncomingMessage) {
@@ -130,15 +124,16 @@ export class Client extends EventEmitter implements ClientObserver {
     });
   }
 
-  /** Sends a message to this client alone. Calls back when it is on its way. */
-  publish(packet: PublishInput, done: Done = () => {}): void {
-    this.#whenConnected({ act: (link) => link.send(ofGiven(packet)), done });
+  /** Sends a message to this client alone. Calls back when it is queued. */
+  publish(packet: PublishInput, done?: Done): void {
+    this.#whenConnected({ act: (link) => link.send(ofGiven(packet)), done: this.broker.guarded(done) });
   }
 
-  subscribe(given: SubscribeInput, done: Done = () => {}): void {
+  subscribe(given: SubscribeInput, callback?: Done): void {
+    const done = this.broker.guarded(callback);
     const { subscriptions, messageId = NO_PACKET } =
       'subscriptions' in given ? given : { subscriptions: [given].flat() };
-    // of one filter the last one counts
+    // the last entry for a filter wins
     const asked = [...new Map(subscriptions.map((one) => [one.topic, one])).values()];
     const act = (link: LinkToSession) => void this.#subscribe(link, { asked, packetId: messageId }, done);
     this.#whenConnected({ act, done: (error) => error && done(error) });
@@ -153,7 +148,7 @@ export class Client extends EventEmitter implements ClientObserver {
     try {
       const answers = await Promise.all(
         asked.map((one) =>
-          calledBack<[Error | null, (Subscription | null)?], Subscription | null>(
+          callHandler<[Error | null, (Subscription | null)?], Subscription | null>(
             (callback) => broker.authorizeSubscribe(this, one, callback),
             (error, allowed) => {
               if (error) throw error;
@@ -167,30 +162,31 @@ export class Client extends EventEmitter implements ClientObserver {
       this.#subscribing.set(subscriptions, done);
       link.onSubscribe({ packetId, subscriptions, properties: undefined }, refusals);
     } catch (error) {
-      done(error instanceof Error ? error : new Error(errorMessage(error)));
+      done(asError(error));
     }
   }
 
-  unsubscribe(given: UnsubscribeInput, done: Done = () => {}): void {
+  unsubscribe(given: UnsubscribeInput, done?: Done): void {
     const { filters, messageId: packetId = NO_PACKET } = unsubscribed(given);
     const topicFilters = filters.map((one) => (typeof one === 'string' ? one : one.topic));
     const act = (link: LinkToSession) => link.onUnsubscribe({ packetId, topicFilters, properties: undefined });
-    this.#whenConnected({ act, done });
+    this.#whenConnected({ act, done: this.broker.guarded(done) });
   }
 
-  /** Drops the messages of QoS 1 and 2 that wait for the client. */
+  /** Discards the QoS 1 and 2 messages that are queued for the client. */
   emptyOutgoingQueue(done: () => void = () => {}): void {
     this.emptiedAtMs = systemClock.wallTime();
+    this.installForwardHandler();
     done();
   }
 
-  /** Ends the connection. The session of a client that does not ask for a clean one stays. */
+  /** Ends the connection. A persistent session remains. */
   close(done: () => void = () => {}): void {
     if (!this.closed) this.onClosing();
     done();
   }
 
-  /** Ends the connection because of an error, which the program hears as clientError. */
+  /** Ends the connection and emits clientError. */
   fail(error: Error): void {
     this.failure ??= error;
     this.close();
@@ -200,26 +196,25 @@ export class Client extends EventEmitter implements ClientObserver {
     const { act, done } = waiting;
     if (this.closed) setImmediate(done, new Error('connection closed'));
     else if (this.connected) {
-      assert(this.#link !== undefined, 'who is connected has a session');
+      assert(this.#link !== undefined, 'a connected client has a session');
       act(this.#link);
       done();
     } else if (this.#waiting.length < WAITING_MAX) this.#waiting.push(waiting);
     else setImmediate(done, new Error(`more than ${WAITING_MAX} calls wait for a client that is not connected yet`));
   }
 
-  /** Stops taking messages of the client until `handled` is settled. */
+  /** Delays the client's next message until `handled` is settled. */
   wait(handled: Promise<void>): void {
     const over = handled
-      .catch((error: unknown) => this.fail(error instanceof Error ? error : new Error(errorMessage(error))))
+      .catch((error: unknown) => this.fail(asError(error)))
       .finally(() => {
         if (this.publishing === over) this.publishing = undefined;
       });
     this.publishing = over;
   }
 
-  // Called by the broker with news of the client.
+  // Called by the broker.
 
-  /** Called when the client's CONNECT has come. */
   begin({ clientId, cleanStart, protocolVersion, will }: ConnectPacket): void {
     this.willTerms = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
     this.id = clientId;
@@ -227,9 +222,12 @@ export class Client extends EventEmitter implements ClientObserver {
     this.version = protocolVersion;
   }
 
-  join(link: LinkToSession, port: SessionPort): void {
+  join(link: LinkToSession, connection: ExtendedConnection): void {
+    const { clientId: id, cleanStart: clean, version, username } = connection;
+    if (this.id === null) Object.assign(this, { id, clean, version }); // the instance is newer than the connection
+    if (username !== undefined) this.username ??= username;
     this.#link = link;
-    port.observer = this;
+    connection.observer = this;
     this.#restoreSubscriptions();
   }
 
@@ -247,7 +245,7 @@ export class Client extends EventEmitter implements ClientObserver {
     this.connected = true;
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const one of waiting) this.#whenConnected(one);
+    for (const one of waiting) this.broker.guarded(() => this.#whenConnected(one))();
   }
 
   end(): void {
@@ -261,6 +259,13 @@ export class Client extends EventEmitter implements ClientObserver {
     this.#waiting = [];
     this.#subscribing.clear();
     for (const done of waiting) setImmediate(done, gone);
+  }
+
+  emitFailure(error: Error | undefined): void {
+    const failure = this.failure ?? error;
+    if (failure === undefined) return;
+    this.broker.emitOn(this, 'error', [failure]);
+    this.broker.tell(this.id === null ? 'connectionError' : 'clientError', this, failure);
   }
 
   onPing(): void {

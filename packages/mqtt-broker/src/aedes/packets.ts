@@ -1,4 +1,4 @@
-// Packets as programs for aedes know them, and back.
+// Converts between our packets and those of aedes.
 
 import { isDeepStrictEqual } from 'node:util';
 import type {
@@ -14,7 +14,7 @@ import { asGivenProperties, byName, ofGivenProperties } from './properties.js';
 /** The argument of `publish()`: a topic, and other fields of a PUBLISH packet as needed. */
 export type PublishInput = Partial<Omit<GivenPublish, 'topic'>> & Pick<GivenPublish, 'topic'>;
 
-/** The broker that a message names, and the number it has there. */
+/** Identifies a message in aedes. */
 export interface MessageNumber {
   readonly brokerId: string;
   readonly brokerCounter: number;
@@ -66,7 +66,7 @@ export function asPublish(packet: PublishPacket): GivenPublish {
   return given;
 }
 
-/** A message on its way to those who want it. */
+/** A message for handlers, events and subscribers. */
 export function asMessage(message: DeliveredMessage, number: MessageNumber): AedesPublishPacket {
   const { topicName: topic, payload, qos, retain, properties, publisherId } = message;
   const given: AedesPublishPacket = { cmd: 'publish', ...number, topic, payload, qos, retain, dup: false };
@@ -76,7 +76,7 @@ export function asMessage(message: DeliveredMessage, number: MessageNumber): Aed
   return given;
 }
 
-/** A packet of the program as a message. */
+/** Converts a packet that the program publishes. */
 export function ofGiven({ topic, payload, qos = 0, retain = false, properties }: PublishInput): LocalMessage {
   const message = { topicName: topic, payload: bytesOf(payload), qos, retain };
   if (properties === undefined) return message;
@@ -101,7 +101,7 @@ export function asSubscription(request: SubscriptionRequest, version: number): S
 export function ofSubscription({ topic, qos, nl, rap, rh }: Subscription): SubscriptionRequest {
   return {
     topicFilter: topic,
-    qos: qos as QoS, // 128 is an answer, and nothing to ask for
+    qos: qos as QoS, // 128 occurs only in SUBACK
     noLocal: nl === true,
     retainAsPublished: rap === true,
     retainHandling: rh === 1 || rh === 2 ? rh : 0,

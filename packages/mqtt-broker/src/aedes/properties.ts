@@ -1,4 +1,4 @@
-// Properties of MQTT 5 under the names of mqtt-packet, which programs for aedes and MQTT.js know.
+// MQTT 5 properties under the names that mqtt-packet, aedes and MQTT.js use.
 
 import type { AedesPublishPacket } from 'aedes';
 import type { MessageProperties, Properties, UserProperties } from '../protocol/packets.js';
@@ -21,7 +21,7 @@ export function asGivenProperties(properties: Properties | undefined): GivenProp
   return Object.keys(given).length === 0 ? undefined : given;
 }
 
-/** The properties that travel with a message; its expiry is apart. */
+/** The properties that travel with a message; its expiry is passed separately. */
 export function ofGivenProperties(given: GivenProperties | undefined): MessageProperties | undefined {
   if (given === undefined) return undefined;
   const { payloadFormatIndicator, contentType, responseTopic, correlationData, userProperties } = given;
@@ -36,7 +36,7 @@ export function ofGivenProperties(given: GivenProperties | undefined): MessagePr
 
 type GivenNames = NonNullable<GivenProperties['userProperties']>;
 
-/** A name that comes more than once has a list. */
+/** A repeated name gets an array. */
 export function byName(properties: UserProperties): GivenNames {
   const names: Record<string, string | string[]> = Object.create(null);
   for (const [name, value] of properties) {

@@ -4,12 +4,12 @@
 // subscription, and leaves a message unacknowledged, so that it is sent again. The failure is logged. A hook that
 // answers without a promise keeps messages on the fast path; one that is not given costs nothing.
 
+import type { AedesOptions } from 'aedes';
 import type { Authenticator } from '../access/authenticator.js';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/local-message.js';
 import type { PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
-import type { AedesHooks } from './aedes/hooks.js';
 import type { RedirectHook } from './redirect.js';
 
 /** The requests of a client in CONNECT, once it has proved who it is. */
@@ -35,6 +35,18 @@ export type SubscribeAnswer = Verdict | Partial<SubscriptionRequest> | undefined
 export type DeliveryAnswer = 'send' | 'drop' | DeliveryChange | undefined;
 
 type Maybe<Answer> = Answer | Promise<Answer>;
+
+/** Handlers with the signatures of aedes 1.x. They allow or deny; those assigned to `broker.aedes` can also modify. */
+export interface AedesHooks {
+  /** Called before the authenticators. */
+  readonly preConnect?: AedesOptions['preConnect'];
+  /** Called for clients that no authenticator knows. */
+  readonly authenticate?: AedesOptions['authenticate'];
+  /** Called after the authorizer has allowed the message. The client is null for a will. */
+  readonly authorizePublish?: AedesOptions['authorizePublish'];
+  /** A subscription that it returns modified is denied. */
+  readonly authorizeSubscribe?: AedesOptions['authorizeSubscribe'];
+}
 
 export interface BrokerHooks {
   /**

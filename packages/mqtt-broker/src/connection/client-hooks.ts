@@ -133,6 +133,19 @@ export class ClientHooks {
     }
   }
 
+  /** Returns a `maySend` for the client that applies its current one, and then this hook. */
+  maySendAfter(client: Recipient & Pick<SessionPort, 'maySend'>): SessionPort['maySend'] {
+    const earlier = client.maySend;
+    return (message, context) => {
+      const first = earlier?.(message, context) ?? true;
+      if (typeof first === 'boolean') return first && this.maySend(client, message, context);
+      const { topicName, payload, qos, retain, properties, publisherId, publishedAtMs } = message;
+      const changed = { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, ...first };
+      const second = this.maySend(client, changed, context);
+      return second === true ? first : second && { ...first, ...second };
+    };
+  }
+
   /** The delivery completes into a closed outbox: the message is in flight without being sent, and is sent again. */
   #leaveInFlight(client: Recipient): true {
     client.outbox.flush();

@@ -7,8 +7,9 @@ import { encodeAuth, type WireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { AuthPacket, Properties } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { type ConnectionDeps, countUp, type ProvedIdentity } from './connection-deps.js';
+import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { EnhancedLogin, type LoginOwner, type Proved } from './enhanced-login.js';
+import type { ProvedIdentity } from './extension.js';
 
 /** The connection, as the proof of its client sees it. */
 export interface ProofOwner extends SessionPort {

@@ -5,11 +5,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { credentialsOf } from '../access/authenticator.js';
 import { type Ban, bannedBecause } from '../access/ban.js';
 import { isBridge } from '../access/bridge-names.js';
 import { USER_REMOVED } from '../access/removed-users.js';
 import type { ConnectTicket } from '../cluster/session-questions.js';
-import type { SessionPort } from '../delivery/client-port.js';
 import { GONE_BEFORE_CONNACK, type LinkToSession } from '../engine/engine-contract.js';
 import type { Traces } from '../insight/traces.js';
 import type { TurnAway } from '../limits/connect-limiter.js';
@@ -24,12 +24,14 @@ import { isPassing } from '../session/record-writer.js';
 import { closedBecause } from '../transport/connection-closed.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { type ConnackTerms, terms } from './connack-terms.js';
-import { type ConnectionDeps, countUp, type KnownClient, type ProvedIdentity } from './connection-deps.js';
+import { type ConnectionDeps, countUp } from './connection-deps.js';
+import type { ExtendedConnection, ProvedIdentity, TrackedClient } from './extension.js';
+import { mayLeaveWill } from './packet-permission.js';
 import { qosNotSupported } from './qos-not-supported.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
 /** The connection, as these steps see it. */
-export interface ConnectingOwner extends SessionPort {
+export interface ConnectingOwner extends ExtendedConnection {
   clientId: string;
   username: string | undefined;
   claimedName: string | undefined;
@@ -73,8 +75,8 @@ export class ConnectSteps {
   #clusterId: string | undefined;
   #onProved: ((proved: ProvedIdentity) => void) | undefined;
   phase: 'authenticating' | 'connecting' = 'authenticating';
-  /** How plugins know the client. */
-  readonly known: KnownClient;
+  /** Undefined while the broker has no extension. */
+  tracked: TrackedClient | undefined;
   /** The link to the claimed session, until the connection has it. */
   link: LinkToSession | undefined;
 
@@ -86,7 +88,7 @@ export class ConnectSteps {
     this.#terms = terms(asked, { limits: deps.limits, clientId });
     this.#connect = asked.clientId === clientId ? asked : { ...asked, clientId };
     if (deps.turn.traces.isOn) traceConnect(deps.turn.traces, this.#connect, peer);
-    this.known = deps.control.know({ connect: this.#connect, peer, onClosed: () => onClosedByPlugin(owner) });
+    this.tracked = deps.extension.current?.track(owner);
   }
 
   /** Never rejects. */
@@ -107,12 +109,12 @@ export class ConnectSteps {
       const will = asked && (await this.#finalWill(asked));
       if (clusterNamedIn(properties) !== undefined) this.#clusterId = await this.#deps.clusterId();
       const { link, sessionPresent } = await this.#claimSession(will);
-      this.known.joined?.(link, this.#owner);
-      this.known.register();
+      this.tracked ??= this.#deps.extension.current?.track(this.#owner); // it may have been added meanwhile
+      this.tracked?.onSession(link);
       this.#checkStillHere();
       if (!this.#answer(link, sessionPresent)) return;
       this.#owner.startSession(link);
-      this.known.answered(sessionPresent);
+      this.tracked?.onConnack(sessionPresent);
       this.#owner.readOn();
     } catch (error) {
       this.#fail(error);
@@ -167,10 +169,12 @@ export class ConnectSteps {
   async #authenticate(proved: ProvedIdentity | undefined): Promise<ProvedIdentity> {
     this.#checkStillHere();
     this.phase = 'connecting';
-    // The authenticators decide; aedes has a part in it only where a program has given its hooks.
-    const result = await this.known.authenticate(proved);
+    const connect = this.#connect;
+    const extended = this.tracked && (await this.tracked.authenticate(connect, proved));
+    if (extended === undefined && proved !== undefined) return proved;
+    const result = extended?.result ?? (await this.#deps.authenticate(credentialsOf(connect, this.#owner.peer)));
     this.#checkStillHere();
-    if (this.known.changed !== undefined) this.#goOnWith(this.known.changed);
+    if (extended?.modified !== undefined) this.#goOnWith(extended.modified);
     if (result.kind === 'accepted') return result;
     if (result.kind === 'unknown') throw notAuthorized('unknown');
     throw notAuthorized(result.why, result.reasonCode);
@@ -219,7 +223,7 @@ export class ConnectSteps {
    * behind either.
    */
   async #finalWill(written: Will): Promise<Will> {
-    const { limits, topics, permission } = this.#deps;
+    const { limits, topics } = this.#deps;
     if (written.qos > limits.maximumQoS) throw qosNotSupported(written.qos, limits.maximumQoS, 'MQTT-3.2.2-12');
     const address = topics.addressOf(written.topicName, this.#owner);
     const wrong = 'why' in address ? address : checkTopicName(address.topicName, limits.topics);
@@ -229,8 +233,9 @@ export class ConnectSteps {
         `the topic of the will cannot be used: ${wrong?.why}: ${quoted(written.topicName)}`,
       );
     const will = { ...written, topicName: address.topicName }; // a delay would be one of two: MQTT 5 has its own
-    const decision = await permission.mayPublish(this.#owner, { ...will, dup: false, packetId: 0 });
-    if (decision === 'allow') return will;
+    const decision = await mayLeaveWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
+    if (typeof decision !== 'string')
+      return { ...will, topicName: decision.topicName, payload: decision.payload, retain: decision.retain };
     const topic = quoted(will.topicName);
     if (decision === 'deny') throw notAuthorized(`the client may not publish its will to ${topic}`);
     throw notAuthorized(
@@ -289,16 +294,6 @@ export class ConnectSteps {
     } else if (this.phase === 'authenticating' && isKnown && error.code === 'PROTOCOL_ERROR') owner.refuse(error);
     else owner.onRefused(isKnown ? error.reasonCode : ReasonCode.serverUnavailable, errorMessage(error));
   }
-}
-
-/**
- * Refuses a client that a plugin has closed. The function does not refer to the steps: it may be called long after
- * them, and they would stay in memory with their CONNECT.
- */
-function onClosedByPlugin(owner: ConnectingOwner): void {
-  if (owner.phase === 'authenticating' || owner.phase === 'connecting')
-    owner.onRefused(ReasonCode.serverUnavailable, 'the control plane closed the client');
-  else owner.disconnect(ReasonCode.administrativeAction, 'closed by the control plane');
 }
 
 function notAuthorized(why: string, reasonCode?: ReasonCode): MqttError {

@@ -3,18 +3,17 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { Authentication } from '../access/authenticator.js';
+import type { Authentication, Authenticator, Credentials } from '../access/authenticator.js';
 import type { Bans } from '../access/bans.js';
 import type { PolicyRights } from '../access/current-rights.js';
 import type { DenialCause } from '../access/denial-cause.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
 import type { Permission } from '../access/permission.js';
 import type { RemovedUsers } from '../access/removed-users.js';
-import type { SessionPort } from '../delivery/client-port.js';
 import type { OutboxLimits } from '../delivery/outbox-contract.js';
 import type { PacketMemory } from '../delivery/packet-memory.js';
 import type { WriteTurn } from '../delivery/write-turn.js';
-import type { LinkToSession, SessionEngine } from '../engine/engine-contract.js';
+import type { SessionEngine } from '../engine/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rates.js';
 import type { DeadlineWheel } from '../limits/deadline-wheel.js';
 import type { LimitReport } from '../limits/limit-report.js';
@@ -22,14 +21,13 @@ import type { PortionedQueue } from '../limits/portioned-queue.js';
 import type { ProtocolChecks } from '../limits/protocol-checks.js';
 import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { FrameDecoderOptions } from '../protocol/frame-decoder.js';
-import type { ConnectPacket } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { TopicLimits } from '../protocol/topic-filter.js';
-import type { PeerAddress } from '../transport/transport.js';
 import type { ClientHooks } from './client-hooks.js';
 import type { ClientLog } from './client-log.js';
 import type { ClientTopics } from './client-topics.js';
 import type { ConnackLimits } from './connack-terms.js';
+import type { ExtensionSlot } from './extension.js';
 import type { ReadTurn } from './read-turn.js';
 
 export interface ConnectionLimits extends ConnackLimits {
@@ -93,49 +91,13 @@ export function countUp<Key>(counts: Map<Key, number>, key: Key): void {
   counts.set(key, (counts.get(key) ?? 0) + 1);
 }
 
-/** The identity that a client has proved. */
-export interface ProvedIdentity {
-  /** Undefined for an anonymous client. */
-  readonly username: string | undefined;
-  /** When the proof ends, in milliseconds since 1970. */
-  readonly expiresAtMs?: number | undefined;
-}
-
-/** A client from its CONNECT on, as plugins see it. */
-export interface KnownClient {
-  /** Asks the preConnect hook and then, where the client has not proved yet who it is, the authenticators. */
-  authenticate(proved: ProvedIdentity | undefined): Promise<Authentication>;
-  /** Tells plugins of a client that is let in, before it has its answer. */
-  register(): void;
-  /** CONNACK was written. */
-  answered(sessionPresent: boolean): void;
-  /** The client has not shown life for one and a half keep alives; release() follows. */
-  keepAliveExpired(): void;
-  /** The connection is over; `error` where the client or the network is at fault. */
-  release(error?: Error): void;
-  /** CONNECT as plugins have changed it; to be read after authenticate(). Undefined: no plugin has. */
-  readonly changed?: ConnectPacket | undefined;
-  /** The client has its session, before register(): a plugin may send messages and subscribe on its behalf. */
-  joined?(link: LinkToSession, port: SessionPort): void;
-}
-
-/** Is told of each client from its CONNECT on, and shows it to plugins. */
-export interface ControlPlane {
-  /** `onClosed` is called when a plugin closes the client. */
-  know(client: {
-    readonly connect: ConnectPacket;
-    readonly peer: PeerAddress;
-    readonly onClosed: () => void;
-  }): KnownClient;
-  /** A connection ended before authenticate() was called for its client. */
-  gone?(peer: PeerAddress, error: Error | undefined): void;
-}
-
 export interface ConnectionDeps {
   /** Only the bridges of this broker have client ids such as `$bridge/cloud`. */
   readonly serves: 'clients' | 'a bridge';
   readonly engine: SessionEngine;
-  readonly control: ControlPlane;
+  /** `last` is asked after the broker's own authenticators. */
+  readonly authenticate: (credentials: Credentials, last?: Authenticator) => Promise<Authentication>;
+  readonly extension: ExtensionSlot;
   readonly permission: Permission;
   /** Undefined where everything that was allowed stays allowed. */
   readonly rights: PolicyRights | undefined;

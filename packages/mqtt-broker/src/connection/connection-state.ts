@@ -2,12 +2,12 @@
 
 import type { LinkToSession } from '../engine/engine-contract.js';
 import type { ConnectSteps } from './connect-steps.js';
-import type { KnownClient } from './connection-deps.js';
+import type { TrackedClient } from './extension.js';
 
 export type ConnectionState =
   | { readonly phase: 'awaiting-connect' }
   | ConnectSteps // authenticating, connecting
-  | { readonly phase: 'attached'; readonly known: KnownClient; readonly link: LinkToSession }
+  | { readonly phase: 'attached'; tracked: TrackedClient | undefined; readonly link: LinkToSession }
   | { readonly phase: 'closing' }
   | { readonly phase: 'closed' };
 

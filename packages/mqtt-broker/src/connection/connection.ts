@@ -30,9 +30,10 @@ import type { ClientTransport, PeerAddress, TransportReceiver } from '../transpo
 import { ClientProof, noMethod, offered, type ProofOwner } from './client-proof.js';
 import { askedExpiry, type ConnackTerms } from './connack-terms.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
-import { type ConnectionDeps, countUp, type ProvedIdentity } from './connection-deps.js';
+import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { type End, endByDisconnect } from './connection-end.js';
 import { AWAITING, CLOSED, CLOSING, type ConnectionState } from './connection-state.js';
+import { type ProvedIdentity, trackConnected } from './extension.js';
 import { lastPacket } from './last-packet.js';
 import { type LoginPhase, reportLoginTimeout } from './login-timeout.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
@@ -72,6 +73,7 @@ export class Connection
   #takenBytes = 0;
   /** The expiry interval in CONNECT, which the server may have shortened. */
   sessionExpiryAsked = 0;
+  cleanStart = true;
   #usersGeneration = 0;
   /** Set if CONNECT names a method of authentication, or the client's proof has an end. */
   #proof: ClientProof | undefined;
@@ -138,7 +140,7 @@ export class Connection
     return this.profile.maximumPacketBytes;
   }
 
-  readonly maySend: SessionPort['maySend'];
+  maySend: SessionPort['maySend'];
   mayRead: SessionPort['mayRead'];
   lineUp: SessionPort['lineUp'];
   onceWritable: SessionPort['onceWritable'];
@@ -328,7 +330,7 @@ export class Connection
     const allowed = 2 * this.#keepAliveTicks;
     if (idle < allowed && this.#deps.checks.onlyWarns('keep_alive') && this.tolerates('keep_alive'))
       return allowed - idle; // late once; a client that is gone is gone then
-    if (this.#state.phase === 'attached') this.#state.known.keepAliveExpired();
+    if (this.#state.phase === 'attached') this.#state.tracked?.onKeepAliveTimeout();
     return this.#timeOut(ReasonCode.keepAliveTimeout, 'keep alive timeout'); // [MQTT-3.1.2-22]
   }
 
@@ -356,6 +358,7 @@ export class Connection
     assert(this.#state.phase === 'awaiting-connect', 'a connection has one CONNECT [MQTT-3.1.0-2]');
     this.profile = wireProfile(packet);
     this.sessionExpiryAsked = askedExpiry(packet);
+    this.cleanStart = packet.cleanStart;
     this.#usersGeneration = this.#deps.removedUsers?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;
     const steps = new ConnectSteps(this, packet, this.#deps);
@@ -391,8 +394,19 @@ export class Connection
 
   onAttached(steps: ConnectSteps, link: LinkToSession): void {
     assert(this.#state === steps, 'only the client that is on its way in is let in');
-    const { known } = steps;
-    this.#state = { phase: 'attached', known, link };
+    this.#state = { phase: 'attached', tracked: steps.tracked, link };
+  }
+
+  /** Introduces a connected client to an extension that was added later. */
+  joinExtension(): void {
+    const state = this.#state;
+    if (state.phase !== 'attached') return;
+    state.tracked = trackConnected(this.#deps.extension, this, state.link);
+  }
+
+  closeByExtension(): void {
+    if (this.phase === 'attached') this.disconnect(ReasonCode.administrativeAction, 'closed by a plug-in');
+    else if ('tracked' in this.#state) this.onRefused(ReasonCode.serverUnavailable, 'a plug-in closed the connection');
   }
 
   endUnanswered(cause: string): void {
@@ -570,8 +584,8 @@ export class Connection
       this.#deps.bans?.ended(this.clientId);
     }
     if (state.phase === 'connecting' && state.link) this.#detach(state.link, end.detach);
-    if (state.phase === 'attached' || state.phase === 'connecting') state.known.release(end.error);
-    else this.#deps.control.gone?.(this.peer, end.error);
+    if ('tracked' in state) state.tracked?.onEnd(end.error);
+    else this.#deps.extension.current?.onEarlyEnd(this.peer, end.error);
     if (this.#isGone) this.#closed();
   }
 

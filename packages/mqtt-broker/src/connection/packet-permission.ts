@@ -12,9 +12,10 @@ import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js'
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Changed } from './client-hooks.js';
 import type { ConnectionDeps } from './connection-deps.js';
+import type { Checked } from './extension.js';
 
 /** Whom to ask. */
-type Askable = Pick<ConnectionDeps, 'hooks' | 'permission' | 'topics'>;
+type Askable = Pick<ConnectionDeps, 'hooks' | 'permission' | 'topics' | 'extension'>;
 
 /** The packet that may be published, or why none may. */
 export type PublishVerdict = Changed<PublishPacket>;
@@ -37,7 +38,18 @@ export function mayPublish(
   return typeof changed === 'string' ? changed : permitted(deps, client, changed);
 }
 
-function permitted(
+export function mayLeaveWill(deps: Askable, client: SessionPort, will: PublishPacket): Checked<PublishPacket> {
+  const authorize = (packet: PublishPacket) => authorized(deps, client, packet);
+  return deps.extension.current?.will(client, will, authorize) ?? authorize(will);
+}
+
+function permitted(deps: Askable, client: SessionPort, packet: PublishPacket): Checked<PublishPacket> {
+  const { current } = deps.extension;
+  if (current === undefined) return authorized(deps, client, packet);
+  return current.publish(client, packet, authorized.bind(undefined, deps, client)); // a closure would cost every caller
+}
+
+function authorized(
   { permission }: Askable,
   client: SessionPort,
   packet: PublishPacket,
@@ -64,14 +76,20 @@ export function judgeSubscription(
 }
 
 function maySubscribe(
-  { permission }: Askable,
+  { permission, extension }: Askable,
   client: SessionPort,
   { asked, changed }: { readonly asked: SubscriptionRequest; readonly changed: Changed<SubscriptionRequest> },
 ): JudgedRequest | Promise<JudgedRequest> {
   if (typeof changed === 'string') return { request: asked, answer: changed };
-  const answer = permission.maySubscribe(client, changed);
-  if (typeof answer === 'string') return { request: changed, answer };
-  return answer.then((settled) => ({ request: changed, answer: settled }));
+  const authorize = (request: SubscriptionRequest): Checked<SubscriptionRequest> => {
+    const read = (decision: Decision) => (decision === 'allow' ? request : decision);
+    const decision = permission.maySubscribe(client, request);
+    return typeof decision === 'string' ? read(decision) : decision.then(read);
+  };
+  const judged = (outcome: Changed<SubscriptionRequest>): JudgedRequest =>
+    typeof outcome === 'string' ? { request: changed, answer: outcome } : { request: outcome, answer: 'allow' };
+  const checked = extension.current?.subscribe(client, changed, authorize) ?? authorize(changed);
+  return checked instanceof Promise ? checked.then(judged) : judged(checked);
 }
 
 /**

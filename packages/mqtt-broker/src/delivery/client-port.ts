@@ -26,7 +26,7 @@ export interface SessionPort extends ClientIdentity {
    * Whether an embedding program lets a message go to this client, or what it makes of it; undefined when it does not
    * look at them.
    */
-  readonly maySend: ((message: DeliveredMessage, context: DeliveryContext) => boolean | DeliveredAs) | undefined;
+  maySend: ((message: DeliveredMessage, context: DeliveryContext) => boolean | DeliveredAs) | undefined;
   /** Set where a program follows this client. */
   observer?: ClientObserver | undefined;
   /**

@@ -137,7 +137,7 @@ export const MQTT_ERRORS = {
   },
   CONTROL_PLANE_UNFIT: {
     next: 'never',
-    when: 'the aedes that was loaded is not the one this package was proved with, or behaves otherwise',
+    when: 'not raised; the code remains for programs that name it',
     reasonCode: ReasonCode.serverUnavailable,
   },
 } as const satisfies Readonly<Record<string, MqttErrorKind>>;

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { Duplex } from 'node:stream';
 import { forwardedClient } from '../transport/forwarded-client.js';
 import { peerOfSocket } from '../transport/socket-acceptor.js';
 import { type PeerAddress, plainAddress } from '../transport/transport.js';
@@ -6,9 +7,19 @@ import { TrustedAddresses } from '../transport/trusted-addresses.js';
 
 const NO_PROXY = new TrustedAddresses([]);
 
+/** `client.conn` for a client of the broker's own listeners. It carries no data; destroying it calls `onDestroyed`. */
+export function placeholderSocket({ address, port }: PeerAddress, onDestroyed: () => void): Duplex {
+  const stream: Duplex = new Duplex({
+    read: () => {},
+    write: (_chunk, _encoding, written) => written(),
+    final: () => void stream.destroy(),
+  });
+  return Object.assign(stream.once('close', onDestroyed), { remoteAddress: address, remotePort: port });
+}
+
 /**
- * The address of a client that is handed over with a request: from `connDetails` of a server factory, or from the
- * socket of a WebSocket. Undefined where only the client's own stream knows it.
+ * The address of a client that is passed with a request: from `connDetails` of a server factory, or from the socket of
+ * a WebSocket. Undefined if only the client's stream has it.
  */
 export function peerOfRequest(request: Partial<IncomingMessage> | undefined): PeerAddress | undefined {
   if (request === undefined) return undefined;

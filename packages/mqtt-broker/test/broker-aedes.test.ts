@@ -1,4 +1,4 @@
-// aedes as the control plane: what its users know works here, and nothing of it reaches the data.
+// `broker.aedes`, `hooks.aedes`, authenticators and the authorizer.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -81,13 +81,49 @@ describe('The registry of aedes', () => {
   });
 });
 
-it('the CONNECT of a client that was let in is not kept', async () => {
+describe('broker.aedes, first used while clients are connected', () => {
+  it('knows them, and applies handlers to them', async () => {
+    await using broker = await start();
+    const ann = await broker.connect({ clientId: 'ann', cleanStart: false });
+    await ann.subscribe('t/#', { qos: 1 });
+    const { aedes } = broker.broker;
+    expect(aedes.clients['ann']).toMatchObject({
+      ...{ connected: true, clean: false, version: 5, subscriptions: { 't/#': { qos: 1 } } },
+      connDetails: { ipAddress: '127.0.0.1' },
+    });
+    const published: string[] = [];
+    aedes.on('publish', ({ topic }, client) => published.push(`${topic} ${client?.id}`));
+    aedes.authorizePublish = (_client, packet, done) => {
+      packet.topic = `t/${packet.topic}`;
+      done();
+    };
+    aedes.authorizeForward = (_client, packet) => ({ ...packet, payload: `${packet.payload}!` });
+    ann.publish({ topicName: 'a', payload: 'hi' });
+    expect(await ann.receive('publish')).toMatchObject({ topicName: 't/a', payload: Buffer.from('hi!') });
+    expect(published).toEqual(['t/a ann']);
+    aedes.clients['ann']?.conn.destroy();
+    await ann.closed;
+  });
+
+  it('registers a client that is still being authenticated', async () => {
+    const seen: string[] = [];
+    const authenticate = () => {
+      broker.broker.aedes.on('clientReady', ({ id }) => seen.push(id));
+      return { kind: 'accepted', username: undefined } as const;
+    };
+    await using broker: TestBroker = await start({ hooks: { authenticators: [{ authenticate }] } });
+    await broker.connect({ clientId: 'ann' });
+    expect(seen).toEqual(['ann']);
+  });
+});
+
+it.each([{}, { aedes: {} }])('the CONNECT of a connected client is not retained, hooks: %j', async (hooks) => {
   const passwords: WeakRef<Buffer>[] = [];
   const authenticate = ({ username, password }: Credentials) => {
     if (password !== undefined) passwords.push(new WeakRef(password));
     return { kind: 'accepted', username } as const;
   };
-  await using broker = await start({ hooks: { authenticators: [{ authenticate }] } });
+  await using broker = await start({ hooks: { ...hooks, authenticators: [{ authenticate }] } });
   const client = await broker.connect({ clientId: 'ann', username: 'ann', password: 'secret' });
   await client.subscribe('a');
   await broker.idle();

@@ -1,0 +1,167 @@
+// One client from CONNECT to its end: calls preConnect and authenticate, and emits the events of its connection.
+
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type Authentication, type Authenticator, credentialsOf } from '../access/authenticator.js';
+import type { ConnectionDeps } from '../connection/connection-deps.js';
+import type { ExtendedConnection, ProvedIdentity, TrackedClient } from '../connection/extension.js';
+import type { LinkToSession } from '../engine/engine-contract.js';
+import type { ConnectPacket } from '../protocol/packets.js';
+import { connectReturnCode, ReasonCode, reasonOfReturnCode } from '../protocol/reason-codes.js';
+import type { Client, ClientOwner } from './client.js';
+import { asError, callHandler, unverified } from './handlers.js';
+import { isExempt } from './packet-handlers.js';
+import { asConnect, changedConnect } from './packets.js';
+
+type Refusal = Extract<Authentication, { kind: 'refused' }>;
+
+export class ClientLifecycle implements TrackedClient {
+  readonly #client: Client;
+  readonly #connection: ExtendedConnection;
+  readonly #builtIn: ConnectionDeps['authenticate'];
+  #state: 'connecting' | 'registered' | 'ended' = 'connecting';
+  #refusal: Refusal | undefined;
+
+  constructor(client: Client, connection: ExtendedConnection, builtIn: ConnectionDeps['authenticate']) {
+    this.#client = client;
+    this.#connection = connection;
+    this.#builtIn = builtIn;
+    client.connecting = true;
+    client.onClosing = () => connection.closeByExtension();
+  }
+
+  async authenticate(asked: ConnectPacket, proved: ProvedIdentity | undefined) {
+    const client = this.#client;
+    const owner = client.broker;
+    if (!owner.isStandalone) client.begin(asked); // `hooks.aedes.preConnect` reads client.id
+    const packet = asConnect(asked);
+    const answer =
+      isExempt(owner, asked.clientId) ||
+      (await answerOf((done) => owner.preConnect(client, packet, done)).catch(asError));
+    const why = 'refused by the preConnect handler';
+    // aedes emits no error for a plain `false`
+    if (answer !== true) return { result: answer === undefined ? refusal(why) : this.#refuse(answer, why) };
+    const modified = changedConnect(asked, packet);
+    const connect = modified ?? asked;
+    const limit = exceededLimit(connect, owner);
+    if (limit !== undefined) return { result: this.#refuse(undefined, limit.why, limit.reasonCode), modified };
+    client.begin(connect);
+    const result = await (owner.isStandalone
+      ? this.#handlerFirst(connect, proved)
+      : this.#handlerLast(connect, proved));
+    return { result, modified };
+  }
+
+  /** Both the handler and the broker's own authentication must accept the client. */
+  async #handlerFirst(connect: ConnectPacket, proved: ProvedIdentity | undefined): Promise<Authentication> {
+    const answer = await this.#callAuthenticate(connect).catch(asError);
+    if (answer !== true) return this.#refuse(answer, 'not authorized');
+    const result: Authentication = proved
+      ? { kind: 'accepted', ...proved }
+      : await this.#builtIn(credentialsOf(connect, this.#connection.peer));
+    const isNamedByHandler = result.kind === 'accepted' && this.#client.broker.hasHandler('authenticate');
+    return isNamedByHandler ? { ...result, username: result.username ?? connect.username } : result;
+  }
+
+  /** The handler decides about clients that no authenticator knows. If it throws, the server is unavailable. */
+  async #handlerLast(connect: ConnectPacket, proved: ProvedIdentity | undefined): Promise<Authentication> {
+    if (proved !== undefined) return { kind: 'accepted', ...proved };
+    const client = this.#client;
+    const handler: Authenticator = {
+      knowsNobody: true, // so that a client which the handler has not verified is treated as without a handler
+      authenticate: async ({ username }) => {
+        const answer = await this.#callAuthenticate(connect);
+        if (answer !== true) return this.#refuse(answer, 'refused by the authenticate handler');
+        const isVerified = !unverified.has(client) && (username !== undefined || client.broker.admitsAnonymous);
+        return isVerified ? { kind: 'accepted', username } : { kind: 'unknown' };
+      },
+    };
+    return await this.#builtIn(credentialsOf(connect, this.#connection.peer), handler);
+  }
+
+  #callAuthenticate({ username, password }: ConnectPacket): Promise<true | Error | undefined> {
+    return answerOf((done) => this.#client.broker.authenticate(this.#client, username, password, done));
+  }
+
+  #refuse(error: unknown, otherwise: string, reasonCode: ReasonCode = codeOf(error)): Refusal {
+    const errorCode = connectReturnCode(reasonCode);
+    const why = (error === undefined ? '' : errorMessage(error)) || (DEFAULT_MESSAGES[errorCode] ?? otherwise);
+    const failure = error instanceof Error ? error : new Error(why);
+    if (failure.message === '') failure.message = why;
+    this.#client.failure ??= Object.assign(failure, { errorCode });
+    this.#refusal = refusal(why, reasonCode);
+    return this.#refusal;
+  }
+
+  onSession(link: LinkToSession): void {
+    this.#state = 'registered';
+    this.#client.join(link, this.#connection);
+    this.#client.broker.onJoined(this.#client);
+  }
+
+  onConnack(sessionPresent: boolean): void {
+    if (this.#state === 'ended') return;
+    const client = this.#client;
+    this.#emitConnack(0, sessionPresent);
+    client.ready();
+    client.broker.tell('clientReady', client);
+    client.broker.emitOn(client, 'connected', []);
+  }
+
+  #emitConnack(returnCode: number, sessionPresent: boolean): void {
+    this.#client.connackSent = true;
+    this.#client.broker.tell('connackSent', { cmd: 'connack', returnCode, sessionPresent }, this.#client);
+  }
+
+  onKeepAliveTimeout(): void {
+    this.#client.broker.tell('keepaliveTimeout', this.#client);
+  }
+
+  onEnd(error?: Error): void {
+    if (this.#state === 'ended') return;
+    const client = this.#client;
+    const wasRegistered = this.#state === 'registered';
+    this.#state = 'ended';
+    client.end();
+    if (this.#refusal !== undefined) this.#emitConnack(connectReturnCode(this.#refusal.reasonCode), false);
+    client.emitFailure(error);
+    if (wasRegistered) client.broker.onLeft(client);
+  }
+}
+
+/** Messages for errors that have none, by MQTT 3 return code. */
+const DEFAULT_MESSAGES: Partial<Record<number, string>> = {
+  2: 'identifier rejected',
+  3: 'server unavailable',
+  4: 'bad user name or password',
+};
+
+const refusal = (why: string, reasonCode: ReasonCode = ReasonCode.notAuthorized): Refusal => ({
+  kind: 'refused',
+  reasonCode,
+  why,
+});
+
+/** Resolves with true, with the error that the handler has passed, or with undefined for a plain refusal. */
+async function answerOf(
+  call: (done: (error?: Error | null, success?: boolean | null) => void) => unknown,
+): Promise<true | Error | undefined> {
+  return await callHandler(call, (error, success) => (error ? error : success === true || undefined));
+}
+
+function codeOf(error: unknown): ReasonCode {
+  const returnCode: unknown = Reflect.get(Object(error), 'returnCode');
+  const isValid = typeof returnCode === 'number' && returnCode >= 2 && returnCode <= 5;
+  return isValid ? reasonOfReturnCode(returnCode) : ReasonCode.notAuthorized;
+}
+
+function exceededLimit(
+  { protocolVersion, clientId, keepAlive }: ConnectPacket,
+  { maxClientsIdLength, keepaliveLimit }: ClientOwner,
+): { readonly why: string; readonly reasonCode: ReasonCode } | undefined {
+  if (protocolVersion === 3 && clientId.length > maxClientsIdLength)
+    return { why: 'identifier rejected', reasonCode: ReasonCode.clientIdentifierNotValid };
+  // An MQTT 5 client is assigned a shorter keep alive instead.
+  if (protocolVersion !== 5 && keepaliveLimit > 0 && (keepAlive === 0 || keepAlive > keepaliveLimit))
+    return { why: 'keep alive limit exceeded', reasonCode: ReasonCode.notAuthorized };
+  return undefined;
+}

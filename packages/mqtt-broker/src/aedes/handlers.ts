@@ -1,0 +1,72 @@
+// The handlers of aedes 1.x: their defaults, and how their callbacks are read.
+
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { AedesOptions } from 'aedes';
+import { isThenable } from '../access/foreign-code.js';
+import type { AedesHooks } from '../connection/broker-hooks.js';
+
+/** A program may replace a handler at any time. */
+export type Handlers = {
+  [Name in keyof AedesHooks | 'authorizeForward' | 'published']-?: NonNullable<AedesOptions[Name]>;
+};
+
+/** Clients that the default authenticate handler has accepted. It checks nothing, also when a wrapper calls it. */
+export const unverified = new WeakSet<object>();
+
+export const DEFAULT_HANDLERS: Handlers = {
+  preConnect: (_client, _packet, done) => done(null, true),
+  authenticate: (client, _username, _password, done) => {
+    unverified.add(client);
+    done(null, true);
+  },
+  authorizePublish: (client, { topic }, done) => {
+    const hasHostRules = Object(client).broker?.isStandalone === false;
+    done(topic.startsWith('$SYS/') && !hasHostRules ? new Error('$SYS/ topic is reserved') : null);
+  },
+  authorizeSubscribe: (_client, subscription, done) => done(null, subscription),
+  authorizeForward: (_client, packet) => packet,
+  published: (_packet, _client, done) => done(null),
+};
+
+/** `hooks.aedes` can allow or deny, but not modify. It sees no client for a will, and no resumed subscriptions. */
+export function handlersOfHooks({ preConnect, authenticate, authorizePublish, authorizeSubscribe }: AedesHooks) {
+  const handlers: Partial<Handlers> = { ...(authenticate && { authenticate }) };
+  if (preConnect) handlers.preConnect = (client, packet, done) => preConnect(client, { ...packet }, done);
+  if (authorizePublish)
+    handlers.authorizePublish = (client, packet, done) =>
+      authorizePublish(client?.connecting ? null : client, { ...packet }, done);
+  if (authorizeSubscribe)
+    handlers.authorizeSubscribe = (client, asked, done) =>
+      client.connecting
+        ? done(null, asked)
+        : authorizeSubscribe(client, { ...asked }, (error, granted) =>
+            done(error, granted?.topic === asked.topic && granted.qos === asked.qos ? asked : null),
+          );
+  return handlers;
+}
+
+/**
+ * Calls a handler and reads its first callback: synchronously if it calls back synchronously, otherwise as a promise.
+ * `call` returns what the handler returns, so that an async handler that rejects before it calls back fails the call.
+ */
+export function callHandler<Answer extends readonly unknown[], Outcome>(
+  call: (callback: (...answer: Answer) => void) => unknown,
+  read: (...answer: Answer) => Outcome,
+): Outcome | Promise<Outcome> {
+  let now: Answer | undefined;
+  let later: ((answer: Answer) => void) | undefined;
+  const returned = call((...answer) => {
+    if (later) later(answer);
+    else now ??= answer;
+  });
+  if (now !== undefined) {
+    if (isThenable(returned)) returned.then(undefined, () => {}); // the callback has decided
+    return read(...now);
+  }
+  return new Promise<Answer>((resolve, reject) => {
+    later = resolve;
+    if (isThenable(returned)) returned.then(undefined, reject);
+  }).then((answer) => read(...answer));
+}
+
+export const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(errorMessage(thrown)));
