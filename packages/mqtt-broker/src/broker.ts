@@ -404,8 +404,7 @@ export class Broker implements AsyncDisposable {
   }
 
   #othersTake(): OthersTake {
-    if (this.cluster === undefined) return 'no';
-    const { here, nodes, silent, drained } = this.cluster;
+    const { here, nodes = [], silent = [], drained = [] } = this.cluster ?? {};
     const taking = nodes.filter((node) => node !== here && !drained.includes(node));
     if (taking.length === 0) return 'no';
     return taking.every((node) => silent.includes(node)) ? 'unheard' : 'yes';

@@ -9,6 +9,7 @@ import { Bans } from './access/bans.js';
 import { PolicyRights } from './access/current-rights.js';
 import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
+import { clusterOfOne } from './cluster/cluster-of-one.js';
 import { type ClusterPlace, OtherBrokers } from './cluster/other-brokers.js';
 import { WaitingMemory } from './delivery/waiting-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
@@ -17,7 +18,6 @@ import { plausibleClocks } from './engine/unset-clock.js';
 import { LimitReport } from './limits/limit-report.js';
 import { holdStorages } from './log/held-storages.js';
 import { clusterIdIn } from './metadata/cluster-id.js';
-import { OwnershipCheck } from './metadata/ownership-check.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from './options.js';
 
 export interface StartBrokerDeps extends BrokerDeps<Broker> {
@@ -104,14 +104,11 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   const reached = deps.reached ?? new LimitReport(clock, logger);
   const sessions = deps.sessions ?? meta;
   const storages = [storage, ...Object.values(deps.storages ?? {})];
-  const others = deps.cluster && new OtherBrokers(deps.cluster, { meta, sessions, storages, clock, logger, reached });
-  const ownership = others
-    ? new OwnershipCheck(
-        clock,
-        () => others.certainUntilMs,
-        () => others.certainUntilWallMs,
-      )
-    : new OwnershipCheck(given.clock, deps.soleUntilMs, deps.soleUntilWallMs); // by the clock of who gave them
+  // A cluster of one gets the caller's clock, also where that is not set: `soleUntilWallMs` is a time of it.
+  const others = deps.cluster
+    ? new OtherBrokers(deps.cluster, { meta, sessions, storages, clock, logger, reached })
+    : clusterOfOne({ ...given, logger, reached });
+  const ownership = others.ownershipCheck();
   const waiting = new WaitingMemory(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   const watching = { meta, tenant, clock, logger, metrics, onProgress: deps.onProgress };
   const { permissionTimeoutMs, limits } = options;
@@ -146,7 +143,7 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
     const parts = { access, rights, bans, reached, ownership, waiting, clusterId: clusterIdIn(meta) };
     return await openBroker(engine, options, { ...deps, ...parts });
   } catch (error) {
-    await others?.close();
+    await others.close();
     for (const opened of [access, bans]) opened.close();
     throw error;
   }

@@ -470,10 +470,7 @@ describe('The death of a broker', () => {
     c.meta.kill();
     for (let i = 0; i < 24; i++) await cluster.pass(500);
     void kept.drop();
-    const answered = jest.fn();
-    void new ScriptedClient(cluster.clock, durable('kept')).connect(c.engine).then(answered, answered);
-    await cluster.pass(500);
-    expect(answered).not.toHaveBeenCalled();
+    await expect(cluster.connect(c, durable('kept'))).rejects.toMatchObject({ code: 'CONNECTION_CLOSED' });
     const back = await cluster.connect(b, durable('kept'));
     expect(back.sessionPresent).toBe(true);
     cluster.kill(c);

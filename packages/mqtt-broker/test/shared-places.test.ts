@@ -1,6 +1,6 @@
 // Where a share group with durable members stands in the log, and what its members take over from it.
 
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { TestBroker } from '../src/testing/index.js';
@@ -136,4 +136,25 @@ it('A shared subscription is refused when the place of its group cannot be store
   await using broker = await TestBroker.start({ storage: new NoPlaces({ clock: new ManualClock() }) });
   const client = await broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 3600 } });
   expect(await client.subscribe('$share/g/jobs', { qos: 1 })).toMatchObject({ reasonCodes: [0x80] });
+});
+
+it('A group that queues in memory continues when a persistent member is refused, and stops retrying', async () => {
+  const worker = await run.connect({ clientId: 'worker' });
+  worker.subscribe('$share/g/jobs');
+  const commit = jest.spyOn(run.storage, 'commitOffsets');
+  commit.mockRejectedValue(new StorageError('UNAVAILABLE', 'a test said so'));
+  const refused = await run.connect(durable('refused'));
+  for (const attempt of [1, 2]) {
+    refused.subscribe('$share/g/jobs');
+    await settle();
+    await run.clock.advanceAndSettle(100);
+    expect(refused.log.filter((line) => /^suback .* 0x80$/.test(line))).toHaveLength(attempt);
+  }
+  await run.clock.advanceAndSettle(2000);
+  commit.mockClear();
+  await publish(JOBS);
+  await run.clock.advanceAndSettle(2000);
+  expect(worker.payloads).toEqual(JOBS);
+  expect(commit).not.toHaveBeenCalled();
+  expect(run.engine.stats.messagesStored).toBe(0);
 });

@@ -10,6 +10,7 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isReading } from '../access/reserved-topics.js';
 import { type BacklogKinds, backlogKinds, type HeldPublisher } from '../limits/backlog.js';
 import type { LimitReport } from '../limits/limit-report.js';
+import { OwnershipCheck } from '../metadata/ownership-check.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, FrameType, isNumbered } from './broker-frames.js';
 import { isThere } from './broker-greeting.js';
@@ -54,7 +55,12 @@ export interface OtherBrokersDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly reached: LimitReport;
+  /** Replaces the list in the metadata (cluster-of-one.ts). */
+  readonly fixedList?: Membership;
 }
+
+/** The list of brokers, as one of its members sees it. */
+export type Membership = Pick<BrokerMembership, keyof BrokerMembership>;
 
 /** How a message came from another broker. */
 export interface FromElsewhere extends SentElsewhere {
@@ -138,7 +144,7 @@ export class OtherBrokers {
   #lose: (error: unknown) => void = () => {};
   /** Messages from other brokers. */
   messagesReceived = 0;
-  #membership: BrokerMembership | undefined;
+  #membership: Membership | undefined;
   #peers: PeerBrokers | undefined;
   #questions: SessionQuestions | undefined;
   #engine: EngineForOthers | undefined;
@@ -168,7 +174,7 @@ export class OtherBrokers {
       this.#place.onLost(error);
     };
     const deps = { ...this.#deps, onChange: () => this.#onChange(), onLost };
-    const membership = await BrokerMembership.join(this.#place, deps, expected);
+    const membership = deps.fixedList ?? (await BrokerMembership.join(this.#place, deps, expected));
     if (membership === undefined) return undefined;
     this.#membership = membership;
     return membership.epoch;
@@ -229,7 +235,18 @@ export class OtherBrokers {
         for (const filter of this.told.releaseLeft(clock.now())) engine.onFilterChanged(filter);
       },
     });
+    if (this.admitsPeers) this.#peers.monitor();
     this.#onChange();
+  }
+
+  /** Whether other brokers can join. Work that only they need, such as polling storage, is skipped otherwise. */
+  get admitsPeers(): boolean {
+    return this.#deps.fixedList === undefined;
+  }
+
+  /** The metadata in which the brokers agree on log floors, exclusive filters and the shard layout. */
+  get meta(): MetaClient {
+    return this.#deps.meta;
   }
 
   get epoch(): number {
@@ -315,6 +332,14 @@ export class OtherBrokers {
   get certainUntilWallMs(): number {
     if (this.#membership === undefined || this.#peers === undefined) return 0;
     return Math.min(this.#membership.heldUntil.wallMs, this.#peers.certainUntil('wallMs'));
+  }
+
+  ownershipCheck(): OwnershipCheck {
+    return new OwnershipCheck(
+      this.#deps.clock,
+      () => this.certainUntilMs,
+      () => this.certainUntilWallMs,
+    );
   }
 
   /**
@@ -405,7 +430,7 @@ export class OtherBrokers {
     await this.#membership?.leave();
   }
 
-  get #joined(): BrokerMembership {
+  get #joined(): Membership {
     assert(this.#membership !== undefined, 'join() comes first');
     return this.#membership;
   }

@@ -27,6 +27,7 @@ it('a broker that is joining has a minute, and is silent 15 s after it serves', 
   const peers = peersOf(clock, (unheard) => {
     found = unheard;
   });
+  peers.monitor();
   peers.follow([listed(2, 'joining'), listed(3, 'joining')]);
   await clock.advanceAndSettle(40_000);
   expect([...found]).toEqual([]);

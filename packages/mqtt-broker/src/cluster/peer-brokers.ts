@@ -51,7 +51,6 @@ export class PeerBrokers {
   constructor(deps: PeerBrokersDeps) {
     this.#deps = deps;
     this.#troubles = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
-    this.#lookLater();
   }
 
   values(): IterableIterator<PeerBroker> {
@@ -148,9 +147,10 @@ export class PeerBrokers {
     else this.#deps.logger.debug(fields, 'a connection between brokers came to nothing');
   }
 
-  #lookLater(): void {
+  /** From now on checks several times a second which brokers are not heard. */
+  monitor(): void {
     this.#timer = this.#deps.clock.setTimer(LOOK_MS, () => {
-      this.#lookLater();
+      this.monitor();
       this.#look();
     });
   }

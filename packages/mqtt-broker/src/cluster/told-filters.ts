@@ -21,12 +21,6 @@ export type FilterNews =
 /** Whether all other brokers know the filters of a session from the one that has it now. */
 export type KnowledgeOfMove = 'know' | 'may not know';
 
-interface HeldFilter {
-  count: number;
-  /** Resolves when all other brokers have the filter. */
-  telling: Promise<void> | undefined;
-}
-
 interface LeftFilter {
   readonly filter: string;
   readonly kind: FilterKind;
@@ -35,13 +29,18 @@ interface LeftFilter {
 
 const KNOWN_BY_ALL = Promise.resolve();
 
+const byKind = <T>(): Readonly<Record<FilterKind, Map<string, T>>> => ({
+  live: new Map(),
+  kept: new Map(),
+  shared: new Map(),
+});
+
 export class ToldFilters {
   readonly #peers: () => Iterable<PeerBroker>;
-  readonly #held: Readonly<Record<FilterKind, Map<string, HeldFilter>>> = {
-    live: new Map(),
-    kept: new Map(),
-    shared: new Map(),
-  };
+  /** The number of subscriptions to each filter. */
+  readonly #held = byKind<number>();
+  /** Filters that are being announced. Each resolves when all other brokers have it. */
+  readonly #telling = byKind<Promise<void>>();
 
   /** Filters of sessions that have gone to other brokers, the oldest first. */
   #left: LeftFilter[] = [];
@@ -59,40 +58,43 @@ export class ToldFilters {
    * heard.
    */
   hold(filter: string, kind: FilterKind): Promise<void> {
-    const known = this.#held[kind].get(filter);
-    if (known !== undefined) {
-      assert(known.count > 0, 'a filter that nobody has was taken back');
-      known.count++;
-      return known.telling ?? KNOWN_BY_ALL;
-    }
-    const held: HeldFilter = { count: 1, telling: undefined };
-    this.#held[kind].set(filter, held);
-    const content = encodeNews({ change: 'add', kind, filter });
+    const count = this.#held[kind].get(filter) ?? 0;
+    this.#held[kind].set(filter, count + 1);
+    const pending = this.#telling[kind];
+    if (count > 0) return pending.get(filter) ?? KNOWN_BY_ALL;
     const told = Array.from(
       this.#peers(),
       (peer) =>
         new Promise<void>((resolve) =>
-          peer.send(FrameType.filter, content, kind === 'live' ? 'while-heard' : 'always', resolve),
+          peer.send(
+            FrameType.filter,
+            encodeNews({ change: 'add', kind, filter }),
+            kind === 'live' ? 'while-heard' : 'always',
+            resolve,
+          ),
         ),
     );
     if (told.length === 0) return KNOWN_BY_ALL;
     this.telling++;
-    held.telling = Promise.all(told).then(() => {
+    const telling = Promise.all(told).then(() => {
       this.telling--;
       assert(this.telling >= 0, 'a filter is told once');
-      held.telling = undefined;
+      if (pending.get(filter) === telling) pending.delete(filter);
     });
-    return held.telling;
+    pending.set(filter, telling);
+    return telling;
   }
 
   /** A subscription has ended. */
   release(filter: string, kind: FilterKind): void {
-    const held = this.#held[kind].get(filter);
-    assert(held !== undefined, 'a filter is taken back after it was told');
-    if (--held.count > 0) return;
+    const count = this.#held[kind].get(filter);
+    assert(count !== undefined, 'a filter is taken back after it was told');
+    if (count > 1) {
+      this.#held[kind].set(filter, count - 1);
+      return;
+    }
     this.#held[kind].delete(filter);
-    const content = encodeNews({ change: 'remove', kind, filter });
-    for (const peer of this.#peers()) peer.send(FrameType.filter, content);
+    for (const peer of this.#peers()) peer.send(FrameType.filter, encodeNews({ change: 'remove', kind, filter }));
   }
 
   /**

@@ -90,6 +90,7 @@ export class Adoption {
 
   /** Resolves when no session names the broker any more, and what it left is gone. Never rejects. */
   run(epoch: number): Promise<void> {
+    if (epoch === this.#deps.others.epoch) return Promise.resolve(); // this broker continues that life
     const running = this.#running.get(epoch) ?? this.#run(epoch).finally(() => this.#running.delete(epoch));
     this.#running.set(epoch, running);
     return running;
@@ -177,7 +178,6 @@ export class Adoption {
     const { clock, logger } = this.#deps;
     const { signal } = this.#ended;
     const beganMs = clock.now();
-    assert(epoch !== this.#deps.others.epoch, 'a broker that lives leaves nothing');
     while (!signal.aborted) {
       try {
         await this.#takeAway(epoch);

@@ -1,14 +1,14 @@
-// The engine of a broker that serves beside others: it joins them before clients come, and leaves when they are gone.
+// Connects the engine to its cluster: it joins before clients come, and leaves when they are gone.
 //
 // Start: this broker is on the list, hears the others and knows what they want, and nothing is left of those that have
 // ended. Then clients.
 
-import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { ListedBroker } from '../cluster/broker-list.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import type { ToldReadings } from '../cluster/told-readings.js';
+import type { DelayedDuty } from '../delayed/delayed-publisher.js';
 import { BEFORE } from '../session/session-record.js';
 import type { ClusterNumbers, ServingTogether } from './engine-contract.js';
 import type { EngineMessages } from './engine-messages.js';
@@ -37,6 +37,10 @@ export class AmongOthers {
     this.#parts = parts;
   }
 
+  get admitsPeers(): boolean {
+    return this.#parts.cluster.others.admitsPeers;
+  }
+
   get readings(): ToldReadings {
     return this.#parts.cluster.others.readings;
   }
@@ -49,7 +53,7 @@ export class AmongOthers {
       peers,
       messagesSent,
       messagesReceived,
-      sessions: { given: questions.given, taken: questions.taken, adopted: sessions.among?.adoption.taken ?? 0 },
+      sessions: { given: questions.given, taken: questions.taken, adopted: sessions.adoption.taken },
       waiting: { messages: awaitsOthers, filters: told.telling, sessions: questions.asking },
     };
   }
@@ -87,13 +91,10 @@ export class AmongOthers {
 
   /** Resolves when clients may come. Errors: MetaError. */
   async start(): Promise<void> {
-    assert(this.#stops.length === 0, 'a broker joins the others once');
-    const { cluster, messages, sessions, ids } = this.#parts;
+    const { cluster, messages, sessions } = this.#parts;
     const { others, floors } = cluster;
     await floors.publish(messages.handedOut.ends());
-    for (const [shard, id] of ids.entries()) this.#follow(shard, id);
-    messages.retained.follow(() => others.keepRetained());
-    this.#stops.push(() => messages.retained.unfollow());
+    const duty = others.admitsPeers ? this.#followPeers() : undefined;
     others.start({
       onMessage: (...given) => messages.path.onElsewhere(...given),
       onFilterChanged: (filter) => messages.index.forgetMatches(filter),
@@ -103,19 +104,19 @@ export class AmongOthers {
       sessions: () => sessions.registry.durable,
       retaining: () => messages.retained.keeping(),
       publisher: (clientId) => sessions.registry.get(clientId)?.link,
-      onGroupFrame: (frame, from) => sessions.groupsOfCluster?.onFrame(frame, from),
+      onGroupFrame: (frame, from) => sessions.groups.onFrame(frame, from),
       onChange: () => {
-        sessions.groupsOfCluster?.look();
-        sessions.among?.adoption.look();
+        sessions.groups.look();
+        sessions.adoption.look();
         messages.delayed.look();
         this.#onChange();
       },
       onLook: () => {
         messages.shares.onRoomSomewhere(); // members there take messages again
-        sessions.among?.metaSilence.look();
+        sessions.metaSilence.look();
       },
     });
-    await sessions.among?.adoption.run(BEFORE);
+    await sessions.adoption.run(BEFORE);
     await new Promise<void>((resolve) => {
       this.#onChange = () => {
         if (others.isReady || this.#state === 'closed') resolve();
@@ -124,11 +125,21 @@ export class AmongOthers {
     });
     if (this.#state === 'closed') return;
     await others.serve();
-    messages.delayed.start((clientId, packetId, at) => sessions.keepIncoming(clientId, packetId, at), {
+    messages.delayed.start((clientId, packetId, at) => sessions.keepIncoming(clientId, packetId, at), duty);
+  }
+
+  /** Starts reading what other brokers write to storage. Returns this broker's part in publishing delayed messages. */
+  #followPeers(): DelayedDuty {
+    const { cluster, messages, ids } = this.#parts;
+    const { others } = cluster;
+    for (const [shard, id] of ids.entries()) this.#follow(shard, id);
+    messages.retained.follow(() => others.keepRetained());
+    this.#stops.push(() => messages.retained.unfollow());
+    return {
       epoch: others.epoch,
       isOurs: () => others.oldest === others.epoch,
       isRemembered: (epoch) => others.isRemembered(epoch),
-    });
+    };
   }
 
   /** Clients are gone, and all is kept that has to be. */

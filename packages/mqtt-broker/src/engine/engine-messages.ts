@@ -55,8 +55,7 @@ export interface EngineMessagesDeps {
   readonly delayed: DelayedStore;
   readonly ownership: OwnershipCheck;
   readonly waiting: WaitingMemory | undefined;
-  /** Undefined for a broker that is alone. */
-  readonly cluster: JoinedCluster | undefined;
+  readonly cluster: JoinedCluster;
   readonly rights: CurrentRights;
   /** Seeds the random share strategies. */
   readonly seed: string;
@@ -73,13 +72,11 @@ export function createMessages(deps: EngineMessagesDeps) {
   const delivery = createDelivery(deps, log);
   const { retained, delayed: delayedStore, shards, options } = deps;
   const { replays, consumers, shares, queueBudget, large, retainedReader } = delivery;
-  const isClustered = deps.cluster !== undefined;
   const live = new LiveTopics(deps.clock);
   const path = new PublishPath({
     ...deps,
     ...log,
     ...delivery,
-    isClustered,
     live,
     onHandedOut: (message, at) => {
       if (at.shard < shards.spread) return; // no stream
@@ -95,7 +92,7 @@ export function createMessages(deps: EngineMessagesDeps) {
     retained,
     live,
     path,
-    repeated: new RepeatedPublish({ ...deps, path, isClustered }),
+    repeated: new RepeatedPublish({ ...deps, path }),
     delayedStore,
     delayed,
     /** A session has room or a connection again. */
@@ -128,7 +125,7 @@ function createLog(deps: EngineMessagesDeps) {
     endOf,
     knownEndOf,
     reader: new MessageReader({ ...deps, onLost }, shards.ids),
-    cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, floors: deps.cluster?.floors }),
+    cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, floors: deps.cluster.floors }),
   };
 }
 
@@ -148,13 +145,13 @@ function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createL
   const shares = new ShareDispatcher({
     ...reading,
     log: { endOf, ends: () => log.handedOut.ends(), retired },
-    isClustered: deps.cluster !== undefined,
+    storesAll: deps.cluster.others.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
   });
   const listeners = new LocalListeners(new LimitedLog(clock, logger, { level: 'warn' }));
-  const others = deps.cluster?.others;
+  const { others } = deps.cluster;
   const { handedOut } = log;
-  const changed = others && new ChangedSubscriptions({ clock, told: others.told, handedOut });
+  const changed = new ChangedSubscriptions({ clock, told: others.told, handedOut });
   const large = new LargeMessages(queueBudget);
   const dispatcher = new Dispatcher({
     index,

@@ -3,7 +3,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { isBridge } from '../access/bridge-names.js';
-import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import type { DurableDelivery } from '../delivery/durable-delivery.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { StoredAt } from '../log/stored-at.js';
@@ -16,6 +15,7 @@ import { Adoption } from './adoption.js';
 import type { GroupsOfCluster } from './groups-of-cluster.js';
 import { MetaSilence } from './meta-silence.js';
 import { SessionFetcher } from './session-fetcher.js';
+import type { OpenedLog } from './session-logs.js';
 import { SessionMoves } from './session-moves.js';
 import { SessionRegistry } from './session-registry.js';
 import { SessionSurroundings, type SessionSurroundingsDeps } from './session-surroundings.js';
@@ -26,17 +26,11 @@ const RESTORED_TOGETHER = 1024;
 const ENTRIES_WORTH_A_SNAPSHOT = 250;
 assert(ENTRIES_WORTH_A_SNAPSHOT < SESSION_OPTIONS.sessionLogEntriesMax.standard, 'the end brings a snapshot sooner');
 
-/** Parts that are needed where other brokers have sessions, too. */
-interface AmongBrokers {
-  readonly adoption: Adoption;
-  readonly metaSilence: MetaSilence;
-}
-
 /** The sessions of one broker from its start to its end. */
 export class EngineSessions {
   readonly registry: SessionRegistry;
-  /** Undefined for a broker that is alone. */
-  readonly among: AmongBrokers | undefined;
+  readonly adoption: Adoption;
+  readonly metaSilence: MetaSilence;
   readonly #deps: SessionSurroundingsDeps;
   readonly #surroundings: SessionSurroundings;
 
@@ -44,16 +38,13 @@ export class EngineSessions {
     this.#deps = deps;
     this.#surroundings = new SessionSurroundings(deps);
     this.registry = new SessionRegistry(this.#surroundings);
-    this.among = deps.cluster && this.#goAmong(deps.cluster);
-  }
-
-  #goAmong({ others, floors }: JoinedCluster): AmongBrokers {
-    const { clock, store, messages } = this.#deps;
+    const { clock, store, messages } = deps;
+    const { others, floors } = deps.cluster;
     const { registry } = this;
     const { factory } = registry;
     const { search, subscriptions, catchUp } = this.#surroundings;
     const metaSilence = new MetaSilence({ clock, others, store });
-    const parts = { ...this.#deps, ...messages, others, floors, registry, factory, subscriptions, catchUp };
+    const parts = { ...deps, ...messages, others, floors, registry, factory, subscriptions, catchUp };
     const moves = new SessionMoves({ ...parts, silence: metaSilence });
     const onAdopted = () => void search.run(); // reports its own failures
     const adoption = new Adoption({
@@ -66,35 +57,29 @@ export class EngineSessions {
       },
     });
     registry.elsewhere = new SessionFetcher({ ...parts, moves, adoption, silence: metaSilence });
-    return { adoption, metaSilence };
+    this.adoption = adoption;
+    this.metaSilence = metaSilence;
   }
 
-  /** Share groups, where several brokers have members of them. */
-  get groupsOfCluster(): GroupsOfCluster | undefined {
-    return this.#surroundings.groups?.ofCluster;
+  get groups(): GroupsOfCluster {
+    return this.#surroundings.groups;
   }
 
-  /** Sessions as they were kept; their wills and timers come last, when everybody is back. Errors: StorageError. */
-  async restore(sessions: readonly StoredSession[], recovered: RecoveredLog): Promise<void> {
-    assert(this.among === undefined || sessions.length === 0, 'where others have sessions a start takes none');
+  /** Restores inherited sessions; their wills and timers come last, when all are back. Errors: StorageError. */
+  async start({ inherited, sessions: recovered, places }: OpenedLog): Promise<void> {
     const { messages, sessionLog, onProgress } = this.#deps;
-    const { shareGroups, handshakes, search, unreleased, groups } = this.#surroundings;
-    for (let i = 0; i < sessions.length; i += RESTORED_TOGETHER) {
-      await this.#restorePage(sessions.slice(i, i + RESTORED_TOGETHER), recovered.sessions);
-      onProgress?.(`the sessions are recovered, ${this.registry.size} of ${sessions.length} so far`);
-    }
-    assert(this.registry.size === sessions.length, 'every session that was kept is back');
-    await shareGroups.restore(onProgress);
-    if (recovered.places === 'lowered') await sessionLog.snapshot(this.#logEnds(), handshakes.states());
+    const { groups, handshakes, search, unreleased } = this.#surroundings;
+    if (inherited !== undefined) await this.#restore(inherited, recovered);
+    if (places === 'lowered') await sessionLog.snapshot(this.#logEnds(), handshakes.states());
     await this.#takeFromMany();
     await this.registry.startTimers(onProgress);
     messages.cursors.start({
-      groups: () => shareGroups.owners(),
+      groups: () => groups.owners(),
       sessions: () => this.#surroundings.deliveries(),
       settledEnds: () => messages.path.settledEnds(),
-      areComplete: () => groups?.ofCluster.hasPlaces !== false,
+      areComplete: () => groups.hasPlaces,
       onInterval: () => {
-        shareGroups.review();
+        groups.review();
         return this.#snapshotIfDue();
       },
       beforeTrim: async (offsets) => {
@@ -105,6 +90,16 @@ export class EngineSessions {
     });
     this.#skipUnneeded();
     void search.run(); // reports its own failures
+  }
+
+  async #restore(sessions: readonly StoredSession[], recovered: RecoveredLog['sessions']): Promise<void> {
+    const { onProgress } = this.#deps;
+    for (let i = 0; i < sessions.length; i += RESTORED_TOGETHER) {
+      await this.#restorePage(sessions.slice(i, i + RESTORED_TOGETHER), recovered);
+      onProgress?.(`the sessions are recovered, ${this.registry.size} of ${sessions.length} so far`);
+    }
+    assert(this.registry.size === sessions.length, 'every session that was kept is back');
+    await this.groups.restore(onProgress);
   }
 
   async #restorePage(page: readonly StoredSession[], recovered: RecoveredLog['sessions']): Promise<void> {
@@ -161,16 +156,16 @@ export class EngineSessions {
   /** Ends all sending to clients: the first half of the end, since what is under way must end before the second. */
   async closeLinks(): Promise<void> {
     const { store, clock, logger, messages } = this.#deps;
-    const { search, groups, exclusive, endedRecords } = this.#surroundings;
-    this.among?.adoption.close();
+    const { search, groups, borrowed, exclusive, endedRecords } = this.#surroundings;
+    this.adoption.close();
     search.close();
     store.hurry(clock, () => {
       logger.warn('it is not written which clients have left: the metadata does not answer');
     });
-    await groups?.ofCluster.close();
+    await groups.close();
     await this.registry.close();
-    groups?.borrowed.close();
-    await exclusive?.close();
+    borrowed.close();
+    await exclusive.close();
     endedRecords.close();
     messages.close();
   }
@@ -179,8 +174,8 @@ export class EngineSessions {
     assert(this.registry.isClosed, 'what sessions hold is written down when nobody gets one any more');
     await this.#deps.sessionLog.quiet();
     await this.#snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next start reads no messages
-    const { ahead, shareGroups } = this.#surroundings;
-    await ahead.leave(shareGroups.owners());
+    const { ahead, groups } = this.#surroundings;
+    await ahead.leave(groups.owners());
     await this.#deps.messages.cursors.close();
   }
 
@@ -215,7 +210,7 @@ export class EngineSessions {
         lowest[shard] = Math.min(at(lowest, shard), reader.awaySince(shard) ?? Number.POSITIVE_INFINITY);
     };
     for (const delivery of this.#surroundings.deliveries()) lower(delivery);
-    for (const backlog of this.#surroundings.shareGroups.owners()) lower(backlog);
+    for (const backlog of this.#surroundings.groups.owners()) lower(backlog);
     for (const [shard, offset] of lowest.entries()) awayPlaces.explored(shard, offset);
   }
 }

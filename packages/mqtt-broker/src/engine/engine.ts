@@ -7,22 +7,23 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentRights } from '../access/current-rights.js';
+import { clusterOfOne } from '../cluster/cluster-of-one.js';
 import type { JoinedCluster } from '../cluster/joined-cluster.js';
 import { LogFloors } from '../cluster/log-floors.js';
 import type { OtherBrokers } from '../cluster/other-brokers.js';
 import { ShardLayout } from '../cluster/shard-layout.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
 import type { WaitingMemory } from '../delivery/waiting-memory.js';
-import { Backlog, backlogKinds, heldTimes } from '../limits/backlog.js';
+import { Backlog, heldTimes } from '../limits/backlog.js';
 import { LimitReport } from '../limits/limit-report.js';
 import { type MessageShards, openMessageShards } from '../log/message-shards.js';
 import { allStorages } from '../log/shard-slots.js';
 import { LossReport } from '../losses/loss-report.js';
-import { OwnershipCheck } from '../metadata/ownership-check.js';
+import type { OwnershipCheck } from '../metadata/ownership-check.js';
 import { parseDelayedTopic } from '../protocol/delayed-topic.js';
 import { MqttError } from '../protocol/errors.js';
 import { RetainedStore } from '../publish/retained-store.js';
-import { forgetPlacesFrom, loadSessions } from '../session/load-sessions.js';
+import { forgetPlacesFrom } from '../session/load-sessions.js';
 import { SessionLog } from '../session/session-log.js';
 import { SessionStore } from '../session/session-store.js';
 import { AmongOthers } from './among-others.js';
@@ -55,7 +56,7 @@ export interface EngineDeps {
   readonly rights?: CurrentRights;
   /** Which limits are reached. Default: a new one. */
   readonly reached?: LimitReport;
-  /** Whether another process may have taken over. Default: none ever does. */
+  /** Whether another process may have taken over. Default: `others` decides. */
   readonly ownership?: OwnershipCheck;
   /** Memory of messages that clients have not read. Queues share its budget. Default: it is not counted. */
   readonly waiting?: WaitingMemory;
@@ -63,7 +64,7 @@ export interface EngineDeps {
   readonly seed?: string;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
-  /** The brokers that serve beside this one. It joins them here, and leaves them in close(). Default: it is alone. */
+  /** The other brokers. This one joins them here, and leaves them in close(). Default: a cluster of one. */
   readonly others?: OtherBrokers | undefined;
 }
 
@@ -86,29 +87,25 @@ export async function createEngine(
   const logger = deps.logger ?? nullLogger;
   const reached = deps.reached ?? new LimitReport(deps.clock, logger);
   const { appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
-  const backlogs = deps.others?.backlogs ?? backlogKinds(deps.clock);
+  const { clock, rights = STAYS_ALLOWED, others = clusterOfOne({ clock, logger, reached }) } = deps;
+  const { backlogs } = others;
   const newBacklog = () => new Backlog(backlogs.storage, { bytesMax, messagesMax });
   const openMirrors = async () => {
     const losses = await LossReport.open({ ...deps, logger, tenant: options.tenant });
     const common = { ...deps, logger, options, reached, losses, newBacklog };
     return [losses, ...(await Promise.all([RetainedStore.open(common), DelayedStore.open(common)]))] as const;
   };
-  const join = () => openShardsAndJoin(options, { ...deps, logger, storages: Object.keys(storages) });
+  const join = () => openShardsAndJoin(options, { ...deps, others, logger, storages: Object.keys(storages) });
   const mirrors = openMirrors();
   const [{ shards, cluster }, [losses, retained, delayed]] = await Promise.all([
     // Once this broker has joined, others wait for it with each new filter: so whatever takes long is read before.
-    deps.others === undefined ? join() : mirrors.then(join),
+    others.admitsPeers ? mirrors.then(join) : join(),
     mirrors,
   ]);
-  const { clock, rights = STAYS_ALLOWED } = deps;
-  const unfenced = deps.sessions ?? deps.meta;
-  const sessionsMeta = cluster === undefined ? unfenced : cluster.others.behindFence(unfenced);
-  const store = new SessionStore(sessionsMeta, options.tenant, { clock, logger });
-  // among other brokers sessions come when it is known which broker has which
-  const stored = cluster === undefined ? await loadSessions(store, shards.ends, deps.onProgress) : [];
+  const store = new SessionStore(others.behindFence(deps.sessions ?? deps.meta), options.tenant, { clock, logger });
   const logs = new SessionLogs({ ...deps, logger, tenant: options.tenant, shards, delayedShard: delayed.id, losses });
-  const recovered = cluster === undefined ? await logs.recoverAll(stored) : await logs.create(cluster.others.epoch);
-  const ownership = deps.ownership ?? new OwnershipCheck(clock);
+  const opened = await logs.open(others.epoch, store);
+  const ownership = deps.ownership ?? others.ownershipCheck();
   const common = { ...deps, options, logger, reached, losses, rights, shards, cluster, ownership };
   const messages = createMessages({
     ...common,
@@ -119,12 +116,10 @@ export async function createEngine(
     waiting: deps.waiting,
     seed: deps.seed ?? 'share',
   });
-  const sessionLog = new SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax }, recovered);
+  const sessionLog = new SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax }, opened);
   const sessions = new EngineSessions({ ...common, store, messages, sessionLog, logs });
-  await sessions.restore(stored, recovered);
-  const amongOthers = cluster && new AmongOthers({ ...deps, cluster, ids: shards.ids, messages, sessions });
-  if (amongOthers === undefined)
-    messages.delayed.start((clientId, packetId, at) => sessions.keepIncoming(clientId, packetId, at));
+  await sessions.start(opened);
+  const amongOthers = new AmongOthers({ ...deps, cluster, ids: shards.ids, messages, sessions });
   const { registry } = sessions;
   const insight = new EngineInsight({
     ...{ clock, reached, sessions: registry, endClient: (clientId, what) => endClient(registry, clientId, what) },
@@ -132,9 +127,8 @@ export async function createEngine(
     streams: shards.streams,
   });
   const engine = new Engine({ messages, sessions, losses, amongOthers, insight }, options);
-  if (cluster === undefined) return engine;
   try {
-    await Promise.race([amongOthers?.start(), cluster.others.lost]); // off the list it would wait for ever
+    await Promise.race([amongOthers.start(), others.lost]); // off the list it would wait for ever
   } catch (error) {
     await engine.close();
     throw error;
@@ -142,19 +136,18 @@ export async function createEngine(
   return engine;
 }
 
-/** Among others: with the message shards that they have, too. Errors: StorageError, MetaError, INVALID_OPTION. */
+/** Opens the message shards that all brokers share, and joins. Errors: StorageError, MetaError, INVALID_OPTION. */
 async function openShardsAndJoin(
   options: ResolvedEngineOptions,
-  deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'others' | 'clock' | 'onProgress'> & {
+  deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'clock' | 'onProgress'> & {
+    readonly others: OtherBrokers;
     readonly logger: Logger;
     readonly storages: readonly string[];
   },
-): Promise<{ readonly shards: MessageShards; readonly cluster: JoinedCluster | undefined }> {
+): Promise<{ readonly shards: MessageShards; readonly cluster: JoinedCluster }> {
   const { storage, storages, meta, others, clock, logger } = deps;
-  if (others === undefined)
-    return { shards: await openMessageShards(options, { storage, otherStorages: storages }), cluster: undefined };
   const kept = new SessionStore(deps.sessions ?? meta, options.tenant, { clock, logger });
-  const layout = new ShardLayout(meta, options.tenant, {
+  const layout = new ShardLayout(others.meta, options.tenant, {
     clock,
     logger,
     beforeNewSlots: (shard) => forgetPlacesFrom(shard, kept, deps.onProgress),
@@ -169,7 +162,10 @@ async function openShardsAndJoin(
         { streams: shards.later },
         'new streams begin when all nodes were stopped and are started again: until then their topics are kept like all others',
       );
-    return { shards, cluster: { others, floors: new LogFloors({ meta, tenant: options.tenant, others }) } };
+    return {
+      shards,
+      cluster: { others, floors: new LogFloors({ meta: others.meta, tenant: options.tenant, others }) },
+    };
   }
 }
 
@@ -177,7 +173,7 @@ interface EngineParts {
   readonly messages: EngineMessages;
   readonly sessions: EngineSessions;
   readonly losses: LossReport;
-  readonly amongOthers: AmongOthers | undefined;
+  readonly amongOthers: AmongOthers;
   readonly insight: EngineInsight;
 }
 
@@ -186,7 +182,7 @@ class Engine implements ObservedEngine {
   readonly #losses: LossReport;
   readonly #messages: EngineMessages;
   readonly #sessions: EngineSessions;
-  readonly #amongOthers: AmongOthers | undefined;
+  readonly #amongOthers: AmongOthers;
   readonly #delayMaxSeconds: number;
 
   constructor(parts: EngineParts, { delayMaxSeconds }: ResolvedEngineOptions) {
@@ -201,8 +197,8 @@ class Engine implements ObservedEngine {
 
   get stats(): EngineStats {
     const { stats, path, index, cursors, retained, delayed, delayedStore, replays, queueBudget } = this.#messages;
-    const { registry, groupsOfCluster } = this.#sessions;
-    const foreign = groupsOfCluster?.foreign ?? 0; // members of share groups that are counted where they are
+    const { registry, groups } = this.#sessions;
+    const { foreign } = groups; // members of share groups that are counted where they are
     const messagesKept = cursors.keptMessages;
     return {
       sessions: registry.size,
@@ -234,20 +230,25 @@ class Engine implements ObservedEngine {
     };
   }
 
+  /** Programs, metrics and `$SYS` topics show no cluster where no other broker can join. */
+  get #shown(): AmongOthers | undefined {
+    return this.#amongOthers.admitsPeers ? this.#amongOthers : undefined;
+  }
+
   get cluster(): SessionEngine['cluster'] {
-    return this.#amongOthers?.together;
+    return this.#shown?.together;
   }
 
   get clusterNumbers(): SessionEngine['clusterNumbers'] {
-    return this.#amongOthers?.numbers;
+    return this.#shown?.numbers;
   }
 
   get readings(): SessionEngine['readings'] {
-    return this.#amongOthers?.readings;
+    return this.#shown?.readings;
   }
 
   takeClients(answer: 'yes' | 'no'): void {
-    this.#amongOthers?.takeClients(answer);
+    this.#amongOthers.takeClients(answer);
   }
 
   drawTicket: SessionEngine['drawTicket'] = () => this.#sessions.registry.drawTicket();
@@ -269,7 +270,7 @@ class Engine implements ObservedEngine {
 
   subscribe: SessionEngine['subscribe'] = (topicFilter, listener, from = 'all brokers') => {
     const end = this.#messages.dispatcher.listen(topicFilter, listener);
-    const endElsewhere = from === 'all brokers' ? this.#amongOthers?.listen(topicFilter) : undefined;
+    const endElsewhere = from === 'all brokers' ? this.#amongOthers.listen(topicFilter) : undefined;
     return () => {
       end();
       endElsewhere?.();
@@ -289,7 +290,7 @@ class Engine implements ObservedEngine {
     await this.#messages.delayed.close();
     await this.#messages.quiet();
     await this.#sessions.close();
-    await this.#amongOthers?.close();
+    await this.#amongOthers.close();
     this.#losses.close();
     this.insight.close();
   }

@@ -1,5 +1,5 @@
-// Share groups of a cluster in which several brokers serve: the one that has been on the list for longest hands out the
-// messages of all groups, to members wherever they are connected, as a broker that is alone does.
+// Shared subscriptions: the broker that has been on the list for longest dispatches the messages of all groups, to
+// members wherever they are connected.
 //
 //   - What the groups are sent at QoS 1 and 2 is stored, so whoever comes next goes on from their places in the log. At
 //     QoS 0 the publisher's broker sends it to the one that hands out (other-brokers.ts).
@@ -10,6 +10,8 @@
 //     of it later. Members may also come back with the sessions of a broker that has ended, or from one that is not
 //     heard: until then no group is forgotten, and nothing is trimmed.
 //   - Groups that lost their last member with the one that handed out are found by their names (kept-groups.ts).
+//   - A group that needs no cursor (ShareDispatcher.needsCursor) queues in memory. One that has lost its last persistent
+//     member keeps its cursor until the other members have received what is in the log.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -42,7 +44,7 @@ import type { SessionIndex } from '../session/session-index.js';
 import type { BorrowedMessages } from './borrowed-messages.js';
 import type { HandedAheadNote } from './handed-ahead-note.js';
 import type { KeptGroups } from './kept-groups.js';
-import type { GroupName, ShareGroups } from './share-groups.js';
+import type { GroupName } from './share-groups.js';
 
 export interface GroupsOfClusterDeps {
   readonly clock: Clock;
@@ -86,7 +88,7 @@ const UNACKNOWLEDGED_MS_MAX = 1_000;
 /** Places that one review deletes; the next review deletes more. */
 const DELETED_TOGETHER = 256;
 
-export class GroupsOfCluster implements ShareGroups {
+export class GroupsOfCluster {
   readonly #deps: GroupsOfClusterDeps;
   readonly #own = new Map<string, OwnMember>();
   /** By the epoch of their broker, members on other brokers. */
@@ -115,13 +117,18 @@ export class GroupsOfCluster implements ShareGroups {
     deps.shares.handsOut = 'elsewhere';
   }
 
+  /**
+   * The index has the subscription. `known`: the session had it before this broker had the session. Resolves when the
+   * group's cursor is stored. Errors: StorageError.
+   */
   came(name: GroupName, subscription: SharedSubscription<Session>, age: 'new' | 'known'): Promise<void> {
     const { group, filter } = name;
     const membership = { group, filter, clientId: subscription.session.clientId };
     const key = keyOf(membership);
     const member: OwnMember = { membership, subscription, waiters: [...(this.#own.get(key)?.waiters ?? [])] };
     this.#own.set(key, member);
-    if (this.#ended.signal.aborted) return Promise.resolve(); // it is counted where its session goes on
+    // it is counted in restore(), or where its session goes on
+    if (this.#handsOut === undefined || this.#ended.signal.aborted) return Promise.resolve();
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
       if (this.#handsOut === this.#deps.others.epoch) this.#keepPlace(name, age).then(resolve, reject);
@@ -134,6 +141,7 @@ export class GroupsOfCluster implements ShareGroups {
     });
   }
 
+  /** SUBACK is on its way: queued messages may go to the member. */
   joined(name: GroupName): void {
     const { index, shares } = this.#deps;
     const group = shares.handsOut === 'here' ? index.groupOf(name) : undefined;
@@ -148,6 +156,9 @@ export class GroupsOfCluster implements ShareGroups {
     for (const resolve of member?.waiters ?? []) resolve();
     this.#tell({ is: 'gone', ...membership });
     this.#forgetIfEmpty(membership);
+    const rest = this.#deps.index.groupOf(membership);
+    if (rest !== undefined && this.#deps.shares.handsOut === 'here')
+      this.#dropCursor(this.#deps.shares.backlogOf(rest));
   }
 
   connected(session: Session): void {
@@ -159,17 +170,37 @@ export class GroupsOfCluster implements ShareGroups {
     }
   }
 
-  restore(): Promise<void> {
-    return Promise.resolve(); // sessions come one after the other, and their groups with them
+  /**
+   * Continues the groups of inherited sessions from their cursors, without a write. To be called when all these
+   * sessions are back. Errors: StorageError, MetaError.
+   */
+  async restore(onProgress?: (text: string) => void): Promise<void> {
+    const { others, index, shares, cursors, ahead, ends } = this.#deps;
+    this.#handsOut = others.epoch;
+    await this.#readNotes();
+    const groups = [...new Set(Array.from(this.#own.values(), ({ membership }) => index.groupOf(membership)))];
+    for (const [done, group] of groups.entries()) {
+      assert(group !== undefined, 'the index has the group of every member');
+      onProgress?.(`reading the cursors of share groups, ${done} of ${groups.length} so far`);
+      if (!shares.needsCursor(group)) continue;
+      const backlog = shares.backlogOf(group);
+      const places = await cursors.read(backlog.consumer, { beginnings: [] });
+      backlog.becomeDurable(places, ahead.of(backlog.name, ends()));
+      cursors.restored(backlog, places);
+      shares.wake(backlog);
+    }
+    shares.handsOut = 'here';
   }
 
+  /** Groups that have a cursor. */
   *owners(): Generator<ShareBacklog> {
     for (const backlog of this.#deps.shares.backlogs()) if (backlog.isDurable) yield backlog;
   }
 
   /** Deletes places of groups. A group needs its place as long as it has a member, or a client may come back to it. */
   review(): void {
-    const { clock, index, others } = this.#deps;
+    const { clock, index, others, shares } = this.#deps;
+    for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
     if (clock.now() - this.#reviewedMs < HEARD_MS) return; // whoever is heard by then has told of its members
     this.#reviewedMs = clock.now();
     const before = this.#emptiedBefore;
@@ -183,17 +214,14 @@ export class GroupsOfCluster implements ShareGroups {
     this.#emptied = new Map();
     let deleted = 0;
     for (const [consumer, name] of before) {
-      if (index.groupOf(name) !== undefined) continue;
+      const group = index.groupOf(name);
+      if (group !== undefined && (shares.needsCursor(group) || shares.backlogOf(group).isDurable)) continue;
       if (deleted === DELETED_TOGETHER || this.#taking.has(consumer)) {
         this.#emptied.set(consumer, name);
         continue;
       }
       deleted++;
-      // members that come meanwhile wait
-      this.#taking.set(
-        consumer,
-        this.#deletePlace(consumer, name).finally(() => this.#taking.delete(consumer)),
-      );
+      this.#deletePlace(consumer, name);
     }
   }
 
@@ -231,13 +259,14 @@ export class GroupsOfCluster implements ShareGroups {
 
   /** Ends handing out. Resolves when members have acknowledged what they were handed, or after a time limit. */
   async close(): Promise<void> {
-    const { clock, shares } = this.#deps;
+    const { clock, shares, others } = this.#deps;
     this.#ended.abort();
     shares.pause();
     this.#begin(); // nobody is counted here any more, and none of them may keep the broker from its end
     for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
     const endMs = clock.now() + UNACKNOWLEDGED_MS_MAX;
-    const isWaiting = () => [...shares.backlogs()].some(({ hasAssigned }) => hasAssigned);
+    // only members on other brokers are still connected
+    const isWaiting = () => others.listed.length > 1 && [...shares.backlogs()].some(({ hasAssigned }) => hasAssigned);
     while (isWaiting() && clock.now() < endMs) await pause(clock, AGAIN_MS);
   }
 
@@ -262,14 +291,13 @@ export class GroupsOfCluster implements ShareGroups {
 
   /** Takes over the places of all groups after the broker that handed out before has ended. */
   async #takeOver(): Promise<void> {
-    const { clock, logger, options, others, shares, kept, ahead, catchUp } = this.#deps;
+    const { clock, logger, others, shares, catchUp } = this.#deps;
     const { signal } = this.#ended;
     while (!signal.aborted)
       try {
         if (!others.isSettling) {
           await catchUp(); // places of the groups lie below
-          await ahead.take();
-          for (const name of await kept.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
+          await this.#readNotes();
           break;
         }
         await pause(clock, AGAIN_MS, signal);
@@ -286,6 +314,13 @@ export class GroupsOfCluster implements ShareGroups {
       });
   }
 
+  /** Reads what the broker that dispatched before has left in the metadata. Errors: MetaError. */
+  async #readNotes(): Promise<void> {
+    const { options, kept, ahead } = this.#deps;
+    await ahead.take();
+    for (const name of await kept.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
+  }
+
   /** Never rejects. */
   async #keepPlace(name: GroupName, age: 'new' | 'known'): Promise<void> {
     this.#uncounted++;
@@ -296,10 +331,11 @@ export class GroupsOfCluster implements ShareGroups {
 
   /** Finds the place of a group in the log, and writes it. A place that cannot be written now is written later. */
   async #findPlace(name: GroupName, age: 'new' | 'known'): Promise<void> {
-    const { index, shares, knownEnds } = this.#deps;
+    const { index, shares, cursors, knownEnds } = this.#deps;
     if (shares.handsOut === 'elsewhere') await this.#begun;
     const group = index.groupOf(name);
     if (group === undefined || shares.handsOut === 'elsewhere') return; // it has gone again, or this broker ends
+    if (!shares.needsCursor(group)) return;
     const backlog = shares.backlogOf(group);
     const { consumer } = backlog;
     const earlier = this.#taking.get(consumer);
@@ -308,9 +344,10 @@ export class GroupsOfCluster implements ShareGroups {
       await this.#findPlace(name, age); // that may have been another group of this name, which has gone
       return;
     }
-    if (backlog.isDurable) return;
-    const isNew = age === 'new' && this.isSettled;
-    if (isNew) backlog.becomeDurable(knownEnds());
+    if (cursors.committedOf(backlog) !== undefined) return;
+    // a group that has queued in memory until now needs nothing of the log
+    const isNew = backlog.isDurable || !shares.storesAll || (age === 'new' && this.isSettled);
+    if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
     const taking = (isNew ? this.#commitPlace(backlog) : this.#takePlace(backlog, age)).finally(() =>
       this.#taking.delete(consumer),
     );
@@ -343,11 +380,11 @@ export class GroupsOfCluster implements ShareGroups {
   }
 
   /**
-   * Resolves when storage has the group's cursor, or the group has gone, or this broker stops. Each failed attempt
-   * refuses the new members on this broker; those on other brokers run into their time limit.
+   * Resolves when storage has the group's cursor, or the group needs none any more, or this broker stops. Each failed
+   * attempt refuses the new members on this broker; those on other brokers run into their time limit.
    */
   async #commitPlace(backlog: ShareBacklog): Promise<void> {
-    const { clock, logger, cursors, kept } = this.#deps;
+    const { clock, logger, shares, cursors, kept } = this.#deps;
     const { signal } = this.#ended;
     for (;;) {
       try {
@@ -357,6 +394,7 @@ export class GroupsOfCluster implements ShareGroups {
         logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be noted yet');
       }
       if (cursors.committedOf(backlog) !== undefined || backlog.cursorState === 'forgotten' || signal.aborted) return;
+      if (!shares.needsCursor(backlog.group)) return;
       const error = new StorageError('UNAVAILABLE', 'the cursor of a shared subscription could not be stored');
       for (const { session } of backlog.group.members)
         this.#own.get(keyOf({ ...backlog.name, clientId: session.clientId }))?.refuse?.(error);
@@ -376,25 +414,36 @@ export class GroupsOfCluster implements ShareGroups {
    * to another broker that has not told of it yet.
    */
   async #leavePlace(backlog: ShareBacklog): Promise<void> {
-    const { cursors } = this.#deps;
+    const { cursors, kept } = this.#deps;
+    kept.add(backlog.name).catch(() => {}); // earlier versions did not note every group; it is deleted soon in any case
     await cursors.commitWhole(backlog);
     cursors.release(backlog);
     this.#emptied.set(backlog.consumer, backlog.name);
   }
 
-  /** Never rejects. */
-  async #deletePlace(consumer: string, name: GroupName): Promise<void> {
+  /** Deletes the cursor of a group that needs none any more, once its members have received what is in the log. */
+  #dropCursor(backlog: ShareBacklog): void {
+    const { shares, cursors } = this.#deps;
+    const { consumer, name, group } = backlog;
+    if (!backlog.isDurable || shares.needsCursor(group) || backlog.isBehind || this.#taking.has(consumer)) return;
+    backlog.becomeTransient();
+    cursors.release(backlog);
+    this.#deletePlace(consumer, name);
+  }
+
+  /** Members that come meanwhile wait. */
+  #deletePlace(consumer: string, name: GroupName): void {
     const { logger, cursors, kept } = this.#deps;
-    try {
-      await cursors.remove(consumer);
-      await kept.remove(name);
-    } catch (error) {
-      this.#emptied.set(consumer, name);
-      logger.warn(
-        { ...name, error: errorMessage(error) },
-        'the place of a share group could not be deleted: trying again',
-      );
-    }
+    const deleting = cursors
+      .remove(consumer)
+      .then(() => kept.remove(name))
+      .catch((error: unknown) => {
+        this.#emptied.set(consumer, name);
+        const fields = { ...name, error: errorMessage(error) };
+        logger.warn(fields, 'the place of a share group could not be deleted: trying again');
+      })
+      .finally(() => this.#taking.delete(consumer));
+    this.#taking.set(consumer, deleting);
   }
 
   #onNews(news: GroupNews, from: PeerBroker): void {

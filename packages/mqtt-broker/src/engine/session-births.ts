@@ -8,22 +8,21 @@ import type { OtherBrokers } from '../cluster/other-brokers.js';
  */
 export class SessionBirths {
   readonly #clock: Clock;
-  #last = 0;
+  /** Shared with the other brokers: the next session of a client may begin elsewhere. */
+  readonly #tickets: OtherBrokers['tickets'];
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, tickets: OtherBrokers['tickets']) {
     this.#clock = clock;
+    this.#tickets = tickets;
   }
 
-  /** `tickets`: where several brokers begin sessions. */
-  next(tickets: OtherBrokers['tickets'] | undefined): number {
-    this.#last = Math.max(Math.max(this.#last, tickets?.highest ?? 0) + 1, Math.floor(this.#clock.wallTime()));
-    if (tickets !== undefined) tickets.highest = this.#last;
-    return this.#last;
+  next(): number {
+    this.#tickets.highest = Math.max(this.#tickets.highest + 1, Math.floor(this.#clock.wallTime()));
+    return this.#tickets.highest;
   }
 
   /** A session has ended with this epoch, which may be ahead of the clock. */
-  noteEpoch(epoch: number, tickets: OtherBrokers['tickets'] | undefined): void {
-    this.#last = Math.max(this.#last, epoch);
-    if (tickets !== undefined) tickets.highest = Math.max(tickets.highest, epoch); // the next one may begin elsewhere
+  noteEpoch(epoch: number): void {
+    this.#tickets.highest = Math.max(this.#tickets.highest, epoch);
   }
 }

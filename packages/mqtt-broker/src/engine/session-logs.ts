@@ -6,9 +6,10 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { OpenShards } from '../log/open-shards.js';
 import type { LossReport } from '../losses/loss-report.js';
+import { loadSessions } from '../session/load-sessions.js';
 import { type RecoveredLog, type RecoveryDeps, recoverSessionLog } from '../session/session-log-recovery.js';
 import { BEFORE } from '../session/session-record.js';
-import type { StoredSession } from '../session/session-store.js';
+import type { SessionStore, StoredSession } from '../session/session-store.js';
 
 export interface SessionLogsDeps {
   readonly storage: ShardStorage;
@@ -21,7 +22,9 @@ export interface SessionLogsDeps {
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-interface OpenedLog extends RecoveredLog {
+export interface OpenedLog extends RecoveredLog {
+  /** The sessions of a life that this start continues. Absent for a new life, which adopts sessions one by one. */
+  readonly inherited?: readonly StoredSession[];
   readonly id: ShardId;
   readonly end: Offset;
 }
@@ -36,13 +39,21 @@ export class SessionLogs {
   }
 
   /**
-   * Opens the session log of a broker that serves alone, with the state of all sessions. If several brokers have served
-   * before, their logs have the sessions that each had, and their state is written to this log first. Errors:
-   * StorageError.
+   * Opens the log of this life of a broker. That of a new life begins with a snapshot: what lies before is in the logs
+   * of others. Errors: StorageError, MetaError.
    */
-  async recoverAll(stored: readonly StoredSession[]): Promise<OpenedLog> {
-    const { storage, shards } = this.#deps;
-    const id = await storage.createShard(this.#nameOf(BEFORE), { cleanup: 'keep' });
+  async open(epoch: number, store: SessionStore): Promise<OpenedLog> {
+    const { storage, shards, onProgress } = this.#deps;
+    const id = await storage.createShard(this.#nameOf(epoch), { cleanup: 'keep' });
+    const { end } = await storage.describeShard(id);
+    if (epoch !== BEFORE) return { ...NOTHING, places: 'lowered', id, end };
+    const inherited = await loadSessions(store, shards.ends, onProgress);
+    return { ...(await this.#recoverAll(id, inherited)), inherited, id, end };
+  }
+
+  /** Reads the state of all sessions, also from the logs of brokers that served together before. */
+  async #recoverAll(id: ShardId, stored: readonly StoredSession[]): Promise<RecoveredLog> {
+    const { shards } = this.#deps;
     const byHolder = new Map<number, Map<string, number>>();
     for (const { clientId, record } of stored) {
       const { holder } = record;
@@ -60,18 +71,7 @@ export class SessionLogs {
       for (const [clientId, session] of (await this.recover(epoch, (one) => since.get(one))).sessions)
         sessions.set(clientId, session);
     const places = byHolder.size === 0 ? own.places : 'lowered';
-    return { ...own, sessions, places, id, end: (await storage.describeShard(id)).end };
-  }
-
-  /**
-   * A log for this life of a broker. It begins with a snapshot: what lies before is in the logs of others. Errors:
-   * StorageError.
-   */
-  async create(epoch: number): Promise<OpenedLog> {
-    assert(epoch !== BEFORE, 'a life of a broker among others has a log of its own');
-    const { storage } = this.#deps;
-    const id = await storage.createShard(this.#nameOf(epoch), { cleanup: 'keep' });
-    return { ...NOTHING, places: 'lowered', id, end: (await storage.describeShard(id)).end };
+    return { ...own, sessions, places };
   }
 
   /** Reads the session log of a broker that has ended. Errors: StorageError. */

@@ -30,7 +30,7 @@ import { ExpiryTimers, leftOf, sayIfClockIsBehind, setAbsent } from '../session/
 import { isUnclear } from '../session/gathered-writes.js';
 import { isFenced, isPassing, type SessionToWrite } from '../session/record-writer.js';
 import type { LinkToClient, Session } from '../session/session.js';
-import type { SessionRecord } from '../session/session-record.js';
+import { holderFor, type SessionRecord } from '../session/session-record.js';
 import { addressOf } from '../transport/transport.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 import { checkIsNewest, checkIsWaiting, checkRoom } from './connect-checks.js';
@@ -61,12 +61,12 @@ export interface SessionsElsewhere {
 /** The sessions of one broker, by client id. */
 export class SessionRegistry implements LinkOwner {
   readonly factory: SessionFactory;
-  /** Set before clients come, where other brokers have sessions. */
-  elsewhere: SessionsElsewhere | undefined;
+  /** Set before clients come; it needs this registry itself. */
+  elsewhere!: SessionsElsewhere;
   readonly #deps: SessionSurroundingsDeps;
   readonly #surroundings: SessionSurroundings;
   readonly #wills: WillPublisher;
-  readonly #others: OtherBrokers | undefined;
+  readonly #others: OtherBrokers;
   readonly #linkDeps: SessionLinkDeps;
   readonly #refusals: LimitedLog;
   readonly #takeovers: Takeovers;
@@ -84,8 +84,6 @@ export class SessionRegistry implements LinkOwner {
   online = 0;
   onlineMost = 0;
   expired = 0;
-  /** Numbers the CONNECTs of a broker that is alone. */
-  #connects = 0;
 
   constructor(surroundings: SessionSurroundings) {
     const { deps, wills, sessions } = surroundings;
@@ -94,7 +92,7 @@ export class SessionRegistry implements LinkOwner {
     this.#surroundings = surroundings;
     this.#wills = wills;
     this.#sessions = sessions;
-    this.#others = deps.cluster?.others;
+    this.#others = deps.cluster.others;
     this.factory = new SessionFactory({
       ...deps,
       ...messages,
@@ -113,7 +111,7 @@ export class SessionRegistry implements LinkOwner {
     this.#awayNotes = new AwayNotes(deps.clock, (session) => this.note(session));
     this.#takeovers = new Takeovers(deps);
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
-    this.#births = new SessionBirths(deps.clock);
+    this.#births = new SessionBirths(deps.clock, this.#others.tickets);
   }
 
   get isClosed(): boolean {
@@ -133,17 +131,17 @@ export class SessionRegistry implements LinkOwner {
   }
 
   drawTicket(): ConnectTicket {
-    return this.#others?.questions.drawTicket() ?? { number: ++this.#connects, sinceMs: this.#deps.clock.now() };
+    return this.#others.questions.drawTicket();
   }
 
   async attach(request: AttachRequest): Promise<AttachOutcome> {
     const { connect, ticket } = request;
     const { clientId } = connect;
-    this.#others?.questions.begin(clientId, ticket);
+    this.#others.questions.begin(clientId, ticket);
     try {
       return await this.#turns.take(clientId, () => this.#attachInTurn(request));
     } finally {
-      this.#others?.questions.end(clientId, ticket);
+      this.#others.questions.end(clientId, ticket);
     }
   }
 
@@ -153,7 +151,7 @@ export class SessionRegistry implements LinkOwner {
    */
   async #attachInTurn(request: AttachRequest): Promise<AttachOutcome> {
     checkIsWaiting(request);
-    const outcome = await (this.elsewhere ? this.elsewhere.attach(request) : this.attachHere(request));
+    const outcome = await this.elsewhere.attach(request);
     const link = this.get(request.connect.clientId)?.link;
     if (link !== undefined && !request.isWaiting()) await this.#depart(link, GONE_BEFORE_CONNACK);
     return outcome;
@@ -188,12 +186,10 @@ export class SessionRegistry implements LinkOwner {
   /** A session that another broker had. Only in the turn of its client, and where none is here. */
   receive(session: Session, record: SessionRecord): void {
     assert(!this.#sessions.has(session.clientId), 'a client has one session');
-    const others = this.#others;
-    assert(others, 'a session comes from another broker');
     // The stored record may lack the last epochs of a broker that has ended (isSame()). And the session log of this
     // broker may name higher epochs, if this broker prepared to take the session over and another one was faster.
-    const epoch = Math.max(record.epoch + 1, this.#births.next(others.tickets));
-    session.restoreFrom({ ...record, epoch, holder: { broker: others.epoch, since: epoch } });
+    const epoch = Math.max(record.epoch + 1, this.#births.next());
+    session.restoreFrom({ ...record, epoch, holder: { broker: this.#others.epoch, since: epoch } });
     this.#add(session);
     this.#arriving.add(session);
     this.#wills.resumeLate(session, () => this.#onWillGone(session));
@@ -232,7 +228,7 @@ export class SessionRegistry implements LinkOwner {
     await this.#takeOver({ clientId, username, address: 'another node' });
     const session = await this.#findSession(clientId, next);
     if (session !== undefined) this.#wills.cancelDelay(session); // the client is back [MQTT-3.1.3-9]
-    await this.#surroundings.leftBehind?.settled(clientId); // behind it comes what the client publishes there
+    await this.#surroundings.leftBehind.settled(clientId); // behind it comes what the client publishes there
     if (session === undefined) {
       await hand(undefined);
       return;
@@ -241,13 +237,13 @@ export class SessionRegistry implements LinkOwner {
     session.expiresAtMs = undefined;
     this.#wills.keepDue(session);
     this.#awayNotes.withdraw(session); // its record must not change while the other broker writes it
-    const above = () => this.#births.next(this.#others?.tickets);
+    const above = () => this.#births.next();
     const fate = await giveAway(session, { hand, asker, above }, this.#deps);
     if (fate === 'taken' || fate === 'gone') {
       this.release(session, fate === 'taken' ? 'know' : 'may not know');
     } else if (fate === 'unknown') {
       this.#arriving.add(session);
-      this.elsewhere?.findOut(session);
+      this.elsewhere.findOut(session);
     } else {
       if (fate === 'kept') this.arrived(session);
       await this.resumeTimers(session);
@@ -258,7 +254,7 @@ export class SessionRegistry implements LinkOwner {
   /** Called when a write of the record was refused: another broker has the session, or a new one took its place. */
   fenced(writing: SessionToWrite): void {
     const session = this.#sessions.get(writing.clientId);
-    if (this.#others === undefined || session !== writing) return; // this broker was replaced as a whole, or knows it
+    if (session !== writing) return; // it is known already
     void this.inTurn(session.clientId, async () => {
       if (session.state === 'open' && session.link === undefined) this.release(session);
     });
@@ -357,10 +353,7 @@ export class SessionRegistry implements LinkOwner {
     const before = found?.record();
     const isKeptAsConnected = this.#awayNotes.withdraw(session);
     this.#beginConnection(session, request);
-    // If another broker may have the session by now, the record is written in any case: that write is refused, and the
-    // client does not get the session.
-    const isOurs = this.#others?.mayBeOffTheList !== true;
-    const record = isKeptAsConnected && isOurs && isSame(before, session) ? 'stays' : 'changes';
+    const record = isKeptAsConnected && isSame(before, session) ? 'stays' : 'changes';
     const isWanted = isHere ? undefined : request.isWaiting; // the end of its last connection is to be written as well
     const claimed = record === 'stays' ? this.#surroundings.confirmOurs(session) : saveIfKept(session, isWanted);
     if (claimed !== undefined) await this.#claim(claimed, session, { before, record });
@@ -385,9 +378,9 @@ export class SessionRegistry implements LinkOwner {
     session.username = port.username;
     session.expirySeconds = sessionExpirySeconds;
     session.offlineSinceMs = undefined;
-    if (session.born === 0) session.born = this.#births.next(this.#others?.tickets);
+    if (session.born === 0) session.born = this.#births.next();
     session.epoch = Math.max(session.epoch + 1, session.born);
-    if (this.#others !== undefined) session.holder ??= { broker: this.#others.epoch, since: session.epoch };
+    session.holder ??= holderFor(this.#others.epoch, session.epoch);
     assert(Number.isSafeInteger(session.epoch), 'an epoch rises with every connection');
     this.#wills.replace(session, will && { will, username: port.username, epoch: session.epoch });
     this.#add(session);
@@ -409,7 +402,7 @@ export class SessionRegistry implements LinkOwner {
   }
 
   #create(clientId: string, lifetime: Session['lifetime']): Session {
-    const sessions = this.durable + (this.#others?.sessionsElsewhere ?? 0);
+    const sessions = this.durable + this.#others.sessionsElsewhere;
     const { reached, options } = this.#deps;
     if (lifetime === 'durable') checkRoom(reached, { clientId, sessions, bound: options.sessionsMax });
     return this.factory.create(clientId, lifetime);
@@ -428,7 +421,7 @@ export class SessionRegistry implements LinkOwner {
     assert(this.#sessions.get(session.clientId) === session, 'an old session does not take away a newer one');
     this.#sessions.delete(session.clientId);
     this.#arriving.delete(session);
-    this.#births.noteEpoch(session.epoch, this.#others?.tickets);
+    this.#births.noteEpoch(session.epoch);
     if (session.lifetime === 'durable') this.durable--;
     assert(this.durable >= 0, 'a session ends once');
   }
@@ -570,7 +563,7 @@ export class SessionRegistry implements LinkOwner {
     await this.#wills.publish(session, () => this.#onWillGone(session));
     if (session.durable !== undefined && session.hasRecord)
       await session.writer.remove().catch((error: unknown) => {
-        if (isFenced(error) && this.#others !== undefined) this.release(session); // its places are another broker's
+        if (isFenced(error)) this.release(session); // its places are another broker's
         if (!isPassing(error)) return; // that has it, or nobody can read it
         void this.note(session); // its will has gone, and perhaps its connection
         throw error;

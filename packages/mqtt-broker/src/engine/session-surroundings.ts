@@ -33,8 +33,6 @@ import { KeptGroups } from './kept-groups.js';
 import { LeftBehind } from './left-behind.js';
 import type { SessionLogs } from './session-logs.js';
 import { SessionsInHandshake } from './sessions-in-handshake.js';
-import { ShareGroupCursors } from './share-group-cursors.js';
-import type { ShareGroups } from './share-groups.js';
 import { SubscriptionRecheck } from './subscription-recheck.js';
 import { Subscriptions } from './subscriptions.js';
 import { UnreleasedPackets } from './unreleased-packets.js';
@@ -55,14 +53,7 @@ export interface SessionSurroundingsDeps {
   readonly rights: CurrentRights;
   readonly meta: MetaClient;
   readonly logs: SessionLogs;
-  /** Undefined for a broker that is alone. */
-  readonly cluster: JoinedCluster | undefined;
-}
-
-/** Parts that are needed where other brokers have members of share groups. */
-interface GroupsElsewhere {
-  readonly ofCluster: GroupsOfCluster;
-  readonly borrowed: BorrowedMessages;
+  readonly cluster: JoinedCluster;
 }
 
 export class SessionSurroundings {
@@ -75,40 +66,45 @@ export class SessionSurroundings {
   readonly ahead: HandedAheadNote;
   readonly catchUp: CatchUp;
   readonly search: WaitingSearch;
-  readonly groups: GroupsElsewhere | undefined;
-  readonly shareGroups: ShareGroups;
-  readonly exclusive: ExclusiveFilters | undefined;
+  readonly borrowed: BorrowedMessages;
+  readonly groups: GroupsOfCluster;
+  readonly exclusive: ExclusiveFilters;
   readonly subscriptions: Subscriptions;
   readonly recheck: SubscriptionRecheck;
   readonly endedRecords: EndedRecords;
-  readonly leftBehind: LeftBehind | undefined;
+  readonly leftBehind: LeftBehind;
   readonly wills: WillPublisher;
 
   constructor(deps: SessionSurroundingsDeps) {
     const { options, clock, logger, messages, shards, cluster, store, meta, sessionLog } = deps;
     const { tenant } = options;
+    const { others, floors } = cluster;
     this.deps = deps;
     this.unreleased = new UnreleasedPackets(sessionLog, {
       clock,
       sessions: () => this.handshakes.sessions(),
       starts: shards.starts,
     });
-    this.ahead = new HandedAheadNote(cluster?.others.behindFence(meta) ?? meta, { ...options, logger });
+    this.ahead = new HandedAheadNote(others.behindFence(meta), { ...options, logger });
     this.catchUp = new CatchUp({ clock, messages, endsNow: deps.logs.endsNow });
     this.search = this.#newSearch();
-    this.groups = cluster && this.#groupsAmong(cluster);
-    const ends = () => messages.handedOut.ends();
-    this.shareGroups =
-      this.groups?.ofCluster ?? new ShareGroupCursors({ ...messages, logger, ends, ahead: this.ahead });
-    this.exclusive =
-      cluster &&
-      new ExclusiveFilters({ ...{ meta, tenant, clock, logger }, others: cluster.others, isKept: isKeptIn(store) });
+    const sessionOf = (clientId: string) => this.sessions.get(clientId);
+    this.borrowed = new BorrowedMessages({ clock, stats: messages.stats, floors, sessionOf });
+    this.groups = this.#newGroups();
+    this.exclusive = new ExclusiveFilters({
+      meta: others.meta,
+      tenant,
+      clock,
+      logger,
+      others,
+      isKept: isKeptIn(store),
+    });
     this.subscriptions = new Subscriptions({
       ...deps,
       ...messages,
       sinceFor: (session) => this.#sinceFor(session),
-      shareGroups: this.shareGroups,
-      told: cluster?.others.told,
+      shareGroups: this.groups,
+      told: others.told,
       exclusive: this.exclusive,
       onGranting: (port) => this.recheck.granting(port),
     });
@@ -119,18 +115,18 @@ export class SessionSurroundings {
       subscriptions: this.subscriptions,
       sessions: () => this.sessions.values(),
       onRoom: (session) => {
-        this.groups?.ofCluster.connected(session); // it may read what it declined
+        this.groups.connected(session); // it may read what it declined
         this.onRoom(session);
       },
     });
     this.endedRecords = new EndedRecords(clock, logger);
-    this.leftBehind = cluster && new LeftBehind(clock, logger);
+    this.leftBehind = new LeftBehind(clock, logger);
     this.wills = new WillPublisher({
       ...deps,
       ...messages,
       tenant,
       publishPath: messages.path,
-      onSent: (clientId, stored) => this.leftBehind?.add(clientId, stored),
+      onSent: (clientId, stored) => this.leftBehind.add(clientId, stored),
     });
   }
 
@@ -148,16 +144,15 @@ export class SessionSurroundings {
     });
   }
 
-  #groupsAmong({ others, floors }: JoinedCluster): GroupsElsewhere {
-    const { options, clock, messages, meta } = this.deps;
-    const sessionOf = (clientId: string) => this.sessions.get(clientId);
-    const borrowed = new BorrowedMessages({ clock, stats: messages.stats, floors, sessionOf });
-    const ofCluster = new GroupsOfCluster({
+  #newGroups(): GroupsOfCluster {
+    const { options, messages, meta, cluster } = this.deps;
+    const { others, floors } = cluster;
+    return new GroupsOfCluster({
       ...this.deps,
       ...messages,
       others,
       floors,
-      borrowed,
+      borrowed: this.borrowed,
       kept: new KeptGroups(others.behindFence(meta), options.tenant),
       ahead: this.ahead,
       ends: () => messages.handedOut.ends(),
@@ -165,7 +160,6 @@ export class SessionSurroundings {
       catchUp: () => this.catchUp.all(),
       onTaken: () => void this.search.run(), // reports its own failures
     });
-    return { ofCluster, borrowed };
   }
 
   /** The deliveries of all sessions that read the log. */
@@ -176,7 +170,7 @@ export class SessionSurroundings {
   /** A session has room or a connection again. */
   onRoom(session: Session): void {
     this.deps.messages.onRoom(session);
-    this.groups?.borrowed.onRoom(session);
+    this.borrowed.onRoom(session);
   }
 
   /**
@@ -184,10 +178,9 @@ export class SessionSurroundings {
    * storage decides: rejects when it refuses this broker. Undefined while that cannot be.
    */
   confirmOurs({ clientId, epoch }: Session): Promise<void> | undefined {
-    const { cluster, ownership, sessionLog } = this.deps;
-    if (cluster !== undefined) return undefined; // each session has an owner of its own there
-    ownership.refresh();
-    return ownership.isCertain ? undefined : sessionLog.noteState({ kind: 'state', clientId, epoch, kept: [] });
+    const { cluster, sessionLog } = this.deps;
+    if (!cluster.others.mayBeOffTheList) return undefined;
+    return sessionLog.noteState({ kind: 'state', clientId, epoch, kept: [] });
   }
 
   /** A client is about to have its session again; undefined when nothing takes long. */
@@ -202,14 +195,14 @@ export class SessionSurroundings {
     assert(session.link !== undefined, 'who is noted as here has a connection');
     index.noteLink(session); // CONNACK is on its way: nothing comes before it [MQTT-3.2.0-1]
     void retainedOnSubscribe.send(session, owedRetained.started(session));
-    this.groups?.ofCluster.connected(session);
+    this.groups.connected(session);
     this.onRoom(session);
   }
 
   /** Called when the client has closed its connection while packets that it sent are still served. */
   onLeaving(session: Session): void {
-    this.groups?.ofCluster.connected(session);
-    this.groups?.borrowed.onLeft(session);
+    this.groups.connected(session);
+    this.borrowed.onLeft(session);
   }
 
   /** The connection is gone, the session lives on: its cursors are worth committing. */
@@ -219,20 +212,20 @@ export class SessionSurroundings {
     index.noteLink(session);
     this.#noteUnanswered(link);
     this.onLeaving(session);
-    void changed?.onLeft(session);
+    void changed.onLeft(session);
     if (session.lifetime === 'durable') await replays.commit(session);
     if (session.durable !== undefined) await cursors.commit(session.durable);
   }
 
   #noteUnanswered(link: LinkToClient): void {
-    if (!link.acks.isClear) this.leftBehind?.add(link.session.clientId, this.deps.messages.settled());
+    if (!link.acks.isClear) this.leftBehind.add(link.session.clientId, this.deps.messages.settled());
   }
 
   /** Takes it out of every index and deletes what is stored of it; undefined when nothing is left to wait for. */
   onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
     assert(session.state === 'ended', 'nothing is removed of a session that goes on');
     if (link !== undefined) this.#noteUnanswered(link);
-    this.groups?.borrowed.onLeft(session);
+    this.borrowed.onLeft(session);
     if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
       return this.#remove(session);
     this.deps.messages.retainedReader.forget(session);
@@ -266,8 +259,8 @@ export class SessionSurroundings {
    */
   #sinceFor({ durable, beginnings, subscriptionsAtQoS0 }: Session): ReadonlyMap<number, number> {
     if (durable === undefined) return FROM_NOW_ON;
-    const { cluster, messages } = this.deps;
-    const isSentSome = cluster !== undefined && subscriptionsAtQoS0 > 0;
+    const { messages } = this.deps;
+    const isSentSome = subscriptionsAtQoS0 > 0;
     const since = new Map<number, number>();
     // where a start would find it, and no higher than it stands
     const places = messages.cursors.committedOf(durable) ?? beginnings;

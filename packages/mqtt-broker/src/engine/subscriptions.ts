@@ -36,8 +36,8 @@ import { earlierOf } from './earlier-grants.js';
 import { NO_PACKET } from './engine-contract.js';
 import type { ResolvedEngineOptions } from './engine-options.js';
 import { heldLike, isExclusive } from './exclusive-form.js';
+import type { GroupsOfCluster } from './groups-of-cluster.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
-import type { ShareGroups } from './share-groups.js';
 import { answerOld, answerUnsubscribe, inTime } from './subscription-answers.js';
 
 export interface SubscriptionsDeps {
@@ -51,13 +51,13 @@ export interface SubscriptionsDeps {
   readonly retainedOnSubscribe: RetainedOnSubscribe;
   /** The ends of the message shards that the session has not read to: what a new subscription begins at. */
   readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
-  readonly shareGroups: ShareGroups;
+  readonly shareGroups: Pick<GroupsOfCluster, 'came' | 'joined' | 'left'>;
   readonly replays: ReplaySubscriptions;
-  /** Tells other brokers which filters are wanted here; undefined when this broker is alone. */
-  readonly told: ToldFilters | undefined;
-  readonly changed: ChangedSubscriptions | undefined;
+  /** Tells other brokers which filters are wanted here. */
+  readonly told: ToldFilters;
+  readonly changed: ChangedSubscriptions;
   /** Exclusive filters that clients of other brokers may have. */
-  readonly exclusive: ExclusiveFilters | undefined;
+  readonly exclusive: ExclusiveFilters;
   readonly onGranting: (port: SessionPort) => void;
 }
 
@@ -189,7 +189,7 @@ export class Subscriptions {
     // it asked for before and could not be kept is kept with this.
     const kept = (await this.#keep(session, 'the end of a subscription')) === 'kept';
     const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
-    if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive?.settled();
+    if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
     if (!kept && link.port.version !== 5) {
       link.port.disconnect(ReasonCode.unspecifiedError); // UNSUBACK has no code for that
       return;
@@ -237,14 +237,14 @@ export class Subscriptions {
     replays.release(session);
     for (const held of others === 'know' ? [] : session.subscriptions.values()) {
       const kind = this.#kindOf(session, held);
-      if (held.target.kind !== 'replay' && kind !== 'live') told?.leave(held.target.filter, kind, clock.now());
+      if (held.target.kind !== 'replay' && kind !== 'live') told.leave(held.target.filter, kind, clock.now());
     }
     void this.withdrawAll(session, 'elsewhere');
   }
 
   /** Whether other brokers have to be asked before subscribe(): takeExclusive(). */
   needsOthers({ subscriptions }: SubscribePacket): boolean {
-    return this.#deps.exclusive !== undefined && subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
+    return subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
   }
 
   /**
@@ -263,7 +263,7 @@ export class Subscriptions {
         if (refusals[i] !== undefined || filter === undefined) return refusals[i];
         if (this.#isAnothers(filter, session)) return undefined; // refused with the others
         try {
-          return (await exclusive?.take(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
+          return (await exclusive.take(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
         } catch (error) {
           const fields = { clientId: session.clientId, topicFilter: one.topicFilter, error: errorMessage(error) };
           logger.error(fields, 'it could not be found out whether another client has a filter to itself');
@@ -277,7 +277,7 @@ export class Subscriptions {
   leaveUnused(session: Session, { subscriptions }: SubscribePacket): void {
     for (const one of subscriptions) {
       const filter = this.#exclusiveOf(one);
-      if (filter !== undefined && !this.#exclusive.has(filter)) void this.#deps.exclusive?.giveBack(filter, session);
+      if (filter !== undefined && !this.#exclusive.has(filter)) void this.#deps.exclusive.giveBack(filter, session);
     }
   }
 
@@ -308,7 +308,7 @@ export class Subscriptions {
     const { exclusive, logger } = this.#deps;
     const fields = { clientId: session.clientId, topicFilter };
     try {
-      if (exclusive === undefined || (await exclusive.take(filter, session)) === 'taken') return;
+      if ((await exclusive.take(filter, session)) === 'taken') return;
     } catch (error) {
       logger.error({ ...fields, error: errorMessage(error) }, 'an exclusive subscription could not be noted in meta');
       return;
@@ -430,7 +430,7 @@ export class Subscriptions {
     known: SubscriptionRecord | undefined,
   ): SubscriptionRecord['since'] | undefined {
     if (known === undefined || kind === 'shared' || session.lifetime === 'transient') return undefined;
-    return this.#deps.changed?.sinceRaised(session, known, filter);
+    return this.#deps.changed.sinceRaised(session, known, filter);
   }
 
   /** Whether the session may have no more subscriptions. A session with few is not refused because others have many. */
@@ -478,12 +478,12 @@ export class Subscriptions {
     if (target.kind === 'shared') this.#deps.index.addShared(target, subscription);
     else this.#deps.index.add(target.filter, subscription);
     const { told, changed, shareGroups } = this.#deps;
-    if (before !== undefined && kindBefore !== undefined) changed?.replaced(session, before, { kind: kindBefore, qos });
+    if (before !== undefined && kindBefore !== undefined) changed.replaced(session, before, { kind: kindBefore, qos });
     const kind = this.#kindOf(session, { target, record });
-    const isKnown = told?.hold(target.filter, kind);
+    const isKnown = told.hold(target.filter, kind);
     // behind the new one: never is none known
-    if (kindBefore === 'live' && kind === 'kept') changed?.releaseLive(target.filter);
-    else if (kindBefore !== undefined) told?.release(target.filter, kindBefore);
+    if (kindBefore === 'live' && kind === 'kept') changed.releaseLive(target.filter);
+    else if (kindBefore !== undefined) told.release(target.filter, kindBefore);
     if (target.kind === 'shared') await shareGroups.came(target, subscription, replay === 'resume' ? 'known' : 'new');
     await isKnown;
   }
@@ -501,8 +501,8 @@ export class Subscriptions {
   #dropExclusive(session: Session, { kind, filter }: SubscriptionTarget, goesOn: 'nowhere' | 'elsewhere'): void {
     if (kind !== 'exclusive' || this.#exclusive.get(filter) !== session) return;
     this.#exclusive.delete(filter);
-    if (goesOn === 'elsewhere') this.#deps.exclusive?.leave(filter, session);
-    else void this.#deps.exclusive?.giveBack(filter, session);
+    if (goesOn === 'elsewhere') this.#deps.exclusive.leave(filter, session);
+    else void this.#deps.exclusive.giveBack(filter, session);
   }
 
   /** `elsewhere`: another broker has the session, or another client what it had to itself. */
@@ -516,14 +516,14 @@ export class Subscriptions {
     if (target.kind === 'shared') {
       assert(this.#deps.index.removeShared(target, session), 'a subscription that is held is in the index');
       this.#deps.shareGroups.left(target, session);
-      this.#deps.told?.release(target.filter, this.#kindOf(session, held));
+      this.#deps.told.release(target.filter, this.#kindOf(session, held));
     } else if (target.kind === 'replay') this.#deps.replays.end(session, topicFilter);
     else {
       this.#dropExclusive(session, target, goesOn);
       assert(this.#deps.index.remove(target.filter, session), 'a subscription that is held is in the index');
       const kind = this.#kindOf(session, held);
-      this.#deps.told?.release(target.filter, kind);
-      if (kind === 'kept') this.#deps.changed?.ended(session, held);
+      this.#deps.told.release(target.filter, kind);
+      if (kind === 'kept') this.#deps.changed.ended(session, held);
       this.#deps.retainedReader.stop(session, target.filter); // [MQTT-3.10.4-2]
     }
     if (session.subscriptionCount === 0) this.#deps.index.dismiss(session);
@@ -565,7 +565,7 @@ export class Subscriptions {
   /** How messages of other brokers reach the subscription. */
   #kindOf(session: Session, { target, record: { qos } }: HeldSubscription): FilterKind {
     if (target.kind === 'shared') return 'shared';
-    const isRead = qos > 0 || this.#deps.changed?.isLowered(session, target.filter) === true;
+    const isRead = qos > 0 || this.#deps.changed.isLowered(session, target.filter);
     return session.lifetime === 'durable' && isRead ? 'kept' : 'live';
   }
 

@@ -98,8 +98,8 @@ export class Dispatcher {
   readonly #listeners: LocalListeners;
   readonly #awayPlaces: AwayPlaces;
   readonly #large: LargeMessages;
-  readonly #others: WantingBrokers | undefined;
-  readonly #changed: ChangedSubscriptions | undefined;
+  readonly #others: WantingBrokers;
+  readonly #changed: ChangedSubscriptions;
   /** The message that goes to many now. */
   #wide: OutgoingMessage | undefined;
 
@@ -111,8 +111,8 @@ export class Dispatcher {
     readonly listeners: LocalListeners;
     readonly awayPlaces: AwayPlaces;
     readonly large: LargeMessages;
-    readonly others?: WantingBrokers | undefined;
-    readonly changed?: ChangedSubscriptions | undefined;
+    readonly others: WantingBrokers;
+    readonly changed: ChangedSubscriptions;
   }) {
     this.#index = deps.index;
     this.#shares = deps.shares;
@@ -138,9 +138,9 @@ export class Dispatcher {
     const { streams, rules, written } = this.#shards;
     const stream = streams.shardOf(topicName);
     const shard = stream ?? rules.shardOf(topicName) ?? topicShard(topicName, written);
-    const isShared = match.groups.length > 0;
-    const elsewhere = this.#others?.wanting(topicName, isShared);
-    const isKept = isDurable(match) || elsewhere?.isKept === true || (isShared && this.#others !== undefined);
+    const elsewhere = this.#others.wanting(topicName, match.groups.length > 0);
+    const isKept =
+      match.isKept || elsewhere?.isKept === true || match.groups.some((group) => this.#shares.needsCursor(group));
     const audience = new Audience(shard, stream !== undefined ? 'stream' : isKept ? 'durable' : 'transient', elsewhere);
     match.attachment = audience;
     return audience;
@@ -233,7 +233,7 @@ export class Dispatcher {
     if (at === undefined || message.qos === 0 || session.lifetime === 'transient') return 'direct';
     const terms = session.mayBeginBehind(at) ? session.termsFor(message, at, this.#index) : receiver;
     if (terms !== undefined && terms.qos > 0) return 'log';
-    return this.#changed?.wayOf(session, message.topicName, at) ?? (terms && 'direct');
+    return this.#changed.wayOf(session, message.topicName, at) ?? (terms && 'direct');
   }
 
   #deliverQoS0(message: OutgoingMessage, terms: SubscriptionTerms & Pick<Receiver<Session>, 'session'>): void {
@@ -329,11 +329,4 @@ function plainFrame(message: OutgoingMessage, version: 4 | 5): PublishFrame {
 function atQoS0(receiver: Receiver<Session>): Receiver<Session> {
   const { toPublisher } = receiver;
   return { ...receiver, qos: 0, toPublisher: toPublisher && { ...toPublisher, qos: 0 } };
-}
-
-function isDurable(match: SessionMatch): boolean {
-  if (match.isKept) return true;
-  for (const { members } of match.groups)
-    for (const { session, qos } of members) if (qos > 0 && session.lifetime === 'durable') return true;
-  return false;
 }

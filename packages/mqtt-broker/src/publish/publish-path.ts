@@ -70,8 +70,6 @@ export interface PublishPathDeps {
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages'>;
   readonly reader: MessageReader;
   readonly handedOut: HandedOut;
-  /** True in a cluster in which several brokers serve: a broker that has published a message before may have died. */
-  readonly isClustered: boolean;
   /** Topics that people look at. */
   readonly live: LiveTopics;
   /** A stored message was handed out. */
@@ -380,7 +378,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.storedBytes += message.payload.length;
     this.#dispatchLater(publication, handOut === 'now' ? 'all' : 'direct');
     if (handOut === 'now') this.#deps.onHandedOut(message, place);
-    if (this.#deps.isClustered) this.#sendToBrokers(publication);
+    this.#sendToBrokers(publication);
     this.settlement.end(publication);
   }
 
@@ -391,7 +389,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     // the broker that had it stored may have had no answer, or have died before it told sessions that do not read the
     // log
     this.#dispatchLater(publication, 'direct');
-    if (this.#deps.isClustered) this.#sendToBrokers(publication);
+    this.#sendToBrokers(publication);
     this.settlement.end(publication);
   }
 
@@ -402,7 +400,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   onReleased(publication: PendingPublish): void {
     if (!isRefusedToo(publication)) {
       this.#dispatchLater(publication, publication.at === undefined ? 'all' : 'direct');
-      if (this.#deps.isClustered) this.#sendToBrokers(publication);
+      this.#sendToBrokers(publication);
     }
     this.settlement.end(publication);
   }

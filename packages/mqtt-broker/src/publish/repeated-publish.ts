@@ -23,8 +23,6 @@ import { type RetainedAgainDeps, retainAgain } from './retained-again.js';
 export interface RepeatedPublishDeps extends RetainedAgainDeps {
   readonly clock: Clock;
   readonly path: PublishPath;
-  /** Several brokers serve: the one that stored the message may have ended since. */
-  readonly isClustered: boolean;
 }
 
 export class RepeatedPublish {
@@ -72,14 +70,10 @@ export class RepeatedPublish {
     packet: PublishPacket,
     { at, isRetained }: { readonly at: StoredAt; readonly isRetained: boolean },
   ): Promise<unknown>[] {
-    const { path, isClustered } = this.#deps;
-    if (isRetained && !isClustered) return [];
+    const { path } = this.#deps;
     const message = this.#messageAgain(link, packet, at.publishedAtMs);
     const place = { ...at, id: path.log.idOf(at.shard) };
-    return [
-      ...(isRetained ? [] : [retainAgain(this.#deps, message, place)]),
-      ...(isClustered ? [path.dispatchAgain(message, at)] : []),
-    ];
+    return [...(isRetained ? [] : [retainAgain(this.#deps, message, place)]), path.dispatchAgain(message, at)];
   }
 
   /**

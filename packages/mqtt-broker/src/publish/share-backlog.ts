@@ -105,6 +105,7 @@ export class ShareBacklog implements CursorOwner {
     assert(this.#positions === undefined, 'a group that has its place goes on from there');
     this.#positions = new LogPositions(positions, { ...log, places: awayPlaces.of(() => [this.places]) });
     this.#since = positions;
+    this.cursorState = 'kept';
     this.#ahead = ahead;
   }
 

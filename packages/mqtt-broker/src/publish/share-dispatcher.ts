@@ -33,11 +33,8 @@ export interface ShareDispatcherDeps extends SubscriberQueueDeps {
   readonly cursors: CursorCommitter;
   /** The groups that the member belongs to. */
   readonly groupsOf: (member: GroupMember) => ReadonlySet<SharedGroup<GroupMember>> | undefined;
-  /**
-   * True in a cluster in which several brokers serve: then all that groups are sent at QoS 1 and 2 is read from the
-   * log.
-   */
-  readonly isClustered: boolean;
+  /** Whether another broker may have to continue a group: then every group reads QoS 1 and 2 from the log. */
+  readonly storesAll: boolean;
 }
 
 export class ShareDispatcher {
@@ -47,14 +44,21 @@ export class ShareDispatcher {
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
   /** Whether this broker hands out the messages of groups. */
   handsOut: 'here' | 'elsewhere' = 'here';
+  readonly storesAll: boolean;
   #state: 'open' | 'paused' = 'open';
 
   constructor(deps: ShareDispatcherDeps) {
     this.#deps = deps;
+    this.storesAll = deps.storesAll;
   }
 
   backlogs(): Iterable<ShareBacklog> {
     return this.#backlogs.values();
+  }
+
+  /** Whether the group's messages are stored, and it has a cursor. Otherwise they are queued in memory. */
+  needsCursor({ members }: SharedGroup<GroupMember>): boolean {
+    return this.storesAll || members.some(({ session, qos }) => qos > 0 && session.lifetime === 'durable');
   }
 
   /** The backlog of a group, made when it is first asked for. */
@@ -85,7 +89,7 @@ export class ShareDispatcher {
   dispatch(message: OutgoingMessage, group: SharedGroup<GroupMember>, at: StoredAt | undefined): void {
     const backlog = this.backlogOf(group);
     // its place is being read, and lies before
-    if (message.qos > 0 && !backlog.isDurable && this.#deps.isClustered) return;
+    if (message.qos > 0 && !backlog.isDurable && this.storesAll) return;
     if (at !== undefined && backlog.isDurable && (backlog.beginsBehind(at) || !this.#isTold(backlog, { message, at })))
       return;
     const stored = backlog.isDurable ? at : undefined;

@@ -18,6 +18,7 @@ function committerOfOne() {
   } as unknown as ShardStorage; // nothing else is asked
   const committer = new CursorCommitter({
     ...{ storage, clock, logger: nullLogger, endOf: () => 1, knownEndOf: () => 1 },
+    floors: { beginTrim: () => {}, agree: async (needed) => needed },
     options: { cursorCommitIntervalMs: 1000, trimIntervalMs: 60_000 },
     shards: { ids: [parseShardId('messages')], starts: [start], ends: [start], trimmed: new Set([0]) },
   });

@@ -47,7 +47,7 @@ export interface CursorCommitterDeps {
   /** The end of the shard as far as this broker has heard. */
   readonly knownEndOf: (shard: number) => number;
   /** The needs of other brokers that read the log as well. */
-  readonly floors?: CommonLog | undefined;
+  readonly floors: CommonLog;
   readonly shards: {
     readonly ids: readonly ShardId[];
     readonly starts: readonly Offset[];
@@ -375,7 +375,7 @@ export class CursorCommitter {
   /** Removes messages that no session needs any more, and keeps short what a start would have to look through. */
   async #trim(): Promise<void> {
     const { storage, logger, shards, endOf, floors } = this.#deps;
-    floors?.beginTrim();
+    floors.beginTrim();
     // first: an owner made meanwhile begins above
     const lowest = this.#owners.settledEnds().map((end, shard) => Math.min(end, endOf(shard)));
     assert(lowest.length === shards.ids.length, 'every message shard has an end below which all is settled');
@@ -389,7 +389,7 @@ export class CursorCommitter {
     let unneeded: readonly number[];
     try {
       unneeded = await this.#owners.beforeTrim(lowest);
-      if (floors !== undefined) unneeded = await floors.agree(unneeded, () => this.#owners.areComplete());
+      unneeded = await floors.agree(unneeded, () => this.#owners.areComplete());
     } catch (error) {
       failed(error);
       return;

@@ -29,7 +29,7 @@ export interface WillRecord {
   readonly epoch: number;
 }
 
-/** Stands for a broker that has all sessions alone, and for an unknown holder. */
+/** The life that every cluster of one continues (cluster-of-one.ts). Also stands for an unknown holder. */
 export const BEFORE = 0;
 
 /** Which broker of several has the session. */
@@ -38,6 +38,11 @@ export interface SessionHolder {
   readonly broker: number;
   /** The epoch of the session with which the broker got it: what its log says of lower ones was settled elsewhere. */
   readonly since: number;
+}
+
+/** The holder of a new session. BEFORE is not written: not every storage has the cursor generations of a holder. */
+export function holderFor(broker: number, since: number): SessionHolder | undefined {
+  return broker === BEFORE ? undefined : { broker, since };
 }
 
 export interface SessionRecord {
