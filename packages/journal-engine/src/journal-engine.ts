@@ -1,4 +1,4 @@
-// The journal of one node: the shards that it writes, and all parts that work on them.
+// The journal of one node. Owns the shards that the node writes and wires up the components that work on them.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -47,27 +47,27 @@ import { OrphanCollector } from './tier/orphan-collector.js';
 import { SegmentUploader } from './tier/segment-uploader.js';
 import { Tierer } from './tier/tierer.js';
 
-/** The shard that createShard() asks for. */
+/** The arguments of createShard(). */
 interface WantedShard {
   readonly config: ShardConfig;
   readonly by: Claim | undefined;
 }
 
-/** An append may be refused with these for want of those that another writer has taken meanwhile. */
+/** Errors that a deposed writer may raise because it has missed the appends of its successor. */
 const DEPENDS_ON_ALL: ReadonlySet<string> = new Set(['SEQUENCE_GAP', 'END_MOVED']);
-/** Errors with which a disk refuses an append when it takes no records. */
+/** Errors from a disk that accepts no writes. */
 const OF_THE_DISK: ReadonlySet<string> = new Set(['DISK_FULL', 'FAILED']);
-/** Smallest size of a segment: a smaller one costs more in files and meta records than it gives back. */
+/** Minimum segment size. Smaller segments cost more in files and metadata records than they save. */
 const SMALLEST_SEGMENT_BYTES = 64 * KiB;
-/** Closing waits so long for the object store, in milliseconds: a quarter of what an orderly stop has. */
+/** How long close() waits for the object store: a quarter of the graceful shutdown timeout. */
 const STORE_TIMEOUT_MS = 5_000;
 
 export interface JournalEngineParts {
   readonly options: ResolvedJournalOptions;
-  /** The disks that work, one at least. */
+  /** The healthy disks; at least one. */
   readonly disks: readonly OpenDisk[];
   readonly failed: readonly FailedDisk[];
-  /** Whether no disk of this node is waited for. */
+  /** Whether all registered disks of this node are present. */
   readonly isComplete: boolean;
   /** The segment files on all disks. */
   readonly files: SegmentFiles;
@@ -78,11 +78,10 @@ export interface JournalEngineParts {
   readonly claims: StorageClaims;
   readonly meta: MetaClient;
   readonly transport: ReplicaTransport;
-  /** The object store; undefined: everything stays on disk. */
+  /** The object store. If undefined, all segments stay on disk. */
   readonly objects: ObjectStore | undefined;
 }
 
-/** The disks of one node, and the shards that it writes. */
 export class JournalEngine {
   readonly shards = new ShardMap();
   readonly disks: JournalDisks;
@@ -109,7 +108,7 @@ export class JournalEngine {
     this.#parts = parts;
     this.claims = parts.claims;
 
-    // The places of segments: on the disks of this node, on those of others, in the object store.
+    // Segment locations: local disks, peers' disks and the object store.
     this.#objects = parts.objects && new AbortableStore(parts.objects);
     this.tiered = new TieredSegments(this.#objects, { cacheBytes: options.tierCacheBytes, logger });
     const { tiered: tier } = this;
@@ -117,24 +116,24 @@ export class JournalEngine {
     this.disks = this.#newDisks(indexes);
     this.replication = this.#newReplication(indexes);
 
-    // Reads segments.
+    // Reading.
     this.reader = new ShardReader({ files, indexes, tier }, this.replication.remote);
     const { disks, reader } = this;
     this.labels = new LabelReader(new LabelIndexes(options.labelIndexBytes, { clock, logger, files, reader }), reader);
 
-    // Begins the next segment, and closes the last.
+    // Rolling and moving segments.
     this.roller = this.#newRoller();
     this.mover = this.#newMover();
     this.#listenToWriters();
 
-    // Removes segments, or merges several into one.
+    // Retention, compaction and tiering.
     this.trimmer = new ShardTrimmer({ clock, logger, disks, files, indexes, registry, reader, tier });
     this.compactor = this.#newCompactor();
     const { roller, trimmer, compactor } = this;
     this.retentionRounds = new RetentionRounds(options, { clock, logger, shards, roller, trimmer, compactor });
     this.tierer = this.#objects && this.#newTierer(this.#objects, indexes);
 
-    // Looks for damage, and mends it.
+    // Corruption detection and repair.
     const segments = () => this.#segmentsHere();
     const repair = (segment: Segment) => this.replication.repair(segment);
     this.segmentRepair = new SegmentRepair({ clock, logger, segments, repair });
@@ -160,12 +159,14 @@ export class JournalEngine {
     if (this.#isOneOfMany) await this.replication.start(loaded);
   }
 
-  /** A node alone needs no lease, no streams and no rounds with meta. */
+  /**
+   * Whether the node is part of a cluster. A standalone node needs no lease, replication streams or metadata polling.
+   */
   get #isOneOfMany(): boolean {
     return this.#parts.transport !== noPeers || this.#parts.options.replicationFactor > 1;
   }
 
-  /** A segment of the shard was closed: there may be something to gain. */
+  /** Called when a segment has been closed, which may make compaction worthwhile. */
   #compact(handle: ShardHandle): void {
     void this.compactor.compactIfDirty(handle);
   }
@@ -250,7 +251,7 @@ export class JournalEngine {
     });
   }
 
-  /** Returns the segments of shards that this node writes, and those it keeps for others. */
+  /** Returns the local segments of this node's shards and the replicas that it holds for peers. */
   #segmentsHere(): Set<Segment> {
     const here = new Set<Segment>();
     for (const { log } of this.shards.all()) for (const segment of log.segments) if (segment.isLocal) here.add(segment);
@@ -258,14 +259,14 @@ export class JournalEngine {
     return here;
   }
 
-  /** `by`, here and below: the claim of the caller, if it has made one (storage-claims.ts). */
+  /** In this and the following methods, `by` is the caller's claim, if any (storage-claims.ts). */
   async createShard(id: ShardId, config: ShardConfig, by: Claim | undefined): Promise<void> {
     const existing = this.shards.find(id);
     if (existing) return await storageErrors(() => this.#adoptConfig(existing, { config, by }));
     await storageErrors(async () => {
       const disk = this.disks.next;
       if (!disk) {
-        const code = this.#isOneOfMany ? 'UNAVAILABLE' : 'FAILED'; // another node creates it
+        const code = this.#isOneOfMany ? 'UNAVAILABLE' : 'FAILED'; // the client retries on another node
         throw new StorageError(code, 'no disk of this node works; check them and restart it');
       }
       disk.coming++;
@@ -289,13 +290,13 @@ export class JournalEngine {
     const shared = writer ? { replication, writer } : {};
     const record = { name: id, config, epoch, logStart: 0, ...shared };
     const created = await registry.createShard(record, first, by);
-    // If the answer came late, this node may have taken the shard over meanwhile.
+    // If the response was delayed, this node may have taken the shard over in the meantime.
     if (!created || this.shards.find(id)) return await this.#adopt(id, { config, by });
     const handle = this.#addNew(created, disk);
     if (isReplicated) this.replication.replicator.lead(handle, replicas);
   }
 
-  /** Changes the retention of a shard. Meta has it first, so that a restart does not go back to the old one. */
+  /** Changes a shard's retention. Updates the metadata first, so that the change survives a restart. */
   async #adoptConfig(handle: ShardHandle, { config, by }: WantedShard): Promise<void> {
     const { log, registration } = handle;
     if (by !== undefined) await this.claims.claimShard(handle, by, by);
@@ -307,16 +308,13 @@ export class JournalEngine {
     log.configure(config, segmentBytesOf(config, this.#parts.options));
   }
 
-  /**
-   * Takes over a shard that was created meanwhile. Either a call of this process was a moment faster, or another node
-   * owns the shard.
-   */
+  /** Handles a shard that already exists, because a concurrent local call or another node created it. */
   async #adopt(id: ShardId, wanted: WantedShard): Promise<void> {
     const found = await this.#parts.registry.findShard(id);
     if (!found) throw new StorageError('UNAVAILABLE', `shard ${id} is being deleted; retry`);
     const handle = this.shards.find(id);
     if (!handle && found.record.replication && configChange(id, found.record.config, wanted.config) === 'none') {
-      // The shard may be a creation of this node whose answer was lost: then no node writes it yet.
+      // This node may have created the shard and lost the response, in which case no node writes it yet.
       this.replication.takeBack(found.record);
       return;
     }
@@ -337,14 +335,14 @@ export class JournalEngine {
         this.replication.replicator.resign(log);
         for (const segment of segments) this.disks.forget(segment);
         this.shards.remove(handle);
-        await this.disks.flush(); // a write under way ends before its file goes
+        await this.disks.flush(); // in-flight writes must finish before the files are deleted
         await this.trimmer.removeFiles(log.segments);
         this.tiered.remove(log.segments);
       }),
     );
   }
 
-  /** The shard, when this node writes it; absence() is thrown otherwise. */
+  /** Returns the shard if this node writes it. Otherwise throws the error from absence(). */
   async present(id: ShardId): Promise<ShardHandle> {
     const handle = this.shards.find(id);
     if (handle) return handle;
@@ -352,8 +350,8 @@ export class JournalEngine {
   }
 
   /**
-   * Why a shard is not among those of this node: NOT_LEADER, UNAVAILABLE while this node takes it over,
-   * SHARD_NOT_FOUND.
+   * Returns the error for a shard that is not open here: NOT_LEADER, SHARD_NOT_FOUND, or UNAVAILABLE while this node is
+   * taking it over.
    */
   async absence(id: ShardId): Promise<StorageError> {
     if (!this.#isOneOfMany) return new StorageError('SHARD_NOT_FOUND', `no shard ${id}: create it first`);
@@ -371,10 +369,10 @@ export class JournalEngine {
   }
 
   /**
-   * The error for an append to a replicated shard. A disk that takes nothing is no answer for a client while another
-   * disk or node is about to write the shard. Nor is a gap before an append, or another end than it asked for, when
-   * this node was overtaken and does not know it: the new writer has taken appends that this node does not know, and it
-   * would refuse the next one for good. Any other error stays as it is.
+   * Translates an append error of a replicated shard into a retriable error in two cases:
+   *   - The disk rejects writes, but the shard is about to move to another disk or node.
+   *   - The error is a sequence gap or a moved end, and this node has been deposed without noticing. It has missed the
+   *     new writer's appends, so its error would be both permanent and wrong.
    */
   async confirmed(handle: ShardHandle, error: unknown): Promise<unknown> {
     if (!(error instanceof StorageError)) return error;
@@ -408,19 +406,19 @@ export class JournalEngine {
     await storageErrors(() => this.trimmer.trim(handle, before, by));
   }
 
-  /** Claims everything in which this node has a part (storage-claims.ts), or one shard that it writes. */
+  /** Applies a claim (storage-claims.ts) to one shard, or to the node and all its shards. */
   async claim(claim: Claim, shard?: ShardId): Promise<void> {
     await this.fence(claim, claim, shard);
   }
 
-  /** Makes the claim of another writer; `by` is the claim of the caller. */
+  /** Applies a claim on behalf of another writer. `by` is the caller's own claim. */
   async fence(claim: Claim, by: Claim | undefined, shard?: ShardId): Promise<void> {
     if (shard === undefined) await this.claims.raise(claim, by);
     const handles = shard === undefined ? [...this.shards.all()] : [await this.present(shard)];
     await storageErrors(() => Promise.all(handles.map((handle) => this.#claimShard(handle, claim, by))));
   }
 
-  /** Claims the shard where it is written, which may be another disk meanwhile. */
+  /** Claims the shard, and retries if it has moved to another disk in the meantime. */
   async #claimShard(handle: ShardHandle, claim: Claim, by: Claim | undefined): Promise<void> {
     try {
       await this.claims.claimShard(handle, claim, by);
@@ -432,16 +430,16 @@ export class JournalEngine {
   }
 
   /**
-   * Has other nodes write the shards of this one, and goes on until they do. To be called while this node can still be
-   * reached.
+   * Hands this node's shards over to peers, and keeps serving them until then. Call it while the node is still
+   * reachable.
    */
   async handOver(removed?: () => readonly number[]): Promise<void> {
     if (this.#isOneOfMany) await this.replication.handOver(removed);
   }
 
   /**
-   * Finishes accepted appends, writes durable batches to the segment files, and releases the directories. Appends that
-   * wait for other nodes are answered with an unknown outcome.
+   * Completes accepted appends, flushes durable batches to the segment files, and releases the directories. Appends
+   * that are waiting for peers fail with UNKNOWN_OUTCOME.
    */
   async close(): Promise<void> {
     await this.handOver();
@@ -467,7 +465,7 @@ export class JournalEngine {
     const { name, uid, config, epoch } = created.record;
     const segments = [new Segment({ shardUid: uid, epoch, generation: 0 }, 0)];
     const producers = new StoredProducers(this.#parts.options.producersMax);
-    const state = { id: name as ShardId, uid, config, logStart: 0, segments, producers }; // parsed by createShard
+    const state = { id: name as ShardId, uid, config, logStart: 0, segments, producers }; // validated by createShard
     return this.#add(state, created, disk);
   }
 
@@ -482,14 +480,17 @@ export class JournalEngine {
   }
 }
 
-/** A shard with a small bound gets small segments, so that whole ones can go. */
+/**
+ * Returns the segment size. A shard with a small retention limit gets small segments, because retention deletes whole
+ * segments.
+ */
 function segmentBytesOf({ cleanup, retentionBytes }: ShardConfig, options: ResolvedJournalOptions): number {
   if (cleanup === 'compact') return options.compactSegmentBytes;
   if (retentionBytes === undefined) return options.segmentBytes;
   return Math.min(options.segmentBytes, Math.max(SMALLEST_SEGMENT_BYTES, Math.floor(retentionBytes / 4)));
 }
 
-/** Users of the contract see StorageError only. */
+/** Converts a JournalError into a StorageError, as the ShardStorage contract requires. */
 async function storageErrors<T>(act: () => Promise<T>): Promise<T> {
   try {
     return await act();

@@ -1,4 +1,4 @@
-// The journal as a ShardStorage: what the broker holds.
+// Exposes the local journal through the ShardStorage interface, which the broker uses.
 
 import {
   type AppendOptions,
@@ -26,7 +26,7 @@ import { refusalOf } from './shard/storage-claims.js';
 export class JournalShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #engine: JournalEngine;
-  /** The claim of the user of this storage. */
+  /** The claim made through this storage, if any. */
   #own: Claim | undefined;
 
   constructor(engine: JournalEngine, own?: Claim) {
@@ -74,7 +74,7 @@ export class JournalShardStorage extends ShardStorage {
 
   protected override async _describeShard(shard: ShardId): Promise<ShardDescription> {
     const { config, logStart, committedEnd } = (await this.#engine.present(shard)).log;
-    return { shard, config, logStart: logStart as Offset, end: committedEnd as Offset }; // kept as offsets by the log
+    return { shard, config, logStart: logStart as Offset, end: committedEnd as Offset }; // the log stores valid offsets
   }
 
   protected override _append(
@@ -98,7 +98,7 @@ export class JournalShardStorage extends ShardStorage {
 
   protected override async _offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
     const offset = await this.#engine.reader.offsetAtTime((await this.#engine.present(shard)).log, timestampMs);
-    return offset as Offset; // of a record, or the end
+    return offset as Offset; // a record offset or the log end
   }
 
   protected override async _readByKey(shard: ShardId, query: KeyQuery): Promise<StoredRecord | undefined> {

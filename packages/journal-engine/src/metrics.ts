@@ -5,7 +5,7 @@ import type { DiskReport, JournalDisks } from './disk/journal-disks.js';
 import type { JournalEngine } from './journal-engine.js';
 import type { QuorumWriter } from './replication/quorum-writer.js';
 
-/** The journal's numbers; those of its WALs (sync time, group size) are registered by them as journal_wal_*. */
+/** Registers the journal's metrics. Each WAL registers its own as journal_wal_*. */
 export function registerJournalMetrics(metrics: MetricsRegistry, engine: JournalEngine): void {
   const { roller, mover, compactor, scrubber, segmentRepair } = engine;
   const counter = (name: string, help: string, read: () => number) => metrics.counter({ name, help }, read);
@@ -28,7 +28,7 @@ export function registerJournalMetrics(metrics: MetricsRegistry, engine: Journal
   gauge('journal_tier_pending_bytes', 'Segments old enough to be uploaded that are not.', () => tierer.pendingBytes);
 }
 
-/** Registers metrics with one sample for each disk, and its directory as the label. */
+/** Registers the per-disk metrics, labeled with the directory. */
 function registerDiskMetrics(metrics: MetricsRegistry, disks: JournalDisks): void {
   const each = (read: (disk: JournalDisk) => number) => () =>
     disks.all.map((disk) => ({ labels: { disk: disk.directory }, value: read(disk) }));

@@ -1,4 +1,4 @@
-// Opens a data directory, recovers what is in it, registers with meta, and returns a journal that takes appends.
+// Starts a journal: opens and recovers its data directories and registers the node in the metadata.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -33,71 +33,70 @@ import { StorageClaims } from './shard/storage-claims.js';
 export interface JournalDeps {
   readonly disk: Disk;
   readonly clock: Clock;
-  /** The metadata with shards and segments; used when a shard is created, rolled or trimmed, never per append. */
+  /** The metadata store for shards and segments. Used to create, roll and trim shards, never for an append. */
   readonly meta: MetaClient;
-  /**
-   * The metadata with the offsets of consumer groups; `meta` by default. They share no transaction with anything else.
-   */
+  /** The metadata store for consumer group offsets, which share no transaction with other data. Defaults to `meta`. */
   readonly offsets?: MetaClient;
-  /** Spreads retries of different nodes; seeded by the directory's identity when absent. */
+  /** Randomness for retry jitter. By default it is seeded with the disk's incarnation. */
   readonly prng?: Prng;
-  /** How other journal nodes are reached. Absent: this node is alone. */
+  /** The transport to other journal nodes. Omit it for a standalone node. */
   readonly transport?: ReplicaTransport;
   /**
-   * The store for old segments (options tier…). Absent: everything stays on disk. It is the caller's to close, after
-   * the journal.
+   * The object store for old segments (see the `tier…` options). If omitted, all segments stay on disk. The caller
+   * closes it after the journal.
    */
   readonly objects?: ObjectStore;
   readonly logger?: Logger;
   readonly metrics?: MetricsRegistry;
-  /** Called with how far the recovery is, in words, whenever it has come further. */
+  /** Called with a human-readable progress message during recovery. */
   readonly onProgress?: (text: string) => void;
 }
 
-/** The disk and the clock are those of the system unless they are given. */
+/** The disk and the clock default to the system's. */
 export type StartJournalDeps = Omit<JournalDeps, 'disk' | 'clock'> & Partial<Pick<JournalDeps, 'disk' | 'clock'>>;
 
 export interface RunningJournal extends AsyncDisposable {
   readonly storage: JournalShardStorage;
-  /** Claims of clients of the service, each with an epoch of its own. */
+  /** Handles the claims of remote clients; pass it to mountJournalService(). */
   readonly claims: ServedClaims;
-  /** The status of the node, which is that of its best disk. */
+  /** The status of the node's healthiest disk. */
   readonly status: DiskStatus;
-  /** All disks; a failed one ends its own shards and nothing else. */
+  /** The state of each disk. A failed disk affects only its own shards. */
   readonly disks: readonly DiskReport[];
-  /** Runs roll by age, retention, compaction and tiering now, instead of at the next interval. */
+  /** Runs age-based rolling, retention, compaction and tiering immediately. */
   houseKeep(): Promise<void>;
-  /** Reads and checks every closed segment on this node now, at the pace of scrubBytesPerSecond. */
+  /** Verifies every local closed segment now, limited to scrubBytesPerSecond. */
   scrub(): Promise<void>;
-  /** Ranges of records on this node that are known to be damaged. */
+  /** The number of known corrupt ranges on this node. */
   readonly corruptRanges: number;
-  /** DATA_LOSS: of these, ranges that no disk that answers has intact. */
+  /** The number of corrupt ranges that no reachable disk has intact. A nonzero value means data loss. */
   readonly lostRanges: number;
-  /** Shards this node is to write and cannot yet: too few other nodes answer. */
+  /** The number of shards that this node must take over but cannot yet, because too few peers respond. */
   readonly waitingShards: number;
-  /** Calls the listener with every shard that this node wrote and another one writes now. */
+  /** Registers a listener for shards that this node stops writing. */
   onLeft(listener: (shard: ShardId) => void): void;
-  /** Writes everything durable to the segment files and releases the WAL. */
+  /** Writes all durable batches to the segment files and releases the WAL. */
   checkpoint(): Promise<void>;
   /**
-   * `drains`: the shards this node writes go to others and its copies are made elsewhere, as far as there are nodes for
-   * them; it may be stopped for good when no meta record names it. `serves` takes that back. JournalError UNAVAILABLE.
+   * Sets the node's mode. `drains` moves its shards and replicas to other nodes, as far as there are enough. The node
+   * can be shut down permanently once no metadata record refers to it. `serves` cancels the drain. Throws JournalError
+   * UNAVAILABLE.
    */
   setMode(mode: 'serves' | 'drains'): Promise<void>;
   /**
-   * Begins an orderly stop while other nodes and clients can still reach this one: others take over its shards, which
-   * it writes until they do. Resolves when this node is not needed any more, or cannot be replaced. close() does it
-   * too. `removed`: the nodes that were removed from the cluster, which may include this one. The nodes that stay get
-   * everything before this one is done.
+   * Starts a graceful shutdown while this node is still reachable. It keeps writing its shards until peers have taken
+   * them over. Resolves when the node is no longer needed or cannot be replaced. close() also calls this. `removed`
+   * lists the nodes that were removed from the cluster, possibly including this one; the remaining nodes receive all
+   * data first.
    */
   handOver(removed?: () => readonly number[]): Promise<void>;
   close(): Promise<void>;
 }
 
 /**
- * Resolves when all shards of this node take appends.
- * JournalError: INVALID_OPTION, DIRECTORY_FOREIGN, FORMAT_UNSUPPORTED, DISK_REPLACED, DISK_MISSING, DISK_UNREGISTERED,
- * DISK_GIVEN_UP, DISK_FULL, CORRUPT, FENCED, UNAVAILABLE (meta). WalError: DIRECTORY_IN_USE, CORRUPT.
+ * Starts a journal and resolves when all shards of this node accept appends. Throws JournalError (INVALID_OPTION,
+ * DIRECTORY_FOREIGN, FORMAT_UNSUPPORTED, DISK_REPLACED, DISK_MISSING, DISK_UNREGISTERED, DISK_GIVEN_UP, DISK_FULL,
+ * CORRUPT, FENCED, UNAVAILABLE) or WalError (DIRECTORY_IN_USE, CORRUPT).
  */
 export async function startJournal(given: JournalOptions, deps: StartJournalDeps): Promise<RunningJournal> {
   if (typeof deps?.meta?.transact !== 'function')
@@ -109,8 +108,8 @@ export async function startJournal(given: JournalOptions, deps: StartJournalDeps
 }
 
 /**
- * Starts a journal as startJournal() does, and gives its inside: for simulations, which look at invariants there from
- * `built` on.
+ * Like startJournal(), but returns the engine itself. Simulations use `built` to check invariants before the engine
+ * starts.
  */
 export async function startEngine(
   given: JournalOptions,
@@ -168,7 +167,7 @@ async function recoverEngine(
     const recovered = await recoverShards(context, loaded);
     const found = { alone: recovered, disks, loaded };
     const now = await shareShards(found, { meta, registry, logger, options: { ...options, onProgress } });
-    for (const opened of now.disks) await releaseReplayed(opened); // meta has heard of the ends
+    for (const opened of now.disks) await releaseReplayed(opened); // the ends are now in the metadata
     const claims = new StorageClaims({ ...options, meta, offsets: deps.offsets ?? meta, clock });
     const engine = new JournalEngine({
       ...{ options, disks: now.disks, failed, isComplete, files, clock, logger, registry, claims, meta, transport },

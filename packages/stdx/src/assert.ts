@@ -1,25 +1,24 @@
-/** A condition that must hold did not: the program is wrong, not its input. Never caught to go on. */
+/** A violated invariant, which indicates a bug rather than bad input. Never catch it to continue. */
 export class AssertionFailure extends Error {
   override readonly name = 'AssertionFailure';
 }
 
 /**
- * States what must hold. A failure is a fault of this program, never of its input or its environment:
- * those are handled with coded errors.
+ * Asserts an invariant. A failure is a bug. Bad input and environment faults are reported with coded errors instead.
  *
- * The text is constant, and what was `found` instead goes behind it: a text that is put together costs 45 ns at each
- * call that holds, and a constant one half a nanosecond.
+ * Pass a constant message, and the actual value as `found`. Building a message string on every call is about a hundred
+ * times slower.
  */
 export function assert(condition: unknown, whatMustHold: string, found?: unknown): asserts condition {
   if (!condition) fail(whatMustHold, found);
 }
 
-/** Apart from assert(), which is so small that V8 always puts it into its caller. */
+/** Separate from assert(), so that assert() stays small enough for V8 to inline. */
 function fail(whatMustHold: string, found: unknown): never {
   throw new AssertionFailure(found === undefined ? whatMustHold : `${whatMustHold}: ${found}`);
 }
 
-/** Marks the end of an exhaustive switch: the compiler proves that no case is missing. */
+/** Marks the end of an exhaustive switch, so that the compiler reports a missing case. */
 export function unreachable(value: never): never {
   throw new AssertionFailure(`unreachable value: ${JSON.stringify(value)}`);
 }

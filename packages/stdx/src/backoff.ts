@@ -4,13 +4,13 @@ import type { Prng } from './prng.js';
 export interface BackoffOptions {
   /** The first delay, in milliseconds. */
   readonly firstMs: number;
-  /** No delay is longer, in milliseconds. */
+  /** The maximum delay, in milliseconds. */
   readonly longestMs: number;
 }
 
 /**
- * Delays between attempts: each twice the one before, up to a limit, each drawn from its upper half
- * so that peers that failed together do not come back together.
+ * Exponential backoff with jitter. The delay doubles up to a limit and is randomized within its upper half, so that
+ * peers that failed together do not retry together.
  */
 export class Backoff {
   readonly #options: BackoffOptions;
@@ -28,13 +28,13 @@ export class Backoff {
   }
 
   nextDelayMs(): number {
-    // 2^30 times any first delay is beyond every limit; more would overflow for nothing.
+    // 2^30 times any first delay exceeds every limit, so cap the exponent to avoid an overflow.
     const exponent = Math.min(this.#attempts++, 30);
     const ceiling = Math.min(this.#options.longestMs, this.#options.firstMs * 2 ** exponent);
     return ceiling / 2 + (this.#prng.next() * ceiling) / 2;
   }
 
-  /** To be called after a success. */
+  /** Resets the delay after a success. */
   reset(): void {
     this.#attempts = 0;
   }

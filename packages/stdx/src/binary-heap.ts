@@ -1,6 +1,6 @@
 import { at } from './at.js';
 
-/** A priority queue: the item that comes first by `before` is taken first. Push and shift in logarithmic time. */
+/** A priority queue ordered by `before`. push() and shift() take logarithmic time. */
 export class BinaryHeap<T> {
   readonly #before: (a: T, b: T) => boolean;
   readonly #items: T[] = [];
@@ -40,7 +40,7 @@ export class BinaryHeap<T> {
     this.#items.length = 0;
   }
 
-  /** Puts an item in at the top and lets it sink to its place. */
+  /** Inserts an item at the root and sifts it down. */
   #sink(item: T): void {
     const size = this.#items.length;
     let place = 0;

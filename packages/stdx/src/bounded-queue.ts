@@ -1,8 +1,8 @@
 import { assert } from './assert.js';
 
 /**
- * A first-in first-out queue that says no when it is full: the caller pushes back, drops aloud, or refuses.
- * A ring, so that neither end moves memory.
+ * A bounded FIFO queue on a ring buffer. When it is full, the caller must apply backpressure, reject the item or report
+ * the drop.
  */
 export class BoundedQueue<T> {
   readonly capacity: number;
@@ -24,7 +24,7 @@ export class BoundedQueue<T> {
     return this.#length === this.capacity;
   }
 
-  /** False when the queue is full; the item is then not taken. */
+  /** Adds an item. Returns false, without adding it, if the queue is full. */
   push(item: T): boolean {
     if (this.isFull) return false;
     if (this.#length === this.#ring.length) this.#grow();

@@ -1,7 +1,7 @@
 declare const brand: unique symbol;
 
 /**
- * A primitive that carries its meaning in the type: `Brand<number, 'Offset'>` is a number that only
- * the code which parsed or computed an offset can produce, so that it cannot be mistaken for a length.
+ * A nominal type over a primitive. For example, `Brand<number, 'Offset'>` is a number that only code that parses or
+ * computes an offset can produce, so it cannot be confused with a length.
  */
 export type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };

@@ -1,6 +1,6 @@
 import { readU64 } from './u64.js';
 
-/** The bytes end before the value does. What that means is the caller's to say: torn, corrupt or malformed. */
+/** The input ended before the value did. The caller decides whether that means torn, corrupt or malformed data. */
 export class UnexpectedEnd extends Error {
   override readonly name = 'UnexpectedEnd';
   constructor(wanted: number, left: number) {
@@ -8,7 +8,7 @@ export class UnexpectedEnd extends Error {
   }
 }
 
-/** Reads explicit-width, big-endian values; the mirror of ByteWriter. Throws UnexpectedEnd past the end. */
+/** Reads fixed-width, big-endian values, as written by ByteWriter. Throws UnexpectedEnd at the end of the input. */
 export class ByteReader {
   readonly #buffer: Buffer;
   #at: number;
@@ -38,7 +38,7 @@ export class ByteReader {
     return this.#buffer.readUInt32BE(this.#take(4));
   }
 
-  /** A whole number in eight bytes; beyond 2^53 - 1 it is refused, because no field of ours holds more. */
+  /** Reads an eight-byte integer. Throws RangeError above 2^53 - 1, which no field exceeds. */
   u64(): number {
     const at = this.#take(8);
     const value = readU64(this.#buffer, at);
@@ -46,14 +46,17 @@ export class ByteReader {
     return value;
   }
 
-  /** How many things follow, in four bytes; UnexpectedEnd when there is no room for so many of `bytesEach` at least. */
+  /**
+   * Reads a four-byte element count. Throws UnexpectedEnd if the input is too short for that many elements of at least
+   * `bytesEach` bytes.
+   */
   count(bytesEach: number): number {
     const count = this.u32();
     if (count * bytesEach > this.left) throw new UnexpectedEnd(count * bytesEach, this.left);
     return count;
   }
 
-  /** A view, not a copy. */
+  /** Reads length-prefixed bytes and returns a view, not a copy. */
   bytes(): Buffer {
     return this.raw(this.u32());
   }
@@ -64,14 +67,14 @@ export class ByteReader {
     return this.#buffer.toString('utf8', at, at + size);
   }
 
-  /** Bytes as text with one character for each. */
+  /** Reads length-prefixed Latin-1 text. */
   latin1(): string {
     const size = this.u32();
     const at = this.#take(size);
     return this.#buffer.toString('latin1', at, at + size);
   }
 
-  /** A view, not a copy. */
+  /** Reads `length` bytes and returns a view, not a copy. */
   raw(length: number): Buffer {
     const at = this.#take(length);
     return this.#buffer.subarray(at, at + length);

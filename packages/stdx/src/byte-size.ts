@@ -1,4 +1,4 @@
-/** Sizes in bytes, for options and limits. */
+/** Byte size units and their parser. */
 export const KiB = 1024;
 export const MiB = 1024 * KiB;
 export const GiB = 1024 * MiB;
@@ -6,10 +6,11 @@ export const GiB = 1024 * MiB;
 const UNITS = { '': 1, KiB, MiB, GiB, TiB: 1024 * GiB } as const;
 
 /**
- * Returns the bytes of a text such as `512`, `64MiB` or `1.5GiB`; undefined for any other text. `GB` is ambiguous, and
- * so is `1.000MiB`, which is a thousand in much of Europe.
+ * Parses a size such as `512`, `64MiB` or `1.5GiB` into bytes. Returns undefined for any other text. `GB` is rejected
+ * as ambiguous, and so is `1.000MiB`, which means a thousand in much of Europe.
  */
 export function parseByteSize(text: string): number | undefined {
   const [, amount, unit = ''] = /^(\d+(?:\.\d\d?(?=[KMGT]))?)(|KiB|MiB|GiB|TiB)$/.exec(text) ?? [];
-  return amount === undefined ? undefined : Math.round(Number(amount) * UNITS[unit as keyof typeof UNITS]); // as matched
+  // the pattern matches only these units
+  return amount === undefined ? undefined : Math.round(Number(amount) * UNITS[unit as keyof typeof UNITS]);
 }

@@ -1,7 +1,7 @@
 import { assert } from './assert.js';
 import { writeU64 } from './u64.js';
 
-/** Writes explicit-width, big-endian values into a buffer that grows. */
+/** Writes fixed-width, big-endian values into a growing buffer. */
 export class ByteWriter {
   #buffer: Buffer;
   #length = 0;
@@ -15,14 +15,14 @@ export class ByteWriter {
   }
 
   /**
-   * Returns the written bytes without a copy. After that the writer must not be used, or only begun again when nobody
-   * needs these bytes any more.
+   * Returns a view of the written bytes. Do not use the writer again, except with restart() once the view is no longer
+   * needed.
    */
   finish(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }
 
-  /** Writes over what was written, in the same memory. */
+  /** Resets the writer to overwrite its buffer. */
   restart(): this {
     this.#length = 0;
     return this;
@@ -46,7 +46,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** A whole number up to 2^53 - 1 in eight bytes. */
+  /** Writes an integer up to 2^53 - 1 in eight bytes. */
   u64(value: number): this {
     assert(Number.isSafeInteger(value), 'a 64-bit field holds a safe whole number', value);
     const at = this.#room(8);
@@ -54,26 +54,26 @@ export class ByteWriter {
     return this;
   }
 
-  /** Bytes with their length in front, in four bytes. */
+  /** Writes bytes with a four-byte length prefix. */
   bytes(value: Uint8Array): this {
     this.u32(value.length);
     return this.raw(value);
   }
 
-  /** UTF-8 with its length in bytes in front, in four bytes. */
+  /** Writes UTF-8 with a four-byte length prefix. */
   string(value: string): this {
     const size = Buffer.byteLength(value);
     return this.u32(size).text(value, size);
   }
 
-  /** UTF-8 alone, of which the caller knows the length in bytes. */
+  /** Writes UTF-8 without a prefix. `size` is its length in bytes. */
   text(value: string, size: number): this {
     const at = this.#room(size);
     this.#buffer.write(value, at, 'utf8');
     return this;
   }
 
-  /** Text of one byte a character, with its length in front, in four bytes. */
+  /** Writes Latin-1 with a four-byte length prefix. */
   latin1(value: string): this {
     this.u32(value.length);
     const at = this.#room(value.length);
@@ -87,7 +87,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Where the next bytes go. To be called before #buffer is read: it may be replaced by a larger one. */
+  /** Reserves bytes and returns their position. Call it before reading #buffer, which it may replace. */
   #room(bytes: number): number {
     const at = this.#length;
     const needed = at + bytes;

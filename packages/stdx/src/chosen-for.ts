@@ -1,8 +1,8 @@
 import { hash32 } from './hash32.js';
 
 /**
- * Chooses one of several candidates for a name. All who know the same candidates choose the same one, and a candidate
- * that comes or goes takes or leaves only its own part of the names. Undefined without candidates.
+ * Picks a candidate for a name by rendezvous hashing. Callers with the same candidates pick the same one, and adding or
+ * removing a candidate moves only its share of the names. Returns undefined if there are no candidates.
  */
 export function chosenFor(name: string, candidates: readonly number[]): number | undefined {
   let chosen: { readonly candidate: number; readonly weight: number } | undefined;

@@ -1,20 +1,22 @@
-// A Map and a Set for what comes and goes quickly.
+// A Map and a Set for short-lived entries, which avoid a V8 garbage collection problem.
 //
-// V8 gives a Map a new table when the old one is full, also when most of that was deleted. The old table still names
-// all entries of that moment, and the new table. Once one of them lies in the old generation, the quick collections
-// keep all that follow it and what they name, which is most of what has passed through. A table that this Map leaves by
-// itself names no other.
+// V8 allocates a new table for a Map when the old one is full, even if most entries were deleted. The old table still
+// references its entries and the new table. Once one table is in the old generation, minor collections retain all its
+// successors and their entries. This Map replaces its table itself, so that old tables reference no successor.
 
-/** Deletions after which the entries that are left move to a table of their own: a few more than V8 would wait for. */
+/**
+ * The number of deletions after which the remaining entries are copied to a new table. Slightly more than V8 would wait
+ * for.
+ */
 const DELETIONS = 64;
-/** Where there are more, most stay long anyway, and to move them would take too long. */
+/** Larger maps are not copied. Most of their entries are long-lived, and copying would take too long. */
 const ENTRIES_MAX = 1024;
 
-/** Changes while somebody goes through it as a Map does. */
+/** Supports modification during iteration, like a Map. */
 export class ChurnMap<Key, Value> {
   #map = new Map<Key, Value>();
   #deletions = 0;
-  /** Iterations under way. Each goes through one table, so the table is not replaced meanwhile. */
+  /** The number of active iterators. The table is not replaced while there are any. */
   #readers = 0;
 
   get size(): number {

@@ -1,38 +1,40 @@
-// Time as an argument.
+// An injectable clock.
 //
-// Everything that waits or dates takes a Clock, so that a whole cluster can run on a ManualClock in one
-// thread under one seed. `systemClock` is the only place of the repository that touches the real timers.
+// All code that waits or reads the time takes a Clock, so that a whole cluster can run deterministically on a
+// ManualClock in one thread. `systemClock` is the only code in the repository that uses the real timers.
 
 import timers from 'node:timers';
 import { assert } from './assert.js';
 import { type Duration, milliseconds } from './duration.js';
 
 /**
- * Kept from the start: fake timers of a test replace the global one, and a turn of the event loop must come although
- * time stands still.
+ * Captured at load time, because fake timers in tests replace the global, and event-loop iterations must continue while
+ * time is frozen.
  */
 const { setImmediate: inLaterTurn } = timers;
 
 export interface Timer {
-  /** Stops the timer; nothing happens when it has fired or was cancelled before. */
+  /** Cancels the timer. Does nothing if it has already fired or been cancelled. */
   cancel(): void;
 }
 
 export interface Clock {
   /**
-   * Monotonic milliseconds from an arbitrary origin; never goes back. For durations and deadlines. It may stand still
-   * while the machine is suspended (moment.ts).
+   * Returns monotonic milliseconds from an arbitrary origin, for durations and deadlines. May not advance while the
+   * machine is suspended (moment.ts).
    */
   now(): number;
-  /** Whole milliseconds since 1970-01-01 UTC; may jump. For what people read and what outlives the process. */
+  /**
+   * Returns whole milliseconds since the Unix epoch, for displayed and persisted times. May jump in either direction.
+   */
   wallTime(): number;
-  /** Calls `fire` once, not before `delayMs` have passed. A delay beyond 2^31-1 ms is legal. */
+  /** Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. */
   setTimer(delayMs: number, fire: () => void): Timer;
-  /** Calls `fire` once in a later turn, after what is already queued in this one. */
+  /** Calls `fire` once in a later event-loop phase, after the callbacks that are already queued. */
   setImmediate(fire: () => void): void;
 }
 
-/** Node fires a timer beyond this at once (its delays are 32-bit), so a longer one is chained. */
+/** Node.js timer delays are 32-bit, and a longer timer would fire immediately. Longer delays are therefore chained. */
 const LONGEST_NODE_DELAY_MS = 2 ** 31 - 1;
 
 class NodeTimer implements Timer {
@@ -48,7 +50,7 @@ class NodeTimer implements Timer {
       if (remainingMs > step) this.#arm(remainingMs - step, fire);
       else fire();
     }, step);
-    // A pending timer alone never keeps the process alive: sockets and servers do.
+    // A pending timer never keeps the process alive. Only sockets and servers do.
     this.#handle.unref();
   }
 
@@ -74,8 +76,8 @@ interface PendingTimer {
 }
 
 /**
- * A clock that stands still until told to advance. Timers fire in order of their due time, and those of one time in the
- * order they were set. While a timer fires, now() is its due time.
+ * A clock for tests that advances only on request. Timers fire in order of due time, then in creation order. While a
+ * timer fires, now() returns its due time.
  */
 export class ManualClock implements Clock {
   #nowMs: number;
@@ -96,7 +98,7 @@ export class ManualClock implements Clock {
     return Math.floor(this.#wallOriginMs + this.#nowMs);
   }
 
-  /** Sets the wall clock ahead or back; now() goes on. */
+  /** Sets the wall clock without affecting now(). */
   setWallTime(wallTimeMs: number): void {
     this.#wallOriginMs = wallTimeMs - this.#nowMs;
   }
@@ -117,22 +119,22 @@ export class ManualClock implements Clock {
     };
   }
 
-  /** Turns are real even on a manual clock: only the passing of time is simulated. */
+  /** Uses the real event loop. Only the passage of time is simulated. */
   setImmediate(fire: () => void): void {
     inLaterTurn(fire);
   }
 
-  /** How many timers wait. A test that expects quiet asserts 0. */
+  /** The number of pending timers. */
   get pendingTimers(): number {
     return this.#timers.length;
   }
 
-  /** When the next timer is due, in now() milliseconds. */
+  /** The monotonic time at which the next timer is due. */
   get nextDueMs(): number | undefined {
     return this.#earliest()?.dueMs;
   }
 
-  /** Moves time forward and fires what comes due, before it returns. */
+  /** Advances the time and synchronously fires the timers that become due. */
   advance(by: Duration): void {
     const byMs = milliseconds(by);
     assert(byMs >= 0, 'time only moves forward');
@@ -146,10 +148,7 @@ export class ManualClock implements Clock {
     this.#nowMs = untilMs;
   }
 
-  /**
-   * Time passes as for a process that is paused: when it goes on, all that came due meanwhile fires late, before
-   * anything else is done.
-   */
+  /** Simulates a paused process: advances the time first, and then fires all overdue timers late. */
   standStill(duration: Duration): void {
     const byMs = milliseconds(duration);
     assert(byMs >= 0, 'time only moves forward');
@@ -158,7 +157,8 @@ export class ManualClock implements Clock {
   }
 
   /**
-   * The machine is suspended for so long: only the wall clock goes on. It looks the same when somebody sets that ahead.
+   * Simulates a suspended machine, for which only the wall clock advances. This is the same as setting the wall clock
+   * ahead.
    */
   suspend(duration: Duration): void {
     const byMs = milliseconds(duration);
@@ -166,7 +166,7 @@ export class ManualClock implements Clock {
     this.#wallOriginMs += byMs;
   }
 
-  /** Moves time forward as advance() does, but lets promises and turns settle after every timer. */
+  /** Like advance(), but lets promises and one event-loop iteration run after every timer. */
   async advanceAndSettle(by: Duration): Promise<void> {
     const byMs = milliseconds(by);
     assert(byMs >= 0, 'time only moves forward');
@@ -196,7 +196,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Lets everything that is already queued run: promises, next ticks, and one turn of the event loop. */
+/** Runs all queued promises and next-tick callbacks, and one event-loop iteration. */
 function settleTurn(): Promise<void> {
   return new Promise((resolve) => {
     inLaterTurn(resolve);

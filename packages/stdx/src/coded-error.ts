@@ -1,20 +1,20 @@
-// The base of every package's error class.
+// The base class of every package's errors.
 //
-// A package has one error class and one catalogue of codes. Each code says what the caller does next,
-// so that nobody matches on message texts.
+// Each package has one error class and one catalogue of codes. Each code specifies the caller's next step, so that
+// callers never match on message text.
 
 /**
- * What the caller does next.
- *   later      nothing was done; the same call may succeed after a pause
- *   elsewhere  another node serves this; refresh and call there
- *   unknown    it may have been done or not; repeat only what is idempotent
- *   never      the call itself is wrong, or the state forbids it; repeating cannot help
+ * The caller's next step.
+ *   later      the call had no effect and may succeed after a delay
+ *   elsewhere  another node serves this request; refresh and call that node
+ *   unknown    the call may have taken effect; retry only if it is idempotent
+ *   never      the call is invalid or the state forbids it; retrying cannot help
  */
 export type NextStep = 'later' | 'elsewhere' | 'unknown' | 'never';
 
 export interface ErrorKind {
   readonly next: NextStep;
-  /** One sentence for the reference documentation: when does this happen. */
+  /** One sentence for the reference documentation that describes when the error occurs. */
   readonly when: string;
 }
 
@@ -31,8 +31,8 @@ export interface ErrorIdentity<Code extends string> {
 }
 
 /**
- * An operating error with a stable code. `message` says what happened and why; `next` says what to do.
- * Subclassed once per package with that package's catalogue.
+ * An operational error with a stable code. `message` describes what happened and why, and `next` what to do. Each
+ * package has one subclass with its own catalogue.
  */
 export abstract class CodedError<Code extends string = string> extends Error {
   readonly code: Code;
@@ -48,8 +48,8 @@ export abstract class CodedError<Code extends string = string> extends Error {
 }
 
 /**
- * The text of anything that was thrown, without its stack. Two errors of Node have their reason elsewhere: the error of
- * fetch() in its cause, and the error of a host name with several addresses in a list.
+ * Returns the message of any thrown value. Unwraps two Node.js errors whose reason is elsewhere: a fetch() failure,
+ * which has it in `cause`, and a connection failure to a multi-address host, which has it in `errors`.
  */
 export function errorMessage(thrown: unknown): string {
   const { message, cause, errors }: { message?: unknown; cause?: unknown; errors?: unknown } = Object(thrown);

@@ -1,5 +1,5 @@
-// Says in time that certificates and revocation lists end: when a fifth of their time is left, at most 30 days, and
-// once a day from then on.
+// Logs warnings about expiring certificates and revocation lists. Warnings start when a fifth of the lifetime remains,
+// at most 30 days before expiry, and repeat daily.
 
 import type { Clock, Timer } from './clock.js';
 import type { Logger } from './logger.js';
@@ -14,7 +14,7 @@ const CONSEQUENCES = {
   'revocation list': 'every certificate that is checked against it will be refused',
 } as const;
 
-/** The bytes of a PEM file that is in force. */
+/** A PEM file that is in use, and its content. */
 export interface FileInForce {
   readonly file: string;
   readonly pem: Buffer;
@@ -29,17 +29,17 @@ export class ExpiryReport {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #remedy: string;
-  /** The last report of each part, and its time. */
+  /** The last logged state and time for each certificate or list. */
   #said: ReadonlyMap<string, Said> = new Map();
 
-  /** `remedy`: what puts another file in force. */
+  /** `remedy` tells the operator how to install a new file. */
   constructor(clock: Clock, logger: Logger, remedy = 'replace the file') {
     this.#clock = clock;
     this.#logger = logger;
     this.#remedy = remedy;
   }
 
-  /** To be called with all files that are in force, at the start and every now and then. */
+  /** Checks all files in use. Call it at startup and then periodically. */
   look(files: readonly FileInForce[]): void {
     const nowMs = this.#clock.wallTime();
     const said = new Map<string, Said>();
@@ -65,7 +65,7 @@ export class ExpiryReport {
   }
 }
 
-/** Reports on files that are read once, now and every hour until it is disposed of. */
+/** Checks files that are read only at startup, immediately and then hourly until disposed. */
 export function watchExpiry(files: readonly FileInForce[], clock: Clock, logger: Logger): Disposable {
   const report = new ExpiryReport(clock, logger, 'replace the file and restart this node');
   let timer: Timer;

@@ -1,6 +1,6 @@
 /**
- * Returns the first index from `low` on where `holds` is true; `high` when there is none below it. From there on it
- * must hold everywhere: the search halves what is left each time.
+ * Binary search. Returns the first index in [low, high) for which `holds` is true, or `high` if there is none. `holds`
+ * must also be true for all later indexes.
  */
 export function firstWhere(low: number, high: number, holds: (index: number) => boolean): number {
   let from = low;

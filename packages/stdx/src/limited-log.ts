@@ -1,26 +1,25 @@
-// Log lines that others can cause as often as they like, bounded in number and in length.
+// A rate-limited, length-limited log for events that external parties can trigger at will.
 
 import type { Clock } from './clock.js';
 import type { Logger } from './logger.js';
 
 const LINES_MAX = 20;
 const WINDOW_MS = 10_000;
-/** The longest text in a field, in characters: longer than the names people give, and short enough to read. */
+/** Maximum length of a string field: longer than typical names, but still readable. */
 const TEXT_CHARACTERS = 160;
 
 export interface LimitedLogOptions {
-  /** The level of the lines. Default `info`. */
+  /** The log level. Default: `info`. */
   readonly level?: 'info' | 'warn' | 'error';
-  /** Lines written in one window. Default 20. */
+  /** Maximum lines per window. Default: 20. */
   readonly linesMax?: number;
-  /** The length of a window, in milliseconds. Default 10,000. */
+  /** The window length in milliseconds. Default: 10,000. */
   readonly windowMs?: number;
 }
 
 /**
- * Writes at most `linesMax` lines in a window of time. When more came, one line at the end of the window says how many
- * were left out, and quotes the first of them. For events that each have a line of their own, such as a client that
- * comes. Where a frequent cause must not hide a rare one, each cause needs a limit of its own.
+ * Logs at most `linesMax` lines per time window. If lines were suppressed, a summary at the end of the window gives
+ * their count and quotes the first one. Use a separate instance per cause if a frequent cause must not hide a rare one.
  */
 export class LimitedLog {
   readonly #clock: Clock;
@@ -36,7 +35,7 @@ export class LimitedLog {
     this.#options = { level: 'info', linesMax: LINES_MAX, windowMs: WINDOW_MS, ...options };
   }
 
-  /** What takes work to write is given as a function, which is called only when it is needed. */
+  /** Logs a line. Pass expensive arguments as functions, which are called only if needed. */
   say(fields: object | (() => object), message: string | (() => string)): void {
     const { level, linesMax, windowMs } = this.#options;
     const nowMs = this.#clock.now();
@@ -62,7 +61,7 @@ export class LimitedLog {
   }
 }
 
-/** Returns the fields with every text cut that is longer than a line bears. */
+/** Returns the fields with long strings truncated. */
 export function withShortTexts(fields: object): object {
   const long = Object.entries(fields).filter(
     ([, value]) => typeof value === 'string' && value.length > TEXT_CHARACTERS,
@@ -71,7 +70,7 @@ export function withShortTexts(fields: object): object {
   return { ...fields, ...Object.fromEntries(long.map(([name, value]) => [name, shortText(value)])) };
 }
 
-/** Returns the text, or its beginning and its length when it has more than 160 characters. */
+/** Truncates a string to 160 characters and appends its original length. Returns a shorter string unchanged. */
 export function shortText(text: string): string {
   if (text.length <= TEXT_CHARACTERS) return text;
   return `${text.slice(0, TEXT_CHARACTERS)}… (${text.length} characters)`;

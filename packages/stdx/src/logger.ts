@@ -1,4 +1,4 @@
-// The shape of a logger; pino's fits it. Libraries take one as an argument and never write to stdout.
+// The logger interface, compatible with pino. Libraries take a logger as an argument and never write to stdout.
 
 export interface LogMethod {
   (message: string): void;
@@ -11,13 +11,13 @@ export interface Logger {
   readonly info: LogMethod;
   readonly warn: LogMethod;
   readonly error: LogMethod;
-  /** A logger that adds these fields to every line. */
+  /** Returns a logger that adds these fields to every line. */
   child(fields: object): Logger;
 }
 
 const nothing: LogMethod = () => {};
 
-/** Says nothing; the default of every library. */
+/** Discards all lines. The default in every library. */
 export const nullLogger: Logger = {
   trace: nothing,
   debug: nothing,

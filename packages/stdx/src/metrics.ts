@@ -1,6 +1,6 @@
-// The shape of a metrics registry. Counters and gauges are plain numbers of the code that owns them, read
-// when somebody scrapes: the hot path pays one addition. Names follow Prometheus: unit last, counters end
-// in _total.
+// The metrics registry interface. Counters and gauges are plain numbers owned by the instrumented code and read at
+// scrape time, so the hot path costs one addition. Names follow the Prometheus conventions: the unit comes last, and
+// counters end in _total.
 
 export interface MetricSample {
   readonly labels: Readonly<Record<string, string>>;
@@ -13,7 +13,7 @@ export interface MetricDescription {
 }
 
 export interface HistogramDescription extends MetricDescription {
-  /** Upper bounds, rising. */
+  /** Upper bounds in ascending order. */
   readonly buckets: readonly number[];
 }
 
@@ -22,14 +22,14 @@ export interface Histogram {
 }
 
 export interface MetricsRegistry {
-  /** A number that only rises; `read` is called at every scrape. */
+  /** Registers a counter. `read` is called at every scrape. */
   counter(description: MetricDescription, read: () => number | readonly MetricSample[]): void;
-  /** A number that moves both ways; `read` is called at every scrape. */
+  /** Registers a gauge. `read` is called at every scrape. */
   gauge(description: MetricDescription, read: () => number | readonly MetricSample[]): void;
   histogram(description: HistogramDescription): Histogram;
 }
 
-/** Keeps nothing; the default of every library. */
+/** Discards all metrics. The default in every library. */
 export const nullMetrics: MetricsRegistry = {
   counter: () => {},
   gauge: () => {},

@@ -1,17 +1,17 @@
 import { errorMessage } from './coded-error.js';
 
-/** A package that is installed beside the program where it is needed. */
+/** An optional dependency that the user installs when a feature needs it. */
 export interface OptionalPackage {
   readonly name: string;
-  /** The range that works, as npm takes it. */
+  /** The supported version range, in npm syntax. */
   readonly range: string;
-  /** What needs it: `this storage`. */
+  /** The feature that needs it, such as `this storage`. */
   readonly neededBy: string;
 }
 
-/** Says why import() has thrown `cause`, and what to do. */
+/** Returns a message that explains why import() threw `cause` and how to fix it. */
 export function whyNotLoaded({ name, range, neededBy }: OptionalPackage, cause: unknown): string {
-  const { code } = Object(cause) as { code?: unknown }; // whatever the loader threw
+  const { code } = Object(cause) as { code?: unknown }; // any thrown value
   if (code !== 'ERR_MODULE_NOT_FOUND' && code !== 'MODULE_NOT_FOUND')
     return `the package ${name} cannot be loaded: ${errorMessage(cause)}`;
   return `${neededBy} needs the package ${name}, which is not installed: run \`npm install "${name}@${range}"\` in the folder of the program or in one above it, and start again`;

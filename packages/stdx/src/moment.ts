@@ -1,15 +1,16 @@
-// Moments by both clocks, for what holds only until then because others go on by themselves: a lease, or what was seen.
+// A point in time on both the monotonic clock and the wall clock. Used for deadlines that other nodes enforce
+// independently, such as a lease.
 //
-// Clock.now() stands still while the machine is suspended: on Linux it is CLOCK_MONOTONIC, by which timers go, too. The
-// wall clock is right when the machine wakes up, but it may also have been set ahead. So time is over when one of them
-// says so; and whoever finds it over asks the others, before it gives anything up.
+// Clock.now() stops while the machine is suspended, because on Linux it is CLOCK_MONOTONIC, as are the timers. The wall
+// clock is correct after a resume, but it may also have been set ahead. A deadline has therefore passed if either clock
+// says so, and the caller should confirm that with its peers before it gives anything up.
 
 import type { Clock } from './clock.js';
 
 export interface Moment {
-  /** By Clock.now(). */
+  /** From Clock.now(). */
   readonly nowMs: number;
-  /** By Clock.wallTime(). */
+  /** From Clock.wallTime(). */
   readonly wallMs: number;
 }
 

@@ -1,7 +1,10 @@
-/** A guess may differ in this part of its letters; beyond that it is not what was meant. */
+/** The fraction of characters in which a suggestion may differ. */
 const DIFFERENCE_MAX = 0.4;
 
-/** The known key an unknown one most likely means; undefined when none is near enough to be a guess. */
+/**
+ * Returns the known key most similar to an unknown one, for a "did you mean" hint. Returns undefined if none is close
+ * enough.
+ */
 export function nearestKey(unknown: string, known: readonly string[]): string | undefined {
   let nearest: string | undefined;
   let least = DIFFERENCE_MAX;
@@ -14,7 +17,7 @@ export function nearestKey(unknown: string, known: readonly string[]): string | 
   return nearest;
 }
 
-/** The part of the letters that differ, of the whole key or, as a second choice, of its last name alone. */
+/** Returns the relative edit distance of the whole keys or, with a penalty, of their last components. */
 function differenceOf(unknown: string, candidate: string): number {
   const whole = editDistance(unknown, candidate) / unknown.length;
   const ofUnknown = unknown.slice(unknown.lastIndexOf('.') + 1);
@@ -22,7 +25,7 @@ function differenceOf(unknown: string, candidate: string): number {
   return Math.min(whole, editDistance(ofUnknown, ofCandidate) / ofUnknown.length + 0.1);
 }
 
-/** Insertions, deletions, replacements and swaps of neighbours (optimal string alignment). */
+/** Counts insertions, deletions, substitutions and adjacent transpositions (optimal string alignment distance). */
 export function editDistance(a: string, b: string): number {
   let beforePrevious: number[] = [];
   let previous = Array.from({ length: b.length + 1 }, (_, column) => column);

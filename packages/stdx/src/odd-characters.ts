@@ -1,4 +1,4 @@
-// Characters that word processors, chats and web pages put in place of ASCII, and that are hard to tell from it.
+// Lookalike characters that word processors, chat tools and web pages substitute for ASCII.
 
 const KINDS: readonly (readonly [pattern: RegExp, name: string, ascii?: string])[] = [
   [/[\u2018-\u201f\u00ab\u00bb\u2039\u203a\u2033\u00b4\u300c-\u300f]/, 'a typographic quote', '"'],
@@ -16,7 +16,9 @@ const KINDS: readonly (readonly [pattern: RegExp, name: string, ascii?: string])
   [/[^\S ]|[\p{Cc}\p{Cf}]/u, 'an invisible character'],
 ];
 
-/** Describes one such character in `text`, such as `a no-break space (U+00A0)`; undefined if there is none. */
+/**
+ * Describes a lookalike character in `text`, such as `a no-break space (U+00A0)`. Returns undefined if there is none.
+ */
 export function oddCharacterIn(text: string): string | undefined {
   for (const [pattern, name, ascii] of KINDS) {
     const code = pattern.exec(text)?.[0].codePointAt(0);

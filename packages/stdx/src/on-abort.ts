@@ -1,4 +1,4 @@
-/** Acts once, when the signal aborts: at once where it has already, which a listener would never hear of. */
+/** Calls `act` once when the signal aborts, or immediately if it is already aborted. */
 export function onAbort(signal: AbortSignal, act: () => void): void {
   if (signal.aborted) act();
   else signal.addEventListener('abort', act, { once: true });

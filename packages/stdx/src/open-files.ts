@@ -1,11 +1,11 @@
-// The files that a process may have open; sockets are files, too.
+// The process's file descriptor limit, which also limits its sockets.
 
 import { readFileSync } from 'node:fs';
 
-/** Descriptors that a process opens beside its sockets when it does nothing but serve them. */
+/** The descriptors that a process needs in addition to its sockets, if it only serves connections. */
 export const BESIDE_SOCKETS = 64;
 
-/** The soft limit, which Node raises to the hard one when it starts; without end where there is no /proc. */
+/** Returns the soft limit, which Node.js raises to the hard limit at startup. Returns Infinity without /proc. */
 export function openFileLimit(): number {
   let text: string;
   try {
@@ -17,7 +17,7 @@ export function openFileLimit(): number {
   return soft === undefined || soft === 'unlimited' ? Number.POSITIVE_INFINITY : Number(soft);
 }
 
-/** Returns how many sockets a process may have open that does nothing else. */
+/** Returns how many sockets a process that only serves connections can open. */
 export function socketsWithin(limit = openFileLimit()): number {
   return limit - BESIDE_SOCKETS;
 }

@@ -1,4 +1,4 @@
-// Options that are whole numbers, each with a lowest and a highest legal value.
+// Validates integer options against their ranges and applies defaults.
 
 export interface Range {
   readonly low: number;
@@ -6,14 +6,14 @@ export interface Range {
 }
 
 export interface OptionRange extends Range {
-  /** The value of an option that is not given. */
+  /** The default value. */
   readonly standard: number;
 }
 
-/** Makes the caller's error of a sentence that names the option, the value and the range. */
+/** Creates the caller's error from a message that names the option, the value and the range. */
 export type Refuse = (problem: string) => Error;
 
-/** Returns `value` when it is a whole number within the range, and throws what `refuse` makes otherwise. */
+/** Returns `value` if it is an integer within the range. Otherwise throws the error from `refuse`. */
 export function inRange(option: string, value: unknown, { low, high }: Range, refuse: Refuse): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= low && value <= high) return value;
   throw refuse(
@@ -21,15 +21,17 @@ export function inRange(option: string, value: unknown, { low, high }: Range, re
   );
 }
 
-/** Words for a value that was given in the place of a number: a text of digits is not to be taken for one. */
+/**
+ * Describes a value given for a numeric option. Quotes strings, so that a string of digits does not look like a number.
+ */
 export const numberInWords = (value: unknown): string =>
   typeof value === 'string' ? `the text ${JSON.stringify(value)}` : String(value);
 
-/** For a text of digits, which is what environment variables hold. */
+/** Returns a hint for a string of digits, which typically comes from an environment variable. */
 const howToNumber = (value: unknown): string =>
   typeof value === 'string' && /^\d+$/.test(value) ? ': write Number(…) around it' : '';
 
-/** Returns every option of `ranges`, as given or else its standard value. Options without a range are left out. */
+/** Returns the validated value or the default of every option in `ranges`. Other options are omitted. */
 export function resolveRanges<Name extends string>(
   ranges: Readonly<Record<Name, OptionRange>>,
   given: { readonly [Option in NoInfer<Name>]?: number | undefined },
@@ -40,5 +42,5 @@ export function resolveRanges<Name extends string>(
     const range = ranges[option];
     resolved[option] = inRange(option, given[option] ?? range.standard, range, refuse);
   }
-  return resolved as Record<Name, number>; // the loop has set every name
+  return resolved as Record<Name, number>; // the loop has set every option
 }

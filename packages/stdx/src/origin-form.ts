@@ -1,6 +1,6 @@
 /**
- * Returns the target of an HTTP request without scheme and host, which a server must take as well (RFC 9112, 3.2.2):
- * some proxies and clients send `GET http://host/path`.
+ * Strips the scheme and host from an HTTP request target. Some proxies and clients send `GET http://host/path`, which a
+ * server must accept (RFC 9112, 3.2.2).
  */
 export function originForm(target = '/'): string {
   const [all] = /^https?:\/\/[^/?]*/i.exec(target) ?? [];

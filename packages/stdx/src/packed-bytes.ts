@@ -1,16 +1,16 @@
 const BLOCK_BYTES = 64 * 1024;
-/** A larger piece has memory of its own: the rest of a block is wasted when the next piece does not fit. */
+/** Larger buffers are allocated separately, because the rest of a block is wasted when the next buffer does not fit. */
 const PACKED_BYTES_MAX = BLOCK_BYTES / 8;
 
 /**
- * Puts bytes that live for about equally long into common blocks. A block is free when the last piece in it is: a small
- * Buffer of Node's pool holds 8 KiB as long as it lives, and one that has grown holds the room it did not need.
+ * Packs buffers with similar lifetimes into shared blocks. A block is freed with its last buffer. This wastes less than
+ * the alternatives: a small Buffer from the Node.js pool pins 8 KiB, and a grown buffer pins its unused capacity.
  */
 export class PackedBytes {
   #block = Buffer.alloc(0);
   #used = 0;
 
-  /** Room for so many bytes, in which anything may stand. */
+  /** Allocates an uninitialized buffer. */
   take(length: number): Buffer {
     if (length > PACKED_BYTES_MAX) return Buffer.allocUnsafeSlow(length);
     if (this.#used + length > this.#block.length) {
@@ -29,7 +29,7 @@ export class PackedBytes {
   }
 }
 
-/** A copy in memory of its own, for bytes that may be kept much longer than those beside them. */
+/** Returns an unpooled copy, for bytes that may live much longer than their neighbors. */
 export function ownCopy(bytes: Uint8Array): Buffer {
   const own = Buffer.allocUnsafeSlow(bytes.length);
   own.set(bytes);

@@ -1,11 +1,11 @@
 import type { Clock } from './clock.js';
 
-/** Resolves in a later turn of the event loop, after what other clients have sent meanwhile is read. */
+/** Yields to the event loop, so that pending I/O from other clients is processed. */
 export function nextTurn(clock: Pick<Clock, 'setImmediate'>): Promise<void> {
   return new Promise((resolve) => clock.setImmediate(resolve));
 }
 
-/** Resolves after `delayMs`, or as soon as the signal aborts: what an abort means is for the caller to decide. */
+/** Resolves after `delayMs`, or as soon as the signal aborts. Does not reject on abort. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted) return Promise.resolve();
   return new Promise((resolve) => {
@@ -19,9 +19,7 @@ export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
   });
 }
 
-/**
- * Waits for the work, and no longer than `atMostMs`: then it goes on by itself. Rejects when the work does so in time.
- */
+/** Waits for `work` for at most `atMostMs`, without cancelling it. Rejects if `work` rejects within that time. */
 export async function waitAtMost(clock: Clock, atMostMs: number, work: Promise<unknown>): Promise<'done' | 'late'> {
   const isOver = new AbortController();
   const late = pause(clock, atMostMs, isOver.signal).then(() => 'late' as const);

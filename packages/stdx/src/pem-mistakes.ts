@@ -1,4 +1,4 @@
-// Says what people put in the place of a certificate and its key. OpenSSL says only "no start line" or "key values
+// Diagnoses common mistakes in certificate and key files, for which OpenSSL reports only "no start line" or "key values
 // mismatch".
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
@@ -6,16 +6,22 @@ import { partsOfPem } from './pem-validity.js';
 
 export interface NamedPem {
   readonly file: string;
-  /** As readPemFile() returns it. */
+  /** The content, as returned by readPemFile(). */
   readonly pem: Buffer;
 }
 
-/** Returns why a certificate and a key cannot be used together, and what to do; undefined where nothing is known. */
+/**
+ * Explains why a certificate and a key cannot be used together and how to fix it. Returns undefined if no known mistake
+ * applies.
+ */
 export function mistakeInPair(cert: NamedPem, key: NamedPem): string | undefined {
   return otherThanCertificates(cert) ?? mistakeInKey(key) ?? mistakeInCertificates(cert) ?? mismatch(cert, key);
 }
 
-/** Returns what a file is that has no certificate, and what to do; undefined for a file with a certificate. */
+/**
+ * Explains what a file without a certificate contains and how to fix it. Returns undefined if the file has a
+ * certificate.
+ */
 export function mistakeInCertificates(given: NamedPem): string | undefined {
   const isReadable = partsOfPem(given.pem).some(({ kind }) => kind === 'certificate');
   if (isReadable) return undefined;
@@ -48,18 +54,18 @@ function mismatch(cert: NamedPem, key: NamedPem): string | undefined {
     if (own === 0) return undefined;
     return `${cert.file} has its certificates in the wrong order: put the one of "${certificates[own]?.name}", which the private key ${key.file} belongs to, first, and those of authorities behind it`;
   } catch {
-    return undefined; // OpenSSL cannot read a part of it, and says so
+    return undefined; // OpenSSL cannot parse the input, and reports that itself
   }
 }
 
 const labelsIn = (pem: Buffer): readonly string[] =>
   Array.from(pem.toString('latin1').matchAll(/-----BEGIN ([^-]+)-----/g), ([, label = '']) => label);
 
-/** How a DER sequence begins: its tag and its length. */
+/** The start of a DER sequence: its tag and length. */
 const SEQUENCE = String.raw`^\x30(?:[\x00-\x80]|\x81.|\x82..|\x83...|\x84....)`;
 const INTEGER = String.raw`\x02\x01`;
 const PKCS12 = new RegExp(String.raw`${SEQUENCE}${INTEGER}\x03`, 's');
-/** PKCS #1 and #8 begin with version 0, SEC 1 begins with version 1. */
+/** PKCS #1 and #8 start with version 0, and SEC 1 with version 1. */
 const PRIVATE_KEY = new RegExp(String.raw`${SEQUENCE}${INTEGER}[\x00\x01]`, 's');
 /** The object identifier of signed data, 1.2.840.113549.1.7.2. */
 const PKCS7 = new RegExp(String.raw`${SEQUENCE}\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02`, 's');

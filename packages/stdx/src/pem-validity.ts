@@ -1,22 +1,21 @@
-// Until when the certificates and revocation lists in a PEM file are good, and whose they are. Node tells it of
-// certificates, and nothing of revocation lists; of both we need the same four fields, which lie at fixed places (RFC
-// 5280 §4.1, §5.1):
+// Extracts the validity period and name of the certificates and revocation lists in a PEM file. Node.js cannot parse
+// revocation lists, and the few fields needed have fixed positions in both (RFC 5280 §4.1, §5.1):
 //
 //   certificate       SEQ { SEQ { [0] version?, serial, algorithm, issuer, SEQ { notBefore, notAfter }, subject, … }, … }
 //   revocation list   SEQ { SEQ { version?, algorithm, issuer, thisUpdate, nextUpdate?, … }, … }
 //
-// Names are compared by their bytes, as the one who signs copies them.
+// Names are compared byte by byte, because a signer copies them verbatim.
 
 export interface PemPart {
   readonly kind: 'certificate' | 'revocation list';
-  /** The last part of the subject's name, or of the issuer's of a list, for people. */
+  /** A display name: the last component of a certificate's subject or a list's issuer. */
   readonly name: string;
-  /** The name that the block is about: the subject of a certificate, the issuer of a list. */
+  /** A certificate's subject or a list's issuer, as hexadecimal DER. */
   readonly ofWhom: string;
   readonly fromMs: number;
-  /** When it ends, in milliseconds since 1970; undefined for a list that names no end. */
+  /** The expiry time in Unix milliseconds. Undefined for a list without nextUpdate. */
   readonly untilMs: number | undefined;
-  /** The block as it stands in the file. */
+  /** The PEM block as it appears in the file. */
   readonly pem: string;
 }
 
@@ -27,7 +26,10 @@ const GENERALIZED_TIME = 0x18;
 const SEQUENCE = 0x30;
 const VERSION = 0xa0;
 
-/** Certificates and lists in their order. What cannot be read is left out: whether it is good, OpenSSL decides. */
+/**
+ * Returns the certificates and revocation lists in file order. Skips unparsable blocks and leaves their validation to
+ * OpenSSL.
+ */
 export function partsOfPem(pem: Buffer): readonly PemPart[] {
   return Array.from(pem.toString('latin1').matchAll(BLOCK), ([block, label, base64 = '']): PemPart | undefined => {
     const kind = label === 'X509 CRL' ? 'revocation list' : 'certificate';
@@ -37,7 +39,7 @@ export function partsOfPem(pem: Buffer): readonly PemPart[] {
   }).filter((part) => part !== undefined);
 }
 
-/** Returns a certificate or a revocation list in DER as PEM; undefined for everything else. */
+/** Converts a DER certificate or revocation list to PEM. Returns undefined for other input. */
 export function pemOfDer(der: Buffer): Buffer | undefined {
   if (der[0] !== SEQUENCE) return undefined;
   for (const label of ['CERTIFICATE', 'X509 CRL']) {
@@ -73,7 +75,7 @@ function datesOf(fields: {
   return { name: lastNameIn(subject.content), ofWhom: subject.content.toString('hex'), fromMs, untilMs };
 }
 
-/** `YYMMDDhhmmssZ`, where 50 and more is of the last century, or `YYYYMMDDhhmmssZ` (RFC 5280 §4.1.2.5). */
+/** Parses `YYMMDDhhmmssZ`, where years from 50 mean 19YY, or `YYYYMMDDhhmmssZ` (RFC 5280 §4.1.2.5). */
 function timeOf(value: DerValue | undefined): number | undefined {
   const text = value?.content.toString('latin1') ?? '';
   const century = value?.tag === UTC_TIME ? (text < '5' ? '20' : '19') : '';
@@ -83,14 +85,14 @@ function timeOf(value: DerValue | undefined): number | undefined {
   return Number.isNaN(ms) ? undefined : ms;
 }
 
-/** Name = SEQ of SET of SEQ { type, value }: the last value, which is the common name as a rule. */
+/** Returns the last value of a Name (SEQ of SET of SEQ { type, value }), which is usually the common name. */
 function lastNameIn(name: Buffer): string {
   const set = valuesIn(name).at(-1);
   const pair = set && valuesIn(set.content)[0];
   return (pair && valuesIn(pair.content)[1]?.content.toString('utf8')) ?? '';
 }
 
-/** The fields of the signed part. */
+/** Returns the fields of the signed part. */
 function fieldsOf(der: Buffer): Fields {
   const [whole] = valuesIn(der);
   const [signed] = whole?.tag === SEQUENCE ? valuesIn(whole.content) : [];
@@ -102,7 +104,7 @@ interface DerValue {
   readonly content: Buffer;
 }
 
-/** The values that lie one behind the other; up to the first that is cut. */
+/** Parses consecutive DER values, stopping at the first truncated one. */
 function valuesIn(bytes: Buffer): readonly DerValue[] {
   const values: DerValue[] = [];
   for (let at = 0; at + 2 <= bytes.length; ) {

@@ -3,12 +3,12 @@ import type { Clock } from './clock.js';
 import { nextTurn } from './pause.js';
 
 /**
- * Time of one portion, in milliseconds. A packet of another client waits for two portions at most: until it is read,
- * and answered.
+ * The length of one time slice. Another client's packet waits for at most two slices: one before it is read and one
+ * before the response.
  */
 const PORTION_MS = 2;
 
-/** Visits many items in portions, so that clients do not wait for all of them. Resolves when it is done. */
+/** Visits items in time slices, yielding to the event loop in between so that clients are not blocked. */
 export async function inPortions<Item>(
   clock: Pick<Clock, 'now' | 'setImmediate'>,
   items: Iterable<Item>,
@@ -23,26 +23,23 @@ export async function inPortions<Item>(
   }
 }
 
-/** Time of each turn that all who share portions may use together, in milliseconds. */
+/** The time per event-loop iteration that all users of a SharedPortions share. */
 const SHARED_MS = 1;
-/** Items between two looks at the clock, where they take little time. */
+/** Maximum items between two clock reads, if the items are cheap. */
 const STRIDE_MAX = 32;
 const STRIDE_MS = 0.1;
 
-/**
- * Visits many items for several askers at a time. However many there are, they use one small portion of each turn
- * together.
- */
+/** Runs several loops concurrently within one shared time slice per event-loop iteration. */
 export class SharedPortions {
   readonly #clock: Clock;
-  /** Undefined before the first portion of a turn. */
+  /** The end of the current slice. Undefined before the first use in an iteration. */
   #untilMs: number | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Resolves when all items were visited. */
+  /** Resolves when all items have been visited. */
   async visit<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
     let lookedMs = this.#clock.now();
     let stride = 1;
@@ -71,8 +68,8 @@ export class SharedPortions {
 }
 
 /**
- * Visits many items after a change, in portions, so that clients do not wait for all of them. Another change meanwhile
- * goes through all of them once more.
+ * Visits all items after a change, in time slices so that clients are not blocked. A change during a pass triggers
+ * another full pass.
  */
 export class PortionedLoop<Item> {
   readonly #clock: Clock;
@@ -80,14 +77,14 @@ export class PortionedLoop<Item> {
   readonly #visit: (item: Item) => void;
   #state: 'resting' | 'under way' | 'to be repeated' = 'resting';
 
-  /** `items` may change meanwhile, as a Map and a Set may while they are gone through. */
+  /** The collection may be modified during a pass, as a Map or Set allows. */
   constructor(clock: Clock, parts: { readonly items: () => Iterable<Item>; readonly visit: (item: Item) => void }) {
     this.#clock = clock;
     this.#items = parts.items;
     this.#visit = parts.visit;
   }
 
-  /** Begins to visit all items. The first portion is done when it returns. */
+  /** Starts a pass. The first time slice runs synchronously. */
   begin(): void {
     if (this.#state !== 'resting') {
       this.#state = 'to be repeated';

@@ -1,23 +1,23 @@
-// Chance as an argument.
+// An injectable pseudorandom number generator.
 
 import { assert } from './assert.js';
 import { at } from './at.js';
 import { hash32 } from './hash32.js';
 
 export interface Prng {
-  /** A number in [0, 1). */
+  /** Returns a number in [0, 1). */
   next(): number;
-  /** A whole number in [low, high]. */
+  /** Returns an integer in [low, high]. */
   between(low: number, high: number): number;
-  /** True with the given probability in [0, 1]. */
+  /** Returns true with the given probability in [0, 1]. */
   chance(probability: number): boolean;
-  /** Returns one element of a list that is not empty. */
+  /** Returns a random element of a non-empty list. */
   pick<T>(list: readonly T[]): T;
-  /** An independent generator: one more consumer does not shift the numbers of the others. */
+  /** Returns an independent generator, so that adding a consumer does not change the sequences of the others. */
   fork(label: string): Prng;
 }
 
-/** A seeded generator (xoshiro128**, Blackman and Vigna 2018). Not for secrets. */
+/** Creates a seeded generator (xoshiro128**, Blackman and Vigna 2018). It is not cryptographically secure. */
 export function createPrng(seed: number | string): Prng {
   return new Xoshiro128(seed);
 }

@@ -1,6 +1,6 @@
 import { MiB } from './byte-size.js';
 
-/** Returns a counter of bytes that reports `what` with their sum whenever that has passed another MiB. */
+/** Returns a byte counter that reports `what` and the running total at every MiB. */
 export function reportMiB(what: string, onProgress: ((text: string) => void) | undefined): (bytes: number) => void {
   let total = 0;
   return (bytes) => {

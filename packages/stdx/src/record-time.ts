@@ -1,19 +1,21 @@
-// The time of records in memory that people look at later, such as events and the points of a chart.
+// A non-decreasing wall clock for in-memory records that are displayed later, such as events and chart points.
 //
-// A clock that was wrong is set back, and an hour comes a second time. By the wall clock, records of before would lie
-// ahead of those that follow, and would be neither the newest nor the last minutes' for an hour. By this time they keep
-// their order, and are shown as if the clock had been right all along.
+// If the wall clock is set back by an hour, older records would appear to be in the future for that hour. With this
+// clock they keep their order, and are displayed as if the wall clock had always been correct.
 
 import type { Clock } from './clock.js';
 import { type Moment, momentOf } from './moment.js';
 
-/** Charts have steps of this length, and records stay in their step. The clock may be wrong by less. */
+/**
+ * The step of the charts. Corrections are multiples of it, so that records stay in their step, and smaller clock
+ * changes are ignored.
+ */
 const STEP_MS = 5_000;
 
 export class RecordTime {
   readonly #clock: Clock;
   #last: Moment;
-  /** How far the wall clock lies behind this time. */
+  /** How far the wall clock lags this clock. */
   #behindMs = 0;
 
   constructor(clock: Clock) {
@@ -22,8 +24,8 @@ export class RecordTime {
   }
 
   /**
-   * Milliseconds since 1970 that go on when the wall clock is set back. They leap when the clock is set ahead, because
-   * the machine may have been suspended.
+   * Returns Unix milliseconds that keep advancing when the wall clock is set back. They jump when it is set ahead,
+   * because the machine may have been suspended.
    */
   now(): number {
     const moment = momentOf(this.#clock);
@@ -34,7 +36,7 @@ export class RecordTime {
     return moment.wallMs + this.#behindMs;
   }
 
-  /** To be taken from the time of a record for people, and added to a time that they ask for. */
+  /** Returns the offset to subtract from a record's time for display, and to add to a time in a query. */
   behindMs(): number {
     this.now();
     return this.#behindMs;

@@ -3,19 +3,19 @@ import { pause } from './pause.js';
 
 export interface RetryOptions {
   readonly clock: Clock;
-  /** How long to wait after each failure: a `Backoff`, or an object that always gives the same delay. */
+  /** The source of retry delays: a `Backoff`, or an object that returns a constant. */
   readonly delays: { nextDelayMs(): number };
-  /** Asked after each failure whether another attempt can help; may count or log the failure as well. */
+  /** Called after each failure to decide whether to retry. May also count or log the failure. */
   readonly isRetryable: (error: unknown) => boolean;
-  /** No attempt begins at this time or later, in the clock's now() milliseconds. */
+  /** The monotonic time from which no further attempt starts. */
   readonly deadlineMs?: number;
-  /** No attempt begins once it has aborted. */
+  /** No further attempt starts once this signal is aborted. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Calls `attempt` until it succeeds. Rejects with the last error when that is not retryable or the deadline leaves no
- * time for another attempt, and with the signal's reason when that aborts before an attempt.
+ * Calls `attempt` until it succeeds. Rejects with the last error if it is not retryable or the deadline leaves no time
+ * for another attempt. Rejects with the signal's reason if it aborts before an attempt.
  */
 export async function retry<Result>(attempt: () => Promise<Result>, options: RetryOptions): Promise<Result> {
   const { clock, delays, isRetryable, deadlineMs = Number.POSITIVE_INFINITY, signal } = options;

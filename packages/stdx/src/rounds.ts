@@ -1,6 +1,6 @@
 import type { Clock, Timer } from './clock.js';
 
-/** Work that is done again and again, each time so long after the round before has ended. */
+/** A periodic task with a fixed delay between the end of one round and the start of the next. */
 export class Rounds {
   readonly #clock: Clock;
   readonly #intervalMs: number;
@@ -9,7 +9,7 @@ export class Rounds {
   #last: Promise<void> = Promise.resolve();
   #state: 'running' | 'stopped' = 'running';
 
-  /** `work` must not reject, and ends early when isStopped says so. */
+  /** `work` must not reject, and should return early once `isStopped` is true. */
   constructor(
     work: () => Promise<void>,
     { clock, intervalMs }: { readonly clock: Clock; readonly intervalMs: number },
@@ -30,13 +30,13 @@ export class Rounds {
     });
   }
 
-  /** Runs one round now, or other `work` instead, after the round in progress. */
+  /** Runs a round, or the given `work` instead, as soon as the current round has finished. */
   runOnce(work: () => Promise<void> = this.#work): Promise<void> {
     this.#last = this.#last.then(work);
     return this.#last;
   }
 
-  /** Resolves when nothing is under way, and nothing more comes by itself. */
+  /** Stops scheduling rounds and waits for the current one. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#timer?.cancel();

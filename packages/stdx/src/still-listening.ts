@@ -1,25 +1,25 @@
-// Whether a process has ended, from what its port says. Of a port that never took a connection a refusal says nothing:
-// a firewall may refuse in the place of the machine, or the address may lead to another one, or to this one.
+// Detects that a remote process has exited by probing its port. A refused connection counts only if the port has
+// accepted one before. Otherwise a firewall may be refusing, or the address may belong to a different machine.
 
 import { connect } from 'node:net';
 import type { Clock } from './clock.js';
 
-/** A machine that is there answers sooner, whatever it answers. */
+/** A reachable machine accepts or refuses a connection faster than this. */
 const TIMEOUT_MS = 1_000;
 
-/** Where a connection was taken: an IP address, because a name may stand for several. */
+/** An endpoint that has accepted a connection. Uses the IP address, because a name may resolve to several. */
 export interface Taken {
   readonly ip: string;
   readonly port: number;
 }
 
-/** Undefined where nobody takes a connection. */
+/** Connects once and returns the endpoint, or undefined if the connection is not accepted. */
 export async function findListener(place: HostAndPort, clock: Clock): Promise<Taken | undefined> {
   const answer = await knock(place, clock);
   return answer === 'refused' || answer === 'silent' ? undefined : answer;
 }
 
-/** Whether somebody listens where a connection was taken before; `unknown` when no answer comes. */
+/** Returns whether a previously reached endpoint still listens, or `unknown` if there is no response. */
 export async function stillListens({ ip, port }: Taken, clock: Clock): Promise<'yes' | 'no' | 'unknown'> {
   const answer = await knock({ host: ip, port }, clock);
   if (answer === 'refused') return 'no';

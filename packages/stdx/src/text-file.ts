@@ -1,7 +1,7 @@
-// Text files as people save them: the one place that turns their bytes into text.
+// Decodes user-supplied text files. All such files are read through this module.
 //
-// UTF-8 is read with a byte-order mark or without, and UTF-16 with one. Nothing else is guessed: a name in another
-// encoding would be garbled without a word.
+// Supports UTF-8 with or without a byte-order mark, and UTF-16 with one. Other encodings are rejected rather than
+// guessed, because a wrong guess would silently garble names.
 
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
@@ -10,17 +10,17 @@ import { pemOfDer } from './pem-validity.js';
 
 const UTF8_MARK = Buffer.from([0xef, 0xbb, 0xbf]);
 const NEWLINE = 0x0a;
-/** A block without headers. Its lines may be indented, or joined by spaces or by a literal `\n`. */
+/** A PEM block without headers. Its lines may be indented, or joined by spaces or a literal `\n`. */
 const PEM_BLOCK = /-----BEGIN ([A-Z\d ]+)-----([A-Za-z\d+/=\s\\]*)-----END \1-----/g;
 const REGULAR_BODY = /^\r?\n(?:[A-Za-z\d+/=]+\r?\n)+$/;
 const REMEDY = 'save it as UTF-8';
 
-/** Bytes that are no text; the message has file, line and what to do. */
+/** A file is not valid text. The message gives the file, the line and the remedy. */
 export class TextError extends Error {
   override readonly name = 'TextError';
 }
 
-/** The text of a file. Rejects with the reason of the system, or as decodeText() says. */
+/** Reads a text file. Rejects with the system error or the error from decodeText(). */
 export async function readTextFile(path: string): Promise<string> {
   return decodeText(await readFile(path), path);
 }
@@ -30,9 +30,8 @@ export function readTextFileSync(path: string): string {
 }
 
 /**
- * The bytes of a PEM file as OpenSSL reads them: only the blocks count, which are ASCII, and what tools and people
- * write around them may be in any encoding. A certificate or a revocation list in DER becomes PEM. Rejects with the
- * reason of the system.
+ * Reads a PEM file and normalizes it for OpenSSL. Only the ASCII blocks matter, so the text around them may be in any
+ * encoding. A DER certificate or revocation list is converted to PEM. Rejects with the system error.
  */
 export async function readPemFile(path: string): Promise<Buffer> {
   return decodePem(await readFile(path));
@@ -55,8 +54,8 @@ export function decodePem(bytes: Buffer): Buffer {
 }
 
 /**
- * `file` is how messages call it. Throws TextError for what is no text, with the line and what to do, and never with
- * what stands there, which may be a secret.
+ * Decodes a file's bytes. `file` is its name in messages. Throws TextError with the line and a remedy, but never with
+ * the content, which may be secret.
  */
 export function decodeText(bytes: Buffer, file: string): string {
   const encoding = markOf(bytes) ?? 'utf-8';
@@ -72,10 +71,7 @@ export function decodeText(bytes: Buffer, file: string): string {
   throw new TextError(`${file}:${text.slice(0, odd).split('\n').length}: ${why}: ${REMEDY}`);
 }
 
-/**
- * Old Macs ended lines with a carriage return alone. It counts as an end, or the first comment of a file would be all
- * of it.
- */
+/** Converts classic Mac OS line endings (a lone CR). Otherwise the first comment would swallow the whole file. */
 const withLines = (text: string): string => (text.includes('\n') ? text : text.replaceAll('\r', '\n'));
 
 function markOf(bytes: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' | undefined {
@@ -85,8 +81,8 @@ function markOf(bytes: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' | undefined {
 }
 
 /**
- * Returns the first line that is not UTF-8, counted from 1. No character of UTF-8 holds the byte of a newline, so each
- * line can be looked at alone.
+ * Returns the number of the first line that is not valid UTF-8, counted from 1. Lines can be checked separately,
+ * because no multibyte character contains a newline byte.
  */
 function lineWithoutUtf8(bytes: Buffer): number {
   let line = 1;

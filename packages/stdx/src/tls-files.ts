@@ -1,4 +1,4 @@
-// Reads the certificate, the key and the authorities of a TLS client or server, and says what is wrong with them.
+// Reads and validates the certificate, key and CA files of a TLS client or server.
 
 import { createSecureContext } from 'node:tls';
 import { errorMessage } from './coded-error.js';
@@ -6,16 +6,16 @@ import { mistakeInCertificates, mistakeInPair, type NamedPem } from './pem-mista
 import { readPemFile } from './text-file.js';
 
 export interface TlsFiles {
-  /** Authorities that may vouch for the other side, in place of those of the system. */
+  /** The CA certificates that verify the peer, instead of the system's. */
   readonly ca?: string | undefined;
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
 }
 
-/** Options of a TLS connection. */
+/** The file contents, as options for a TLS connection. */
 export type TlsPem = { [Name in keyof TlsFiles]?: Buffer };
 
-/** The message names the setting, the file and the remedy. */
+/** A TLS file is unreadable or invalid. The message names the setting, the file and the remedy. */
 export class TlsFileError extends Error {
   override readonly name = 'TlsFileError';
   readonly kind: 'unreadable' | 'invalid';
@@ -26,7 +26,7 @@ export class TlsFileError extends Error {
   }
 }
 
-/** Reads the files that are named. `table` is the table of their settings, for messages. Errors: TlsFileError. */
+/** Reads the given files. `table` is the configuration table of their settings, for messages. Throws TlsFileError. */
 export async function readTlsFiles(files: TlsFiles, table?: string): Promise<TlsPem> {
   const read = async (name: keyof TlsFiles): Promise<NamedPem | undefined> => {
     const file = files[name];

@@ -1,16 +1,16 @@
-// URLs can hold a password or a token. Messages, logs and printed settings show them masked.
+// Masks passwords and tokens in URLs, for messages, logs and printed settings.
 
 const MASK = '********';
-/** `code` is the key of Azure Functions, and `p` the password of InfluxDB. */
+/** `code` is the key parameter of Azure Functions, and `p` the password parameter of InfluxDB. */
 const SECRET_PARAMETER =
   /([?&](?:[\w.-]{0,32}(?:pass|password|passwd|passphrase|pwd|secret|token|key|sig|signature|auth|authorization|jwt|credentials?)|code|p)=)[^&\s"']+/gi;
-/** Web services take a token as the user name of a login without a password. */
+/** Some web services accept a token as the user name, without a password. */
 const TOKEN_AS_USER = /(https?:\/\/)[^\s:/@"']{1,512}:?@/gi;
 
 const maskToken = (text: string): string => text.replace(TOKEN_AS_USER, `$1${MASK}@`);
 const maskParameters = (text: string): string => text.replace(SECRET_PARAMETER, `$1${MASK}`);
 
-/** Masks a value that is meant as a URL. It may be malformed, for example by `#`, `/` or a space in its password. */
+/** Masks the secrets in a URL, even if it is malformed, for example by a `#`, `/` or space in its password. */
 export function maskUrl(given: string): string {
   const url = maskToken(given);
   const start = /^\s*[a-z][\w+.-]*:\/+/i.exec(url)?.[0].length ?? 0;
@@ -21,13 +21,16 @@ export function maskUrl(given: string): string {
 /** grpc-js quotes a header that it cannot send. */
 const QUOTED_BEARER = /"Bearer .*"(?= contains illegal characters)/s;
 
-/** Masks the URLs and bearer tokens within any text, such as the message of a library. */
+/** Masks the secrets in URLs and bearer tokens within arbitrary text, such as a library's error message. */
 export function maskUrlsIn(text: string): string {
   const masked = maskToken(text.replace(QUOTED_BEARER, `"Bearer ${MASK}"`));
   return maskParameters(masked.replace(/(:\/\/[^\s:/"']{0,256}:)[^\s"]{0,512}@/g, `$1${MASK}@`));
 }
 
-/** Moves the user and password of a URL into a header: fetch() refuses such a URL, and quotes it in its error. */
+/**
+ * Moves a URL's credentials into an Authorization header, because fetch() rejects such a URL and quotes it in the
+ * error.
+ */
 export function withBasicAuth(given: URL): { readonly url: URL; readonly headers: Readonly<Record<string, string>> } {
   if (given.username === '' && given.password === '') return { url: given, headers: {} };
   const url = new URL(given);

@@ -7,8 +7,8 @@ interface Waiter {
 }
 
 /**
- * A number that only rises, and those who wait for it to reach theirs. A waiter settles once: when its target is
- * reached, its signal aborts, or the mark fails.
+ * A non-decreasing number that callers can wait on. A waiter settles when its target is reached, its signal aborts or
+ * the watermark fails.
  */
 export class Watermark {
   #value: number;
@@ -27,7 +27,7 @@ export class Watermark {
     return this.#waiters.length;
   }
 
-  /** Raises the mark and resolves those it has reached. */
+  /** Raises the watermark and resolves the waiters whose target it has reached. */
   raise(to: number): void {
     assert(to >= this.#value, 'a watermark only rises', to);
     this.#value = to;
@@ -37,7 +37,7 @@ export class Watermark {
     for (const waiter of reached) waiter.resolve();
   }
 
-  /** Resolves when the mark is at `target` or above; rejects with the signal's reason or the mark's failure. */
+  /** Resolves when the watermark reaches `target`. Rejects with the signal's reason or the watermark's failure. */
   reaches(target: number, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     if (this.#failure) return Promise.reject(this.#failure.reason);
     if (this.#value >= target) return Promise.resolve();
@@ -60,7 +60,7 @@ export class Watermark {
     });
   }
 
-  /** The mark will never rise again: everybody who waits, now or later, is told why. */
+  /** Rejects all current and future waiters with `reason`. */
   fail(reason: unknown): void {
     if (this.#failure) return;
     this.#failure = { reason };

@@ -1,22 +1,22 @@
-// The file `checkpoint`: from where on the log is needed. 64 bytes, big-endian; 48 when an earlier version wrote it,
-// which reads no more.
+// The `checkpoint` file, which records where replay starts. It has 64 bytes, big-endian. Earlier versions write and
+// read only the first 48.
 //
 //   byte  width  field
 //      0      8  "RMQWALCP"
 //      8      4  format version, 1
-//     12      4  number of the first file that is needed
-//     16      8  sequence of the first frame of that file
+//     12      4  number of the first needed file
+//     16      8  sequence of the first frame in that file
 //     24      8  first needed sequence
-//     32      8  durable sequence: all below were durable when this was written
+//     32      8  durable sequence: all lower sequences were durable at the checkpoint
 //     40      4  zero
 //     44      4  CRC-32 of bytes 0 to 43
-//     48      4  number of the newest file; 0 before the first one
-//     52      4  by how many bytes that file grows at a time
-//     56      4  and up to how many
+//     48      4  number of the newest file; 0 if there is none
+//     52      4  growth step of that file, in bytes
+//     56      4  maximum size of that file
 //     60      4  CRC-32 of bytes 0 to 59
 //
-// It is replaced whole: written to `checkpoint.tmp`, synced, renamed, and the directory synced. A crash leaves
-// the old one or the new one; a file that does not check out was damaged later, and is refused.
+// The file is replaced atomically: write `checkpoint.tmp`, sync it, rename it, sync the directory. A crash leaves the
+// old or the new version, so a checksum failure means later corruption, and the file is rejected.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
@@ -31,11 +31,11 @@ export interface Checkpoint {
   readonly firstFileSequence: number;
   readonly firstNeeded: number;
   readonly durable: number;
-  /** Undefined: an earlier version wrote this, or there is no file yet. */
+  /** Undefined if there is no log file yet or an earlier version wrote the checkpoint. */
   readonly newest: NewestFile | undefined;
 }
 
-/** It was there when the checkpoint was written, and stays while the log has frames. */
+/** The newest log file at the time of the checkpoint. It must exist as long as the log has frames. */
 export interface NewestFile {
   readonly number: number;
   readonly growBytes: number;
@@ -64,7 +64,7 @@ function hasChecksum(bytes: Buffer): boolean {
   return crc32(bytes.subarray(0, -4)) === bytes.readUInt32BE(bytes.length - 4);
 }
 
-/** Resolves with undefined when there is none. Rejects with CORRUPT or FORMAT_VERSION when it cannot be used. */
+/** Loads the checkpoint, or returns undefined if there is none. Rejects with CORRUPT or FORMAT_VERSION. */
 export async function loadCheckpoint(disk: Disk, directory: string): Promise<Checkpoint | undefined> {
   const path = `${directory}/checkpoint`;
   if (!(await disk.exists(path))) return undefined;
@@ -103,7 +103,7 @@ export function parseCheckpoint(bytes: Buffer, path: string): Checkpoint {
   return { ...needed, newest: newest.number > 0 ? newest : undefined };
 }
 
-/** Replaces the checkpoint; when this resolves, the new one is durable. A rejection with SyncFailure is final. */
+/** Durably replaces the checkpoint. A SyncFailure is permanent. */
 export async function storeCheckpoint(disk: Disk, directory: string, checkpoint: Checkpoint): Promise<void> {
   const { firstFileSequence, firstNeeded, durable } = checkpoint;
   assert(firstFileSequence <= firstNeeded, 'the first needed frame lies in the first file that is kept');

@@ -24,33 +24,33 @@ export const WAL_ERRORS = {
 
 export type WalErrorCode = keyof typeof WAL_ERRORS;
 
-/** The one error class of this package. */
+/** The error class of this package. */
 export class WalError extends CodedError<WalErrorCode> {
   constructor(code: WalErrorCode, message: string, options?: CodedErrorOptions) {
     super({ code, kind: WAL_ERRORS[code] }, message, options);
   }
 }
 
-/** Whether a Disk refused for lack of space or quota: nothing is broken, and room can be made. */
+/** Returns whether a Disk error is due to a lack of space or quota. */
 export function isDiskFull(error: unknown): boolean {
   const code = codeOf(error);
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
 
-/** Whether a Disk refused for want of what others may give back: space, quota, or file descriptors. */
+/** Returns whether a Disk error is a temporary shortage of space, quota or file descriptors. */
 export function isForNow(error: unknown): boolean {
-  // final, whatever the reason: a second sync would say yes to what is lost
+  // A failed sync is permanent whatever its cause, because a retry could succeed although data was lost.
   if (error instanceof SyncFailure) return false;
   const code = codeOf(error);
   return isDiskFull(error) || code === 'EMFILE' || code === 'ENFILE';
 }
 
-/** What a refusal for now says, and what helps. */
+/** Describes a temporary shortage and its remedy. */
 export function shortageOf(error: unknown): string {
   const help = isDiskFull(error) ? 'free some space' : 'raise the limit of open files (ulimit -n), or close some';
   return `${errorMessage(error)}: ${help}`;
 }
 
 function codeOf(error: unknown): unknown {
-  return (error as { code?: unknown } | undefined)?.code; // any thrown thing may carry a code
+  return (error as { code?: unknown } | undefined)?.code; // any thrown value may have a code
 }

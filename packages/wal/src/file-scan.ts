@@ -9,10 +9,7 @@ import {
   readFrameHeader,
 } from './frame.js';
 
-/**
- * How much one read brings into memory. Payloads handed out are views of such a window, so one that is kept keeps no
- * more.
- */
+/** The size of one read. Payloads are views of this buffer, so a retained payload pins at most this much memory. */
 const WINDOW_BYTES = 1024 * 1024;
 
 export interface ScanTarget {
@@ -22,18 +19,15 @@ export interface ScanTarget {
 }
 
 export interface ScanResult {
-  /** The position of the first frame that is not there. */
+  /** The position after the last valid frame. */
   readonly end: number;
-  /** The sequence of that frame. */
+  /** The sequence of the first missing frame. */
   readonly nextSequence: number;
-  /**
-   * The position at which the last group begins, the only one that may not be durable. Equal to `end` when there are no
-   * frames.
-   */
+  /** The start of the last group, the only one that may not be durable. Equals `end` if there are no frames. */
   readonly lastGroupAt: number;
 }
 
-/** Calls `onFrame` for the frames that follow one another from the file's beginning, the first being `sequence`. */
+/** Calls `onFrame` for each consecutive valid frame from the start of the file, beginning with `sequence`. */
 export async function scanFrames(
   target: ScanTarget,
   sequence: number,
@@ -70,25 +64,25 @@ export async function scanFrames(
   return { end: position, nextSequence, lastGroupAt };
 }
 
-/** What lies where no frame should be. */
+/** The frames found after the first missing frame. */
 export type Remains =
   | { readonly kind: 'none' }
-  /** Intact frames of the write that was torn; the last of them ends before `end`. */
+  /** Intact frames of a torn write. The last one ends at `end`. */
   | { readonly kind: 'torn'; readonly end: number }
-  /** An intact frame of a later write: what should precede it was durable and is gone. */
+  /** An intact frame of a later write, which proves that the missing frame was durable and is lost. */
   | { readonly kind: 'later'; readonly position: number; readonly sequence: number };
 
-/** A frame that is not where it should be. */
+/** The first frame that is missing or invalid. */
 export interface MissingFrame {
   readonly sequence: number;
-  /** How many bytes of earlier files may lie between its place and where the search begins. */
+  /** The maximum bytes in earlier files between that frame and the start of the search. */
   readonly bytesBetween: number;
 }
 
 /**
- * Looks for intact frames from `from` on, behind one that is missing. A file that is used again is full of old payload,
- * in which numbers look like headers of large frames: to sum each of those would take minutes. So only sequences count
- * that the bytes since the missing frame can have brought.
+ * Searches for intact frames after a missing one, starting at `from`. A recycled file is full of old payload that can
+ * look like headers of large frames, and checksumming them all would take minutes. So only sequences that fit into the
+ * bytes since the missing frame are considered.
  */
 export async function findRemains(target: ScanTarget, from: number, missing: MissingFrame): Promise<Remains> {
   const { generation, bytes } = target;
@@ -129,7 +123,7 @@ export async function findRemains(target: ScanTarget, from: number, missing: Mis
   return torn;
 }
 
-/** Returns the size of a frame that may stand there, or undefined: most bytes that look like a header are payload. */
+/** Returns the frame size if the header is plausible. Most bytes that look like a header are payload. */
 function plausibleSize(
   { sequence, groupPlace, length }: FrameHeader,
   limits: { readonly sequence: number; readonly sequenceMax: number; readonly left: number },

@@ -8,22 +8,25 @@ export interface FrameToWrite {
   readonly kind: number;
   readonly parts: readonly Uint8Array[];
   readonly length: number;
-  /** The CRC-32 of the last part, where the owner knows it: then that part is not gone through again. */
+  /** The CRC-32 of the last part, if the caller knows it, so that it is not recomputed. */
   readonly lastCrc?: number | undefined;
 }
 
-/** Payloads from here on are written from where they are; smaller ones are copied, which is cheaper than a vector. */
+/**
+ * Payloads of this size or more are written without copying. For smaller ones, a copy is cheaper than another buffer in
+ * the vector.
+ */
 const BY_REFERENCE_FROM_BYTES = 64 * 1024;
 const KEPT_SCRATCH_BYTES = 8 * 1024 * 1024;
 
 /**
- * Lays the frames of one group out for one write. The scratch memory is reused by the next group: only one
- * write is in flight at any time.
+ * Encodes the frames of a group for one write. The scratch buffer can be reused, because only one write is in flight at
+ * a time.
  */
 export class GroupEncoder {
   #scratch = Buffer.allocUnsafe(64 * 1024);
 
-  /** Returns the bytes of all frames, as they stand from `position` of file `generation` on, in one or more parts. */
+  /** Returns the buffers to write at the given file and position. */
   encode(frames: readonly FrameToWrite[], place: { generation: number; position: number }): Uint8Array[] {
     const { generation } = place;
     assert(generation > 0 && place.position % FRAME_ALIGNMENT === 0, 'a frame begins at a multiple of 8 in a file');

@@ -3,15 +3,15 @@ import { GroupEncoder } from './group-encoder.js';
 import type { LogFiles } from './log-files.js';
 import type { FrameGroup, PendingFrames } from './pending-frames.js';
 
-/** How the write of one group ended. */
+/** The outcome of writing one group. */
 export type GroupOutcome =
   | { readonly kind: 'durable'; readonly group: FrameGroup }
-  /** There was no space or no file descriptor, and nothing of the group is left on disk. */
+  /** There was no space or no file descriptor. No part of the group remains on disk. */
   | { readonly kind: 'full'; readonly group: FrameGroup | undefined; readonly cause: unknown }
-  /** After this failure nobody knows what is on disk. */
+  /** The state on disk is unknown. */
   | { readonly kind: 'failed'; readonly group: FrameGroup | undefined; readonly cause: unknown };
 
-/** Takes the next group of pending frames to disk: one write with its sync. */
+/** Writes the next group of pending frames to disk with one write and one sync. */
 export class GroupWriter {
   readonly #files: LogFiles;
   readonly #groupBytesMax: number;
@@ -22,7 +22,7 @@ export class GroupWriter {
     this.#groupBytesMax = groupBytesMax;
   }
 
-  /** Writes as much as fits into one group. It lies in one file, so that one sync covers it. */
+  /** Writes as many frames as fit into one group. A group stays within one file, so that one sync covers it. */
   async write(pending: PendingFrames): Promise<GroupOutcome> {
     const files = this.#files;
     let group: FrameGroup | undefined;
@@ -37,7 +37,7 @@ export class GroupWriter {
     }
   }
 
-  /** A full disk is no fault when the log can be brought back to its last durable frame. */
+  /** Truncates the log to its last durable frame. If that succeeds, a full disk is not a permanent failure. */
   async #cut(group: FrameGroup | undefined, full: unknown): Promise<GroupOutcome> {
     try {
       await this.#files.cut();

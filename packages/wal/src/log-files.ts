@@ -7,18 +7,18 @@ import type { ResolvedWalOptions } from './options.js';
 /** A file that holds frames. */
 export interface LiveFile {
   readonly number: number;
-  /** The sequence of its first frame, or the one its first frame will get. */
+  /** The sequence of its first frame, even if that is not written yet. */
   readonly firstSequence: number;
 }
 
-/** The file that is written. */
+/** The file being written. */
 interface TailFile extends LiveFile {
   readonly file: DiskFile;
-  /** No frame may end beyond this. */
+  /** The position beyond which no frame may extend. */
   readonly capacity: number;
-  /** The size of the file, zeros and old frames included. */
+  /** The file size, including zero fill and stale frames. */
   allocated: number;
-  /** The next frame is written here. */
+  /** The position of the next frame. */
   position: number;
 }
 
@@ -28,7 +28,7 @@ export function logFileName(number: number): string {
   return `${String(number).padStart(10, '0')}.wal`;
 }
 
-/** Returns the numbers of the log files among these names, rising. */
+/** Returns the numbers of the log files among the sorted names, in ascending order. */
 export function logFileNumbers(names: readonly string[]): number[] {
   return names.flatMap((name) => {
     const number = FILE_NAME.exec(name)?.[1];
@@ -36,15 +36,15 @@ export function logFileNumbers(names: readonly string[]): number[] {
   });
 }
 
-/** Returns how large a file is at least whose frames reach to `end`: it grows by whole steps. */
+/** Returns the minimum size of a file whose frames end at `end`. Files grow in whole steps. */
 export function leastSize(end: number, { growBytes, fileBytes }: Omit<NewestFile, 'number'>): number {
   return Math.min(Math.ceil(end / growBytes) * growBytes, Math.max(fileBytes, end));
 }
 
 /**
- * The files of one log: the live ones, the one that is written, and those that wait to be used again. The numbers of
- * the live files follow one another. A number is the generation of the frames in its file, and never given to two files
- * that hold frames of it.
+ * The files of a log: the live files, of which the last is being written, and the free files kept for reuse. Live files
+ * have consecutive numbers. A file's number is the generation of its frames, and no two files with frames ever share
+ * one.
  */
 export class LogFiles {
   readonly #disk: Disk;
@@ -55,7 +55,7 @@ export class LogFiles {
   #tail: TailFile | undefined;
   #lastNumber: number;
   #checkpoint: Checkpoint;
-  /** One checkpoint after the other is written: they share a draft. */
+  /** Serializes checkpoint writes, which share one temporary file. */
   #storing: Promise<void> = Promise.resolve();
 
   constructor(
@@ -82,12 +82,12 @@ export class LogFiles {
     return this.#free.length;
   }
 
-  /** How many bytes of frames the file that is written can still take; 0 when there is none. */
+  /** The bytes that still fit into the tail file, or 0 if there is none. */
   get room(): number {
     return this.#tail ? this.#tail.capacity - this.#tail.position : 0;
   }
 
-  /** The next frame goes here. Read only when `room` is not 0. */
+  /** The location of the next frame. Valid only if there is a tail file. */
   get place(): { generation: number; position: number } {
     const { number, position } = this.#openTail();
     return { generation: number, position };
@@ -97,7 +97,7 @@ export class LogFiles {
     return `${this.#options.directory}/${logFileName(number)}`;
   }
 
-  /** Goes on in the last live file, which replay found to end at `position`. */
+  /** Reopens the last live file for writing at `position`, where replay ended. */
   async resume(position: number): Promise<void> {
     const last = this.#live.at(-1);
     if (!last) return;
@@ -107,7 +107,7 @@ export class LogFiles {
     this.#tail = { ...last, file, position, allocated, capacity: Math.max(this.#options.fileBytes, position) };
   }
 
-  /** Begins the next file, for a first frame of `sequence` and `firstBytes`. */
+  /** Starts the next file, whose first frame has `sequence` and takes `firstBytes`. */
   async roll(sequence: number, firstBytes: number): Promise<void> {
     const { directory, fileBytes } = this.#options;
     const number = this.#lastNumber + 1;
@@ -119,10 +119,9 @@ export class LogFiles {
     assert(recycled === undefined || recycled < number, 'a file that is used again gets a later number');
     if (recycled !== undefined) await this.#disk.rename(this.path(recycled), path);
     const file = await this.#disk.open(path, 'read-write');
-    // The name is durable before the first frame is: otherwise a crash could lose the file with acknowledged frames in
-    // it.
+    // Sync the name before the first frame. Otherwise a crash could lose a file with acknowledged frames.
     await syncDirectoryOnce(this.#disk, directory);
-    // So is what says that there is such a file: otherwise nobody would miss it. All frames before `sequence` are
+    // Record the file in the checkpoint too, so that its loss would be detected. All frames before `sequence` are
     // durable.
     await this.#store({ newest: { number, growBytes: this.#options.growBytes, fileBytes }, durable: sequence });
     const allocated = await file.size();
@@ -134,7 +133,7 @@ export class LogFiles {
     await previous?.file.close();
   }
 
-  /** Writes at the tail, durably, and moves it; where the file is shorter, zeros follow in the same write. */
+  /** Durably appends to the tail file. If the file must grow, the zero fill is part of the same write. */
   async writeDurably(parts: Uint8Array[], bytes: number): Promise<void> {
     const tail = this.#openTail();
     const end = tail.position + bytes;
@@ -155,18 +154,20 @@ export class LogFiles {
     await datasyncOnce(tail.file);
   }
 
-  /** Removes durably what a write that did not succeed may have left in the file. */
+  /** Durably removes whatever a failed write left in the file. */
   async cut(): Promise<void> {
     const tail = this.#tail;
     if (!tail) return;
     assert(tail.position <= tail.allocated, 'what is durable lies within the file');
     await tail.file.truncate(tail.position);
-    await tail.file.truncate(leastSize(tail.position, this.#options)); // this takes no space
+    await tail.file.truncate(leastSize(tail.position, this.#options)); // sparse, so it needs no space
     await datasyncOnce(tail.file);
     tail.allocated = tail.position;
   }
 
-  /** Makes durable that frames below `firstNeeded` may go; resolves with the number of the first file that stays. */
+  /**
+   * Durably records that frames below `firstNeeded` are no longer needed. Returns the number of the first needed file.
+   */
   async storeCheckpoint(firstNeeded: number, durable: number): Promise<number> {
     const oldest = this.#live.findLast((file) => file.firstSequence <= firstNeeded);
     const { number: firstFile, firstSequence } = oldest ?? { number: this.#lastNumber + 1, firstSequence: durable };
@@ -185,8 +186,8 @@ export class LogFiles {
   }
 
   /**
-   * Sets the files before `number` free. The caller has made the checkpoint durable that no longer needs them. One that
-   * the disk refuses to open or to remove stays among the live ones, for the next release.
+   * Recycles or deletes the files before `number`, after a durable checkpoint has released them. A file that cannot be
+   * opened or deleted stays live until the next release.
    */
   async release(number: number): Promise<void> {
     assert(!this.#tail || number <= this.#tail.number, 'the file that is written stays');
@@ -209,7 +210,10 @@ export class LogFiles {
     if (isKept) this.#free.push(number);
   }
 
-  /** A file made for one large frame is not kept: it would hold its size for ever. */
+  /**
+   * Returns whether the file can be recycled. A file enlarged for one large frame is not, because it would keep its
+   * size forever.
+   */
   async #isFullSize(number: number): Promise<boolean> {
     const file = await this.#disk.open(this.path(number), 'read');
     try {

@@ -1,6 +1,6 @@
 import { type Histogram, type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 
-/** Numbers that are read from the log at every scrape. */
+/** Values read from the log at every scrape. */
 export interface WalReadings {
   readonly pendingBytes: number;
   readonly files: number;
@@ -19,7 +19,7 @@ export class WalMetrics {
   #bytes = 0;
   #groups = 0;
 
-  /** `name` comes first in every metric name: `journal` gives `journal_wal_…`. */
+  /** `name` prefixes every metric name: `journal` gives `journal_wal_…`. */
   constructor(registry: MetricsRegistry = nullMetrics, name: string, read: () => WalReadings) {
     const prefix = name === '' ? 'wal' : `${name}_wal`;
     registry.counter({ name: `${prefix}_frames_total`, help: 'Frames that became durable' }, () => this.#frames);

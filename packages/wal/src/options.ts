@@ -3,38 +3,38 @@ import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
 import { WalError } from './errors.js';
 
 export interface WalOptions {
-  /** The directory of the files, which has one log; created when missing. */
+  /** The directory that holds this log and no other. Created if missing. */
   readonly directory: string;
-  /** A prefix of every metric name, so that two logs in one process differ: `journal` gives `journal_wal_…`. */
+  /** A metric name prefix that distinguishes logs in one process: `journal` gives `journal_wal_…`. */
   readonly name?: string;
-  /** Size of one file, in bytes. */
+  /** The size of one file, in bytes. */
   readonly fileBytes?: number;
-  /** A new file grows by this many zero bytes at a time, in bytes. */
+  /** The step by which a new file grows, in bytes. */
   readonly growBytes?: number;
-  /** One write and sync covers at most this many bytes, or one frame. */
+  /** Maximum bytes per write and sync, unless a single frame is larger. */
   readonly groupBytesMax?: number;
-  /** Frames that are not durable yet may hold this many bytes; an idle log takes any single frame. */
+  /** Maximum bytes of frames that are not yet durable. An idle log accepts any single frame. */
   readonly pendingBytesMax?: number;
-  /** The largest payload of one frame, in bytes. */
+  /** The maximum payload size of a frame, in bytes. */
   readonly payloadBytesMax?: number;
-  /** Files kept for reuse after a checkpoint; the others are removed. */
+  /** Maximum files kept for reuse after a checkpoint. The rest are deleted. */
   readonly recycledFilesMax?: number;
 }
 
 export type ResolvedWalOptions = Required<WalOptions>;
 
 const RANGES = {
-  /** Large enough that rolling (two directory syncs) is rare, small enough that a checkpoint frees disk soon. */
+  /** Large enough that rolling (two directory syncs) is rare, and small enough that a checkpoint frees space soon. */
   fileBytes: { standard: 64 * MiB, low: 4 * KiB, high: GiB },
-  /** A sync that also grows a file costs a journal commit of the file system; 256 KiB is 2 ms of a slow disk. */
+  /** A sync that grows a file costs a file system journal commit. 256 KiB takes 2 ms on a slow disk. */
   growBytes: { standard: 256 * KiB, low: 512, high: 64 * MiB },
-  /** Some 30 ms of a slow disk (127 MB/s measured): what waits behind a full group waits no longer. */
+  /** About 30 ms on a slow disk, which bounds the latency of frames queued behind a full group. */
   groupBytesMax: { standard: 4 * MiB, low: 512, high: GiB },
-  /** Half a second of a slow disk; a queue any longer only adds latency. */
+  /** Half a second on a slow disk. A longer queue only adds latency. */
   pendingBytesMax: { standard: 64 * MiB, low: 4 * KiB, high: 4 * GiB },
-  /** Twice the largest record storage accepts (64 MiB), so that its framing never makes it too large. */
+  /** Twice the largest record that storage accepts (64 MiB), which leaves ample space for framing. */
   payloadBytesMax: { standard: 128 * MiB, low: 512, high: GiB },
-  /** Two cover the log between two checkpoints in steady state. */
+  /** Two files cover the log between two checkpoints in steady state. */
   recycledFilesMax: { standard: 2, low: 0, high: 1024 },
 } satisfies Record<string, OptionRange>;
 

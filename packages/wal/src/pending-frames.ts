@@ -3,7 +3,7 @@ import type { WalError } from './errors.js';
 import { frameBytes } from './frame.js';
 import type { FrameToWrite } from './group-encoder.js';
 
-/** The log calls it once: when the frame is durable, or with the reason why it never will be. It must not throw. */
+/** Called once, when the frame is durable or has failed. Must not throw. */
 export type OnDurable = (error?: WalError) => void;
 
 export interface PendingFrame extends FrameToWrite {
@@ -16,7 +16,8 @@ export interface FrameGroup {
 }
 
 /**
- * Accepted frames that are not durable yet, oldest first; those being written are out of the list but still counted.
+ * The accepted frames that are not yet durable, oldest first. Frames being written are removed from the list but still
+ * count towards `bytes`.
  */
 export class PendingFrames {
   #frames: PendingFrame[] = [];
@@ -26,12 +27,12 @@ export class PendingFrames {
     return this.#frames.length === 0;
   }
 
-  /** The bytes that the frames take on disk, those being written included. */
+  /** The on-disk size of the frames, including those being written. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** The oldest frame: its sequence, and the bytes it takes on disk. */
+  /** The sequence and on-disk size of the oldest frame. */
   get first(): { readonly sequence: number; readonly bytes: number } | undefined {
     const frame = this.#frames[0];
     return frame && { sequence: frame.sequence, bytes: frameBytes(frame.length) };
@@ -42,7 +43,7 @@ export class PendingFrames {
     this.#bytes += frameBytes(frame.length);
   }
 
-  /** Takes the oldest frame, and those after it as long as all together stay within `bytesMax`. */
+  /** Removes the oldest frame, and as many following frames as fit into `bytesMax`. */
   takeGroup(bytesMax: number): FrameGroup {
     assert(!this.isEmpty, 'a group has at least one frame');
     let bytes = 0;
@@ -61,14 +62,14 @@ export class PendingFrames {
     return { frames, bytes };
   }
 
-  /** Forgets a group that was taken, because it is durable. */
+  /** Releases the bytes of a group that has become durable. */
   settled(group: FrameGroup): void {
     this.#bytes -= group.bytes;
     assert(this.#bytes >= 0, 'what is settled was pending');
     assert(!this.isEmpty || this.#bytes === 0, 'the bytes are those of the frames');
   }
 
-  /** Gives back the group that was taken, if any, and all other frames: nothing is pending any more. */
+  /** Removes and returns all pending frames, including the group being written. */
   abandon(group: FrameGroup | undefined): PendingFrame[] {
     const abandoned = [...(group?.frames ?? []), ...this.#frames];
     this.#frames = [];

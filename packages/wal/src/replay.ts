@@ -1,11 +1,12 @@
-// Reads a log when it is opened, and decides which of its frames count.
+// Replays a log when it is opened, and determines where it ends.
 //
-// Frames count from the checkpoint on, without a gap, up to the first that is not intact. Every write was durable
-// before the next one was issued, so only the last write can be torn. The rest of the file, and the files after it, say
-// what the first bad frame means:
-//   intact frames of the same write   it was torn, and nobody was told that it is durable
-//   an intact frame of a later write  the bad frame was durable. The log is corrupt, and is not opened: cutting it would lose what was
-//                                     acknowledged. A log that ends below the checkpoint's durable sequence is corrupt as well
+// Frames are valid from the checkpoint up to the first bad frame. Each write was durable before the next was issued, so
+// only the last write can be torn. The data after the first bad frame decides what it means:
+//   intact frames of the same write   The write was torn and never acknowledged.
+//   an intact frame of a later write  The bad frame was durable, so the log is corrupt. It is not opened, because
+//                                     truncating it would lose acknowledged frames.
+//
+// A log that ends below the checkpoint's durable sequence is corrupt as well.
 
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
@@ -21,9 +22,9 @@ import type { ResolvedWalOptions } from './options.js';
 
 export interface WalFrame {
   readonly sequence: number;
-  /** A number from 0 to 255 that means what the owner of the log wants. */
+  /** A number from 0 to 255, defined by the log's owner. */
   readonly kind: number;
-  /** It is a view of memory that neighbouring frames share: copy what is kept for long. */
+  /** A view of a buffer shared with neighboring frames. Copy it to retain it for long. */
   readonly payload: Buffer;
 }
 
@@ -32,7 +33,7 @@ export interface Recovered {
   readonly live: LiveFile[];
   readonly free: number[];
   readonly lastNumber: number;
-  /** The position at which the last live file ends. */
+  /** The end position in the last live file. */
   readonly position: number;
   readonly nextSequence: number;
   readonly replayedBytes: number;
@@ -50,7 +51,7 @@ interface Tail extends ScanResult {
   readonly number: number;
 }
 
-/** Brings the directory into a state that can be appended to, and hands every needed frame to `replay`. */
+/** Recovers the directory so that it can be appended to, and passes every needed frame to `replay`. */
 export async function recover(context: ReplayContext): Promise<Recovered> {
   const { disk, options } = context;
   const numbers = logFileNumbers(await disk.list(options.directory));
@@ -72,7 +73,7 @@ export async function recover(context: ReplayContext): Promise<Recovered> {
   const lastNumber = tail?.number ?? checkpoint.firstFile - 1;
   const { growBytes, fileBytes } = options;
   const newest = tail && { number: tail.number, growBytes, fileBytes };
-  // Before a newer file goes that was never used.
+  // Update the checkpoint before deleting a newer, unused file.
   if (!isDeepStrictEqual(newest, checkpoint.newest))
     await storeCheckpoint(disk, options.directory, { ...checkpoint, newest });
   for (const number of behind) await disk.remove(pathOf(options, number));
@@ -89,7 +90,9 @@ export async function recover(context: ReplayContext): Promise<Recovered> {
   };
 }
 
-/** A new directory gets its checkpoint before its first frame: a directory without one holds no frames. */
+/**
+ * Writes the initial checkpoint. It precedes the first frame, so a directory with frames but no checkpoint is corrupt.
+ */
 async function firstCheckpoint(context: ReplayContext, numbers: readonly number[]): Promise<Checkpoint> {
   const { disk, options } = context;
   for (const number of numbers) {
@@ -112,7 +115,7 @@ function refuseMissingFile({ options }: ReplayContext, checkpoint: Checkpoint, n
   throw new WalError('CORRUPT', `${pathOf(options, missing)} is gone, and it held the end of the log`);
 }
 
-/** Returns the number of a file that must be there and is not. */
+/** Returns the number of a required file that is missing, if any. */
 export function missingFile(checkpoint: Checkpoint, numbers: readonly number[]): number | undefined {
   const { firstFile, firstFileSequence, durable, newest } = checkpoint;
   const hasFirst = firstFile > 1 || durable > firstFileSequence;
@@ -121,8 +124,9 @@ export function missingFile(checkpoint: Checkpoint, numbers: readonly number[]):
 }
 
 /**
- * Whether somebody cut the newest file short, so that durable frames may be gone. It had at least the size of the step
- * in which its last write begins, whatever a power failure left of that one. `rest` is what follows the last frame.
+ * Returns whether the newest file was truncated externally, which may have lost durable frames. Even after a power
+ * failure, the file extends at least to the growth step in which its last write starts. `rest` is the data after the
+ * last frame.
  */
 export function isCutShort(
   { bytes, lastGroupAt, rest }: { readonly bytes: number; readonly lastGroupAt: number; readonly rest: Buffer },
@@ -143,7 +147,7 @@ async function scanLiveFiles(
   let sequence = checkpoint.firstFileSequence;
   const onRead = reportMiB(`replaying the write-ahead log in ${context.options.directory}`, context.onProgress);
   for (const number of needed) {
-    // A gap between the numbers ends the log; what comes after it must then be empty.
+    // A gap in the file numbers ends the log. Later files must then be empty.
     if (number !== checkpoint.firstFile + live.length) break;
     const result = await withFile(context, number, (target) =>
       scanFrames(target, sequence, (header, payload) => {
@@ -153,7 +157,7 @@ async function scanLiveFiles(
         context.replay({ sequence: header.sequence, kind: header.kind, payload });
       }),
     );
-    // The first file stays the tail when it is empty; any other that is empty was begun and never used.
+    // An empty first file remains the tail. Any other empty file was created but never used.
     if (live.length > 0 && result.nextSequence === sequence) break;
     live.push({ number, firstSequence: sequence });
     tail = { number, ...result };
@@ -162,7 +166,7 @@ async function scanLiveFiles(
   return { live, tail, replayedBytes };
 }
 
-/** Rejects with CORRUPT when something durable lies in a file behind the tail. */
+/** Rejects with CORRUPT if a file after the tail holds frames of a later write. */
 async function refuseLaterFrames(context: ReplayContext, number: number, missing: MissingFrame): Promise<void> {
   const remains = await withFile(context, number, (target) => findRemains(target, 0, missing));
   if (remains.kind === 'later') {
@@ -171,7 +175,7 @@ async function refuseLaterFrames(context: ReplayContext, number: number, missing
   }
 }
 
-/** What a file takes that is not there any more is not known: no more than the largest of those that are. */
+/** Returns the size of the largest file, as an upper bound for the size of a missing one. */
 async function largestFile(context: ReplayContext, numbers: readonly number[]): Promise<number> {
   let largest = context.options.fileBytes;
   for (const number of numbers)
@@ -179,7 +183,7 @@ async function largestFile(context: ReplayContext, numbers: readonly number[]): 
   return largest;
 }
 
-/** Clears what a torn write left behind the tail, and makes the tail itself durable. */
+/** Erases the remains of a torn write and makes the tail durable. */
 async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkpoint): Promise<void> {
   const { disk, logger, options } = context;
   assert(tail.lastGroupAt <= tail.end, 'the last group lies before the end of the frames');
@@ -200,13 +204,13 @@ async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkp
         { path, position: tail.end, sequence: tail.nextSequence },
         'wal: cut a torn write, never acknowledged',
       );
-      // Before anything is appended: a later, shorter write would bring its frames back.
+      // Erase them before appending. Otherwise a later, shorter write would make these frames valid again.
       await overwriteWithZeros(file, tail.end, remains.end);
     }
     const lastGroup = Buffer.allocUnsafe(tail.end - tail.lastGroupAt);
     await file.read(lastGroup, tail.lastGroupAt);
-    // It may be whole in the page cache without being durable: the process was killed before its sync, or a sync failed
-    // and left clean pages. Written again as it is, it is synced before anyone relies on it.
+    // The last group may be in the page cache without being durable, if the process was killed before its sync or a
+    // failed sync left the pages clean. Rewriting it makes the following sync effective.
     if (lastGroup.length > 0) await file.write([lastGroup], tail.lastGroupAt);
     const size = leastSize(tail.end, options);
     if ((await file.size()) < size) await file.truncate(size);
@@ -224,7 +228,7 @@ async function overwriteWithZeros(file: DiskFile, from: number, to: number): Pro
   }
 }
 
-/** Keeps some of the files before the checkpoint for reuse, and removes the others. */
+/** Keeps some of the files before the checkpoint for reuse, and deletes the rest. */
 async function sortFreeFiles(context: ReplayContext, numbers: readonly number[], firstFile: number): Promise<number[]> {
   const { disk, options } = context;
   const free: number[] = [];

@@ -1,7 +1,7 @@
-// Reads what is left of a log that replay.ts refuses: every frame that is intact, and where others were.
+// Salvages a log that replay.ts rejects: reports every intact frame and the locations of the corrupt ones.
 //
-// It reads and changes nothing. A torn end is no damage here either: frames of the last write that follow a gap were
-// never acknowledged.
+// Salvaging modifies nothing. As in replay, a torn last write is not corruption, because its frames were never
+// acknowledged.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import { type Checkpoint, loadCheckpoint, storeCheckpoint } from './checkpoint-file.js';
@@ -14,11 +14,11 @@ import { leastSize, logFileName, logFileNumbers } from './log-files.js';
 import { resolveWalOptions } from './options.js';
 import { isCutShort, missingFile, type WalFrame } from './replay.js';
 
-/** Bytes of a file where frames should be. */
+/** A corrupt byte range of a log file. */
 export interface DamagedPlace {
   readonly path: string;
   readonly position: number;
-  /** From the first damaged frame on, as they are; its payload begins at `FRAME_PAYLOAD_AT`. */
+  /** The raw bytes from the first corrupt frame, whose payload starts at `FRAME_PAYLOAD_AT`. */
   readonly bytes: Buffer;
 }
 
@@ -26,21 +26,23 @@ export type SalvageStep =
   | { readonly kind: 'frame'; readonly frame: WalFrame }
   | {
       readonly kind: 'damage';
-      /** 0: none of them was needed any more. */
+      /** The number of lost frames, or 0 if none of them was still needed. */
       readonly frames: number;
       readonly places: readonly DamagedPlace[];
-      /** Files that are gone held at most so many bytes more. */
+      /** The maximum additional bytes in missing files. */
       readonly goneBytesMax: number;
     }
-  /** The log went on here, for at most so many bytes, and they are gone. It is the last step. */
+  /** The end of the log, at most `bytesMax` bytes, is missing. Always the last step. */
   | { readonly kind: 'cut'; readonly path: string; readonly why: string; readonly bytesMax: number }
-  /** Nothing says where the log begins: frames that were not needed any more are among the others. */
+  /** The checkpoint is unreadable, so the steps may include frames that were no longer needed. */
   | { readonly kind: 'no-checkpoint'; readonly path: string };
 
-/** Where the payload of a frame begins. */
+/** The position of the payload within a frame. */
 export const FRAME_PAYLOAD_AT = FRAME_HEADER_BYTES;
 
-/** Yields what a log has, in order. One file at a time is in memory. Rejects with FORMAT_VERSION. */
+/**
+ * Yields the log's frames and corrupt ranges in order, with one file in memory at a time. Rejects with FORMAT_VERSION.
+ */
 export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator<SalvageStep> {
   const checkpoint = await readableCheckpoint(disk, directory);
   if (!checkpoint) yield { kind: 'no-checkpoint', path: `${directory}/checkpoint` };
@@ -51,13 +53,13 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
   let cut: (SalvageStep & { readonly kind: 'cut' }) | undefined;
   let next = checkpoint?.firstFileSequence;
   let places: DamagedPlace[] = [];
-  /** A frame that is missing, and what follows it: until a later write does, that write may have been torn. */
+  /** The first missing frame. Later steps are buffered until a later write proves that the gap is not a torn write. */
   let gapAt: number | undefined;
   const held: SalvageStep[] = [];
   let before = numbers[0] ?? 0;
   let goneBytesMax = 0;
   for (const number of numbers) {
-    // Without a checkpoint files of before it are here too, and those between them may have been removed.
+    // Without a checkpoint, obsolete files are included too, and gaps between them are normal.
     if (!checkpoint && number > before + 1) next = undefined;
     goneBytesMax += Math.max(0, number - before - 1) * fileBytes;
     before = number;
@@ -110,9 +112,9 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
 }
 
 /**
- * Lets a log begin anew with these frames. What it had stays in its files until they are used again: whoever wants it
- * copies them before. After a crash the log has all of these frames or none. The old frames may still precede them, so
- * the new ones must supersede those.
+ * Replaces the log's content with these frames. The old data stays in its files only until they are recycled, so back
+ * it up first. After a crash the log has all new frames or none. The old frames may still precede them, so the new
+ * frames must supersede the old ones.
  */
 export async function replaceLog(
   disk: Disk,
@@ -132,14 +134,14 @@ export async function replaceLog(
     const encoder = new GroupEncoder();
     for (const [at, { kind, payload: parts }] of frames.entries()) {
       const length = parts.reduce((sum, part) => sum + part.length, 0);
-      // Each by itself, as if it had been written alone.
+      // Each frame forms its own group.
       await file.write(
         encoder.encode([{ sequence: first + at, kind, parts, length }], { generation: number, position }),
         position,
       );
       position += frameBytes(length);
     }
-    // As large as if it had grown by itself: replay.ts takes a shorter file for one that was cut.
+    // Pad the file to its normal size, because replay.ts treats a shorter file as truncated.
     await file.write([Buffer.alloc(leastSize(position, { growBytes, fileBytes }) - position)], position);
     await datasyncOnce(file);
   } finally {
@@ -179,7 +181,7 @@ function intactFrame(bytes: Buffer, at: number, generation: number) {
   return frameIsIntact(bytes, at, { length: header.length, place: { generation, position: at } }) ? header : undefined;
 }
 
-/** Some file systems refuse to read more at a time than fits into 31 bits. */
+/** Some file systems reject reads of 2 GiB or more. */
 const READ_BYTES = 64 * KiB * KiB;
 
 async function contentOf(disk: Disk, path: string): Promise<Buffer> {

@@ -2,10 +2,10 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Disk } from './disk/disk.js';
 
-/** Milliseconds between two looks at a full disk, however many appends are refused meanwhile. */
+/** Minimum interval between two checks of a full disk. */
 const EVERY_MS = 1000;
 
-/** Finds out that a full disk has room again. It sets no timer: refused appends drive it. */
+/** Detects that a full disk has space again. Rejected appends drive the checks, so it needs no timer. */
 export class SpaceWatch {
   readonly #disk: Disk;
   readonly #clock: Clock;
@@ -20,7 +20,10 @@ export class SpaceWatch {
     this.#lookedAtMs = clock.now();
   }
 
-  /** Calls `onSpace` later when there is room, unless it looked a moment ago. A disk that cannot tell has none. */
+  /**
+   * Checks the free space unless it did so recently, and calls `onSpace` if there is enough. A failed check counts as
+   * no space.
+   */
   look(onSpace: (freeBytes: number) => void): void {
     if (this.#clock.now() - this.#lookedAtMs < EVERY_MS) return;
     this.#lookedAtMs = this.#clock.now();

@@ -1,8 +1,8 @@
-// A write-ahead log: frames in, durable in order, replayed after a restart.
+// A write-ahead log with group commit. Frames become durable in order and are replayed after a restart.
 //
-// A frame is acknowledged after a datasync that covers it and every frame before it. The callbacks come in the order of
-// the sequences, each exactly once, and never from within append(). At most one write with its sync is in flight; what
-// gathers meanwhile is the next group, and no timer waits for more.
+// A frame is acknowledged after a datasync that covers it and all earlier frames. Callbacks run in sequence order,
+// exactly once, and never synchronously from append(). At most one write and sync is in flight. Frames that arrive
+// meanwhile form the next group, with no linger timer.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -25,13 +25,13 @@ export interface WalDeps {
   readonly clock: Clock;
   readonly logger?: Logger;
   readonly metrics?: MetricsRegistry;
-  /** Told of every write with its sync: one that never returns is no error that the log could report. */
+  /** Observes every write and sync, so that the owner can detect one that hangs. */
   readonly writes?: WriteWatch;
-  /** Called with the progress of the replay in words, about once for each MiB that was read. */
+  /** Called with a human-readable progress message for about each MiB replayed. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-/** Hears when a write begins and when it has ended, however it did. There is at most one at a time. */
+/** Notified when a write starts and when it ends, successfully or not. Writes never overlap. */
 export interface WriteWatch {
   began(): void;
   ended(): void;
@@ -39,9 +39,9 @@ export interface WriteWatch {
 
 type WalState =
   | { readonly kind: 'open' }
-  /** The disk refused for now (isForNow). Appends are refused, and now and then one of them looks for space again. */
+  /** A temporary shortage (isForNow). Appends are rejected, and occasionally trigger a free-space check. */
   | { readonly kind: 'full'; readonly error: WalError; readonly space: SpaceWatch }
-  /** After a failed sync, or a failed write that could not be cut off again, nothing is ever acknowledged. */
+  /** A sync failed, or a failed write could not be truncated. Nothing is acknowledged any more. */
   | { readonly kind: 'failed'; readonly error: WalError }
   | { readonly kind: 'closed' };
 
@@ -67,8 +67,8 @@ export class Wal {
   #closing: Promise<void> | undefined;
 
   /**
-   * Opens or creates the log. Every needed frame goes through `replay`, in order, before this resolves; then all of
-   * them are durable. Rejects with CORRUPT, FORMAT_VERSION, DIRECTORY_IN_USE, INVALID_ARGUMENT, or what `replay` threw.
+   * Opens or creates the log. Passes every needed frame to `replay` in order, and resolves when they are all durable.
+   * Rejects with CORRUPT, FORMAT_VERSION, DIRECTORY_IN_USE, INVALID_ARGUMENT or an error from `replay`.
    */
   static async open(given: WalOptions, deps: WalDeps, replay: (frame: WalFrame) => void): Promise<Wal> {
     const options = resolveWalOptions(given);
@@ -116,7 +116,7 @@ export class Wal {
     }));
   }
 
-  /** The sequence the next accepted frame gets. */
+  /** The sequence of the next accepted frame. */
   get nextSequence(): number {
     return this.#nextSequence;
   }
@@ -126,24 +126,22 @@ export class Wal {
     return this.#durableSequence;
   }
 
-  /** The next replay begins at this sequence, which the last checkpoint() named. */
+  /** The sequence at which the next replay starts, as set by the last checkpoint(). */
   get firstSequence(): number {
     return this.#firstSequence;
   }
 
-  /**
-   * How many bytes of frames were written since the last checkpoint(), or replayed at opening: roughly what a replay
-   * costs.
-   */
+  /** The bytes written since the last checkpoint() or replayed at opening, which approximates the cost of a replay. */
   get bytesSinceCheckpoint(): number {
     return this.#bytesSinceCheckpoint;
   }
 
   /**
-   * Queues one frame of `kind` (0 to 255) and returns its sequence. `parts` are one payload; they must not change
-   * until `onDurable` is called. Throws OVERLOADED, DISK_FULL, FAILED, CLOSED or PAYLOAD_TOO_LARGE when the frame is
-   * not accepted; `onDurable` is then never called. After DISK_FULL the same sequence is given out again. `lastCrc` is
-   * the CRC-32 of the last part, where the caller has it: then that part is not summed up again.
+   * Queues a frame of `kind` (0 to 255) and returns its sequence. `parts` form one payload and must not change until
+   * `onDurable` is called. `lastCrc` is the CRC-32 of the last part, if known, which saves recomputing it.
+   *
+   * Throws OVERLOADED, DISK_FULL, FAILED, CLOSED or PAYLOAD_TOO_LARGE if the frame is not accepted, and then never
+   * calls `onDurable`. After DISK_FULL, the sequence is reused.
    */
   append(kind: number, parts: readonly Uint8Array[], onDurable: OnDurable, lastCrc?: number): number {
     if (this.#state.kind !== 'open' || this.#closing) throw this.#refusal();
@@ -166,7 +164,7 @@ export class Wal {
     return sequence;
   }
 
-  /** The promise form of append(), for cold paths: resolves with the sequence once it is durable. */
+  /** The promise form of append(), for cold paths. Resolves with the sequence once the frame is durable. */
   appendDurably(kind: number, parts: readonly Uint8Array[]): Promise<number> {
     return new Promise((resolve, reject) => {
       const sequence = this.append(kind, parts, (error) => (error ? reject(error) : resolve(sequence)));
@@ -174,9 +172,8 @@ export class Wal {
   }
 
   /**
-   * Says that frames below `firstNeeded` (at most durableSequence) are no longer needed. When this resolves, that is
-   * durable and their files may be used again. Rejects with DISK_FULL when there is no room to write it: the log goes
-   * on.
+   * Durably marks the frames below `firstNeeded` (at most durableSequence) as no longer needed, so that their files can
+   * be recycled. Rejects with DISK_FULL if there is no space, in which case the log stays usable.
    */
   checkpoint(firstNeeded: number): Promise<void> {
     if (this.#closing) return Promise.reject(this.#refusal());
@@ -185,7 +182,7 @@ export class Wal {
     return run;
   }
 
-  /** Makes durable what was accepted, refuses what comes after. Idempotent. */
+  /** Makes the accepted frames durable, rejects further appends and closes the log. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -196,7 +193,7 @@ export class Wal {
     if (this.#flushing) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
     assert(this.#pending.isEmpty, 'every accepted frame is settled before the files are closed');
     try {
-      // A log that was closed knows how long it was: then even its last group cannot be cut unnoticed.
+      // Record the final length, so that even the loss of the last group is detected.
       if (this.#state.kind === 'open') await this.#files.storeCheckpoint(this.#firstSequence, this.#durableSequence);
       await this.#files.close();
     } catch (error) {
@@ -231,7 +228,7 @@ export class Wal {
   #startFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    // In a later turn: everything appended in this one goes into the group.
+    // Deferred, so that all appends of this event-loop iteration join the group.
     this.#clock.setImmediate(() => void this.#flush());
   }
 
@@ -250,7 +247,7 @@ export class Wal {
       const error = kind === 'full' ? this.#refuseUntilThereIsSpace(cause) : this.#fail(cause, errorMessage(cause));
       const refused = this.#pending.abandon(group);
       assert(refused.length === this.#nextSequence - this.#durableSequence, 'all that is not durable is refused');
-      // The sequences were never durable: later frames get them.
+      // These sequences were never durable, so they are reused.
       if (kind === 'full') this.#nextSequence = this.#durableSequence;
       this.#settle(refused, error);
     }
@@ -282,7 +279,7 @@ export class Wal {
     const { directory, growBytes, groupBytesMax } = this.#options;
     const error = new WalError('DISK_FULL', `the log in ${directory} takes nothing. ${shortageOf(cause)}`, { cause });
     this.#logger.error({ directory }, `wal: appends are refused. ${shortageOf(cause)}`);
-    // Room for another stretch of the file and a group, and as much again to spare.
+    // Twice the space for one growth step and one group.
     const want = { directory, bytes: 2 * (growBytes + groupBytesMax) };
     this.#state = { kind: 'full', error, space: new SpaceWatch(this.#disk, this.#clock, want) };
     return error;
@@ -299,7 +296,7 @@ export class Wal {
       try {
         onDurable(error);
       } catch (thrown) {
-        // The others must still be told; the fault then surfaces as what it is, an uncaught exception.
+        // Notify the other callbacks first, then rethrow as an uncaught exception.
         this.#clock.setImmediate(() => {
           throw thrown;
         });

@@ -1,5 +1,5 @@
-// The bytes of batch-format.ts to records. Only called on batches whose checksums hold, so a field that does
-// not fit is a fault of the encoder.
+// Decodes batches (batch-format.ts) into records. Callers verify the checksums first, so a field that is out of bounds
+// is an encoder bug.
 
 import { assert } from '@robustmq/stdx/assert';
 import { readU64 } from '@robustmq/stdx/u64';
@@ -9,7 +9,7 @@ import { readBack } from './producer-codec.js';
 
 const NO_TAGS: readonly string[] = [];
 
-/** One record where it lies in its batch; `start` to `end` are its bytes as encoded. */
+/** The location of a record in its batch. `start` and `end` delimit its encoded bytes. */
 export interface RecordView {
   readonly offset: number;
   readonly start: number;
@@ -28,7 +28,7 @@ export function readProducer(batch: Buffer): Producer | undefined {
   });
 }
 
-/** Walks the records of one batch from its first or from an offset on; decodes only what is asked for. */
+/** Iterates over the records of a batch and decodes fields on demand. */
 export class BatchCursor {
   readonly #batch: Buffer;
   readonly #baseOffset: number;
@@ -45,7 +45,7 @@ export class BatchCursor {
     assert(this.#at <= batch.length, 'the records of a batch lie within it');
   }
 
-  /** Passes over records below `offset`. */
+  /** Skips the records below `offset`. */
   skipTo(offset: number): void {
     while (this.#left > 0 && this.offset < offset) this.advance();
   }
@@ -54,24 +54,24 @@ export class BatchCursor {
     return this.#left === 0;
   }
 
-  /** The offset of the record the cursor stands before. */
+  /** The offset of the current record. */
   get offset(): number {
     return this.#baseOffset + this.#batch.readUInt32BE(this.#at + 4);
   }
 
-  /** The key of that record, without decoding the rest. */
+  /** The key of the current record. Decodes no other field. */
   get key(): string | undefined {
     if (this.#batch[this.#at + 10] === 0) return undefined;
     const start = this.#at + RECORD_HEADER_BYTES;
     return this.#batch.toString('utf8', start, start + this.#batch.readUInt16BE(this.#at + 8));
   }
 
-  /** Whether that record deletes its key: it has one, and an empty payload. */
+  /** Whether the current record has a key and an empty payload, which deletes the key. */
   get isTombstone(): boolean {
     return this.#batch[this.#at + 10] !== 0 && this.#batch.readUInt32BE(this.#at) === 0;
   }
 
-  /** Where the current record lies in the batch, as it was encoded. */
+  /** The location of the current record in the batch. */
   get view(): RecordView {
     return { offset: this.offset, start: this.#at, end: this.#payloadStart() + this.#batch.readUInt32BE(this.#at) };
   }
@@ -83,7 +83,7 @@ export class BatchCursor {
     this.#left--;
   }
 
-  /** The payload of the result is a view of the batch. */
+  /** Decodes the current record and advances. The payload is a view of the batch. */
   next(): StoredRecord {
     assert(this.#left > 0, 'there is a record to read');
     const batch = this.#batch;
@@ -94,7 +94,7 @@ export class BatchCursor {
     const payloadEnd = payloadStart + batch.readUInt32BE(start);
     assert(payloadEnd <= batch.length, 'a record lies within its batch');
     const record = {
-      offset: this.offset as Offset, // what storage gave it
+      offset: this.offset as Offset, // assigned by storage
       timestampMs: this.#timestampMs,
       key,
       tags,

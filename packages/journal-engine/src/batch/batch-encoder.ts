@@ -1,4 +1,4 @@
-// Records to the bytes of batch-format.ts, in one pass into one buffer of exactly the right size.
+// Encodes records into a batch (batch-format.ts) in one pass, using one buffer of the exact size.
 
 import { assert } from '@robustmq/stdx/assert';
 import { writeU64 } from '@robustmq/stdx/u64';
@@ -10,14 +10,14 @@ const HAS_KEY = 1;
 const TAG_BYTES_MAX = 65_535;
 const TAGS_MAX = 255;
 
-/** A record to encode. Records to append and records that were read are encoded alike. */
+/** A record to encode: either a new record or a record read from a batch. */
 export interface EncodableRecord {
   readonly key?: string | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly payload: Buffer;
 }
 
-/** Bytes the records take in a batch. INVALID_ARGUMENT for a tag that is too long. */
+/** Returns the encoded size of the records. Throws INVALID_ARGUMENT if a tag is too long. */
 export function recordBytes(records: readonly EncodableRecord[]): number {
   let bytes = records.length * RECORD_HEADER_BYTES;
   for (const { key, tags, payload } of records) {
@@ -42,10 +42,7 @@ export function producerBytes(producer: Producer | undefined): number {
   return producer ? 14 + Buffer.byteLength(writtenProducer(producer).id) : 0;
 }
 
-/**
- * The body of one batch, in `batch` where that is given. The header is left blank: writeBatchHeader() writes it when
- * everything else is known.
- */
+/** Encodes the body of a batch, into `batch` if given. Leaves the header blank for writeBatchHeader(). */
 export function encodeBody(
   appends: readonly { readonly records: readonly AppendRecord[] }[],
   bytes: number,
@@ -63,7 +60,7 @@ export function encodeBody(
   return batch;
 }
 
-/** Writes a producer in as many bytes as producerBytes() says. Returns where it ends. */
+/** Writes a producer, which takes producerBytes() bytes. Returns the end position. */
 export function encodeProducer(into: Buffer, producer: Producer, start: number): number {
   const { id, epoch, sequence } = writtenProducer(producer);
   const idBytes = into.write(id, start + 2, 'utf8');
@@ -75,7 +72,7 @@ export function encodeProducer(into: Buffer, producer: Producer, start: number):
   return at + 12;
 }
 
-/** Records one behind the other, as they stand in a batch, the first with the delta given; returns where they end. */
+/** Writes consecutive records, starting at the given offset delta. Returns the end position. */
 export function encodeRecords(
   into: Buffer,
   records: readonly AppendRecord[],
@@ -86,7 +83,7 @@ export function encodeRecords(
   return at;
 }
 
-/** Writes one record as it stands in a batch. Returns where it ends. */
+/** Writes one record. Returns the end position. */
 export function encodeRecord(
   batch: Buffer,
   { key, tags, payload }: EncodableRecord,

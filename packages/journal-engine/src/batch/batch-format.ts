@@ -1,39 +1,39 @@
-// The bytes of a batch: what the WAL carries, what a segment file is a sequence of, what replication will
-// send. A batch is encoded once and stays the same bytes wherever it goes. All integers are big-endian.
+// The binary format of a batch. The WAL, the segment files and replication all use this format, so a batch is encoded
+// only once. All integers are big-endian.
 //
 //   header, 64 bytes
 //    0  u32  magic 0x524d4a42 "RMJB"
 //    4  u32  headerCrc: CRC-32 of bytes 8..64
 //    8  u32  bodyCrc: CRC-32 of the body
 //   12  u32  bodyBytes
-//   16  u32  shardUid        } the segment: no two segments ever share both
+//   16  u32  shardUid        } together they identify the segment
 //   20  u32  epoch           }
 //   24  u64  baseOffset: offset of the first record
-//   32  u64  timestampMs: when it was appended; never lower than in the batch before
-//   40  u64  position: where in its segment file the batch begins
+//   32  u64  timestampMs: append time; never lower than that of the previous batch
+//   40  u64  position: byte position of the batch in its segment file
 //   48  u32  recordCount
-//   52  u32  offsetSpan: how many offsets the batch covers; more than recordCount after compaction
+//   52  u32  offsetSpan: number of offsets covered; exceeds recordCount after compaction
 //   56  u8   version, 1
 //   57  u8   kind: 0 records, 1 opening
-//   58  u16  flags: bit 0, a producer stands before the records
-//   60  u32  generation of the segment: 0 as written, one more each time compaction rewrote it
+//   58  u16  flags: bit 0, a producer precedes the records
+//   60  u32  segment generation: starts at 0 and is incremented by each compaction
 //   body
 //    producer, when flag bit 0 is set: u16 idBytes, id, u32 epoch, u64 sequence of the first record (producer-codec.ts)
 //    records, recordCount times:
 //     0  u32  payloadBytes
 //     4  u32  offsetDelta: offset - baseOffset
 //     8  u16  keyBytes
-//    10  u8   flags: bit 0, there is a key (it may be empty)
+//    10  u8   flags: bit 0, the record has a key (which may be empty)
 //    11  u8   tagCount
 //    12  key, tags (u16 bytes, tag), payload
 //
 // Invariants:
-//   - headerCrc covers bodyCrc, segment, offset and position: bytes of another place never validate here.
-//   - Offsets within a batch rise; the span of a batch ends where the next batch of the segment begins.
-//   - The first batch of a segment is its opening: it covers no offset and holds what a new writer must know (the
-//     producer table), so that nobody needs an older segment to go on.
+//   - headerCrc covers bodyCrc, the segment, the offset and the position, so a misplaced batch never validates.
+//   - Offsets increase within a batch. The span of a batch ends where the next batch of the segment starts.
+//   - The first batch of a segment is the opening batch. It covers no offsets and holds the producer table, so a new
+//     writer does not need older segments.
 //
-// Example: one record, payload "hi", no key, at offset 7 of shard 1, epoch 2: 64 + 12 + 2 = 78 bytes.
+// Example: one record with payload "hi" and no key takes 64 + 12 + 2 = 78 bytes.
 
 import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
@@ -46,7 +46,7 @@ export const BATCH_VERSION = 1;
 const OPENING = 1;
 const HAS_PRODUCER = 1;
 const CRC_START = 8;
-/** A smaller one is summed up again in the time that it takes to do without. */
+/** Below this size, recomputing the checksum is as fast as reusing it. */
 const SUMMED_FROM_BYTES = 4096;
 
 export type BatchKind = 'records' | 'opening';
@@ -66,10 +66,10 @@ export interface BatchHeader {
   readonly generation: number;
 }
 
-/** The place of a batch, which its encoder must know besides the records. */
+/** The header fields that the caller supplies. */
 export type BatchPlace = Omit<BatchHeader, 'bodyBytes' | 'bodyCrc' | 'headerCrc'> & { readonly hasProducer: boolean };
 
-/** Writes the header over the first 64 bytes of `batch`, whose body is complete. */
+/** Writes the header into the first 64 bytes of `batch`. The body must be complete. */
 export function writeBatchHeader(batch: Buffer, place: BatchPlace): void {
   assert(batch.length >= BATCH_HEADER_BYTES, 'a batch has room for its header');
   assert(place.offsetSpan >= place.recordCount, 'a batch covers an offset for each of its records');
@@ -92,7 +92,10 @@ export function writeBatchHeader(batch: Buffer, place: BatchPlace): void {
   batch.writeUInt32BE(crc32(batch.subarray(CRC_START, BATCH_HEADER_BYTES)), 4);
 }
 
-/** Copies a batch to another place of the log. Only the header changes, because the body does not name its place. */
+/**
+ * Copies a batch for another epoch and position. Only the header changes, because the body does not depend on its
+ * location.
+ */
 export function movedBatch(batch: Buffer, { epoch, position }: Pick<BatchHeader, 'epoch' | 'position'>): Buffer {
   assert(batch.readUInt32BE(0) === BATCH_MAGIC, 'what moves is a sealed batch');
   const moved = Buffer.from(batch);
@@ -102,14 +105,14 @@ export function movedBatch(batch: Buffer, { epoch, position }: Pick<BatchHeader,
   return moved;
 }
 
-/** Reads a header. Undefined when the 64 bytes at `at` are no valid one, whatever the reason. */
+/** Parses the header at `at`. Returns undefined if the bytes are not a valid header. */
 export function readHeader(bytes: Buffer, at = 0): BatchHeader | undefined {
   if (bytes.length - at < BATCH_HEADER_BYTES || bytes.readUInt32BE(at) !== BATCH_MAGIC) return undefined;
   const headerCrc = bytes.readUInt32BE(at + 4);
   if (crc32(bytes.subarray(at + CRC_START, at + BATCH_HEADER_BYTES)) !== headerCrc) return undefined;
   if (bytes[at + 56] !== BATCH_VERSION) return undefined;
   const kind = bytes.readUInt8(at + 57);
-  // of a later version: it would be misread
+  // Written by a later version, so this version would misread it.
   if (kind > OPENING || bytes.readUInt16BE(at + 58) > HAS_PRODUCER) return undefined;
   return {
     bodyBytes: bytes.readUInt32BE(at + 12),
@@ -128,8 +131,8 @@ export function readHeader(bytes: Buffer, at = 0): BatchHeader | undefined {
 }
 
 /**
- * The parts of a batch for the write-ahead log. The checksum of the body stands in the header, so the log need not sum
- * it up again.
+ * Splits a batch into parts for the WAL. Passes on the body checksum from the header, so that the WAL does not
+ * recompute it.
  */
 export function summedParts(batch: Buffer): { readonly parts: readonly Buffer[]; readonly lastCrc?: number } {
   if (batch.length < SUMMED_FROM_BYTES) return { parts: [batch] };
@@ -137,12 +140,12 @@ export function summedParts(batch: Buffer): { readonly parts: readonly Buffer[];
   return { parts, lastCrc: batch.readUInt32BE(8) };
 }
 
-/** Whether the body behind a valid header is what was written. `batch` is exactly one batch. */
+/** Verifies the body checksum. `batch` must be exactly one batch with a valid header. */
 export function bodyIsIntact(batch: Buffer): boolean {
   return crc32(batch.subarray(BATCH_HEADER_BYTES)) === batch.readUInt32BE(8);
 }
 
-/** Returns the digest of a segment with one more batch. The header is enough: it covers the body. */
+/** Adds a batch to a segment digest. Hashing the header is enough, because it contains the body checksum. */
 export function extendDigest(digest: number, batch: Buffer): number {
   assert(batch.length >= BATCH_HEADER_BYTES, 'a digest goes over whole headers');
   return crc32(batch.subarray(0, BATCH_HEADER_BYTES), digest);

@@ -1,25 +1,24 @@
-// Memory for batches that is used again.
+// A slab allocator for batches.
 //
-// V8 counts the buffers outside its heap, and marks all of the heap for every 64 MB of them that have lived for a
-// while. The newest batches stay in memory for those who read them, so each would be such a buffer, and with many
-// sessions in the heap marking cost more than the messages did.
+// V8 runs a full mark for every 64 MB of long-lived off-heap buffers. Recent batches stay cached for readers, so each
+// would be such a buffer. With many sessions on the heap, marking would cost more than processing the messages.
 //
 // Invariants:
-//   - A slab is written again only when everybody who took or held a part of it has given it back.
-//   - A part that is never given back costs its slab, which is garbage with its last user, and nothing else.
-//   - Whoever hands out what lies in a slab hands out copies.
+//   - A slab is reused only after all references to it have been released.
+//   - If a reference is never released, the slab is left to the garbage collector. Nothing else is affected.
+//   - Data in a slab is copied before it is returned to users.
 
 import { assert } from '@robustmq/stdx/assert';
 import { PackedBytes } from '@robustmq/stdx/packed-bytes';
 
 const FIRST_SLAB_BYTES = 64 * 1024;
 const SLAB_BYTES_MAX = 16 * 1024 * 1024;
-/** A batch has at most this part of a slab: what is left at its end stays small. */
+/** A slab fits at least this many batches, which limits the unused space at its end. */
 const PARTS_MIN = 3;
-/** Batches are given back in the order in which they came, so one slab becomes free while another one fills up. */
+/** Batches are released in allocation order, so one slab becomes free while another fills up. */
 const FREE_SLABS_MAX = 2;
 
-/** A piece of memory that batches lie in, one behind the other. */
+/** A reference-counted buffer that holds consecutive batches. */
 export class Slab {
   readonly bytes: Buffer;
   readonly #onFree: (slab: Slab) => void;
@@ -52,12 +51,12 @@ export class BatchMemory {
   #free: Slab[] = [];
   readonly #unreturned = new PackedBytes();
 
-  /** `keptBytesMax`: the bytes of batches that stay in memory. */
+  /** `keptBytesMax` is the total size of the cached batches. */
   constructor(keptBytesMax: number) {
     this.#slabBytesMax = Math.min(SLAB_BYTES_MAX, Math.max(FIRST_SLAB_BYTES, Math.floor(keptBytesMax / 4)));
   }
 
-  /** A part of a slab, held for the caller; undefined for a batch that is too large. */
+  /** Allocates from a slab and takes a reference for the caller. Returns undefined if the batch is too large. */
   take(bytes: number): { readonly buffer: Buffer; readonly slab: Slab } | undefined {
     assert(bytes > 0, 'a batch has bytes');
     if (bytes * PARTS_MIN > this.#slabBytesMax) return undefined;
@@ -70,7 +69,7 @@ export class BatchMemory {
     return { buffer: slab.bytes.subarray(from, this.#used), slab };
   }
 
-  /** Memory for a batch whose last use is not known: it is left to the garbage collector. */
+  /** Allocates garbage-collected memory for a batch whose lifetime is unknown. */
   takeForGood(bytes: number): Buffer {
     return this.#unreturned.take(bytes);
   }

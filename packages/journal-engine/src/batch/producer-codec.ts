@@ -1,10 +1,10 @@
-// How a producer is written, in a batch, in a frame and in the table of a segment's opening: an id, an epoch of 32
-// bits, and a sequence.
+// Encodes a producer as an id, a 32-bit epoch and a sequence. Used in batches, frames and the producer table of an
+// opening batch.
 //
-// Of a larger epoch the upper 21 bits stand behind the id, as a NUL, an `e` and six hexadecimal digits. A version that
-// does not know this sees a producer of another name and keeps its batches once, like those of any other. An id that
-// ends like that by itself is written in the same way, with six zeros, so that what is read is always what was written;
-// and so is an empty one, which in a frame means that there is no producer.
+// If the epoch exceeds 32 bits, its upper 21 bits are appended to the id as a NUL, an `e` and six hexadecimal digits.
+// Older versions treat the result as a different producer id and still deduplicate its batches. Two kinds of id always
+// get the suffix: an id that already ends in this pattern, so that decoding is unambiguous, and the empty id, which in
+// a frame means "no producer".
 
 import { assert } from '@robustmq/stdx/assert';
 import { type Producer, StorageError } from '@robustmq/storage-adapter';
@@ -15,7 +15,7 @@ const UPPER_LENGTH = 2 + UPPER_DIGITS;
 const UPPER_FORM = /^\0e[0-9a-f]{6}$/;
 const ID_BYTES_MAX = 65_535;
 
-/** Returns the producer with the id and the epoch that are written for it. */
+/** Returns the producer with its id and epoch in encoded form. */
 export function writtenProducer(producer: Producer): Producer {
   const { id, epoch, sequence } = producer;
   if (epoch < LOW_EPOCHS && id !== '' && !hasUpper(id)) return producer;
@@ -26,7 +26,7 @@ export function writtenProducer(producer: Producer): Producer {
   return { id: `${id}\0e${upper}`, epoch: epoch % LOW_EPOCHS, sequence };
 }
 
-/** The producer of what writtenProducer() made. */
+/** Reverses writtenProducer(). */
 export function readBack(written: Producer): Producer {
   const { id, epoch, sequence } = written;
   if (!hasUpper(id)) return written;
@@ -38,7 +38,7 @@ function hasUpper(id: string): boolean {
   return id.charCodeAt(id.length - UPPER_LENGTH) === 0 && UPPER_FORM.test(id.slice(-UPPER_LENGTH));
 }
 
-/** INVALID_ARGUMENT when a field cannot be written. */
+/** Throws INVALID_ARGUMENT if a field cannot be encoded. */
 export function assertProducer(producer: Producer): void {
   const { id, epoch, sequence } = producer;
   if (!isCount(epoch) || !isCount(sequence))

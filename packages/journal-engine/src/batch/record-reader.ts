@@ -1,5 +1,4 @@
-// Records as they stand in a batch (batch-format.ts), read from bytes that came from another process: nothing about
-// them is believed. A RangeError says that they are no records.
+// Reads records (batch-format.ts) from untrusted bytes sent by another process. Throws RangeError on malformed input.
 
 import { RECORD_HEADER_BYTES } from './batch-format.js';
 
@@ -9,7 +8,7 @@ export interface ReadRecord {
   readonly offsetDelta: number;
   readonly key: string | undefined;
   readonly tags: readonly string[];
-  /** A view of the bytes. */
+  /** A view of the input buffer. */
   readonly payload: Buffer;
 }
 
@@ -24,7 +23,6 @@ export class RecordReader {
     this.#end = to;
   }
 
-  /** Whether all bytes were read. */
   get done(): boolean {
     return this.#at === this.#end;
   }

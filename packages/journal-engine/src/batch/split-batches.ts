@@ -1,6 +1,6 @@
 import { BATCH_HEADER_BYTES, bodyIsIntact, readHeader } from './batch-format.js';
 
-/** The batches of a run of them; undefined when it is not one, or a checksum does not hold. */
+/** Splits a buffer into batches. Returns undefined if the buffer is malformed or a checksum does not match. */
 export function splitBatches(run: Buffer): Buffer[] | undefined {
   const batches: Buffer[] = [];
   for (let at = 0; at < run.length; ) {

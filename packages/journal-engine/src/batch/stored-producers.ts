@@ -1,8 +1,9 @@
-// The producer table of a shard as the log keeps it: every segment's opening batch carries it as it was at that place,
-// so a restart knows what was known. The table at any place is a function of the batches before it.
+// The persistent producer table of a shard. The opening batch of each segment holds a snapshot, so the table survives a
+// restart. The table at any offset depends only on the preceding batches.
 //
-// Snapshot, big-endian: u32 producers; each string id (u32 length first), u32 epoch, u8 batches, and per batch u64
-// sequence, u32 records, u64 firstOffset. Least recently seen first. Ids and epochs as producer-codec.ts writes them.
+// Snapshot format, big-endian: u32 producer count. Per producer: id (u32 length, then bytes), u32 epoch, u8 batch
+// count. Per batch: u64 sequence, u32 records, u64 firstOffset. The least recently seen producer comes first. Ids and
+// epochs are encoded by producer-codec.ts.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
@@ -20,7 +21,7 @@ export class StoredProducers extends ProducerTable {
     this.#producersMax = producersMax;
   }
 
-  /** Takes a stored batch as the next one. */
+  /** Applies the next stored batch to the table. */
   take({ kind, recordCount, baseOffset }: BatchHeader, batch: Buffer): void {
     if (kind === 'opening') this.restore(batch.subarray(BATCH_HEADER_BYTES));
     const producer = readProducer(batch);
@@ -28,12 +29,11 @@ export class StoredProducers extends ProducerTable {
     try {
       this.admit(producer, recordCount, baseOffset);
     } catch {
-      // This happens only behind a corrupt range: the changes that the table missed there cannot be known, and the
-      // newest epoch counts.
+      // Happens only after a corrupt range. The updates in that range are unknown, so the newest epoch wins.
     }
   }
 
-  /** The snapshot that restore() takes. */
+  /** Returns a snapshot for restore(). */
   encode(): Buffer {
     const writer = new ByteWriter(64 + this.size * 64).u32(this.size);
     for (const [producerId, { epoch: producerEpoch, batches }] of this.entries()) {
@@ -45,7 +45,7 @@ export class StoredProducers extends ProducerTable {
     return writer.finish();
   }
 
-  /** The snapshot as it was at an offset that is not below what is committed. */
+  /** Returns a snapshot as of `offset`, which must not be below the committed end. */
   encodeAt(offset: number): Buffer {
     assert(offset >= 0, 'a table is asked for at an offset');
     const table = new StoredProducers(this.#producersMax);
@@ -54,7 +54,7 @@ export class StoredProducers extends ProducerTable {
     return table.encode();
   }
 
-  /** Replaces everything by a snapshot. */
+  /** Replaces the table with a snapshot. */
   restore(snapshot: Uint8Array): void {
     const states = new Map<string, ProducerState>();
     const reader = new ByteReader(snapshot);
@@ -65,8 +65,8 @@ export class StoredProducers extends ProducerTable {
         records: reader.u32(),
         firstOffset: reader.u64(),
       }));
-      // A node that reads no epochs beyond 32 bits may have kept one producer under several names: the highest epoch
-      // counts.
+      // A node without support for epochs above 32 bits may have stored one producer under several ids. The highest
+      // epoch wins.
       if (epoch >= (states.get(id)?.epoch ?? 0)) states.set(id, { epoch, batches });
     }
     this.load(states);

@@ -1,15 +1,14 @@
-// Gives a call up whose node does not answer once another node writes the shard: the first one may hang, or be cut off,
-// and not know that.
+// Abandons a pending call once the shard has a new writer. The old writer may be hung or partitioned and never respond.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { StorageError } from '@robustmq/storage-adapter';
 
-/** How often the metadata is asked who writes the shard while the answer is missing, in milliseconds. */
+/** Interval for checking the shard's writer in the metadata while the call is pending. */
 const LOOK_MS = 1_000;
 
 /**
- * Settles as the call does, or rejects with UNAVAILABLE when the shard has moved. `hasMoved` never rejects. The call
- * itself ends by its own time limit.
+ * Settles with the call, or rejects with UNAVAILABLE if the shard has moved. `hasMoved` must not reject. The call
+ * itself runs on until its own timeout.
  */
 export function answeredByWriter<Response>(
   call: Promise<Response>,

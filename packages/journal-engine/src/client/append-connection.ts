@@ -1,12 +1,13 @@
-// The Append stream to one journal node, shared by the queues of all shards that it writes.
+// The Append stream to one journal node, shared by the queues of all shards that the node writes.
 //
 // Invariants:
-//   - Unanswered bytes stay within the window that the node's welcome names; one larger append goes alone.
-//   - Under load a message has frameBytes at least: a smaller one waits while others are unanswered, for lingerMs at
-//     most. Without load it goes at the end of the turn.
-//   - When the stream breaks, every queue that had something on it is told once.
-//   - What cannot be written is refused to its queue, and the rest of the message goes.
-//   - What its queue withdrew is not written any more.
+//   - In-flight bytes stay within the window from the node's welcome message. An append larger than the window is sent
+//     alone.
+//   - While appends are in flight, a message smaller than frameBytes waits for up to lingerMs. Otherwise it is sent at
+//     the end of the event-loop iteration.
+//   - When the stream breaks, each queue with pending appends is notified once.
+//   - An append that cannot be encoded is rejected. The rest of the message is still sent.
+//   - An append that its queue has withdrawn is not sent.
 
 import type { Client } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
@@ -23,14 +24,14 @@ import { storageError } from '../transport/rpc-failure.js';
 import type { AppendGroup } from './append-group.js';
 import { LongCall } from './long-call.js';
 
-/** No message has more, unless one append alone is larger: what follows must not wait behind it for long. */
+/** Maximum message size, unless a single append is larger. Limits head-of-line blocking. */
 const MESSAGE_BYTES_MAX = 512 * KiB;
 
 export type GroupOutcome =
   | { readonly kind: 'done'; readonly firstOffset: number }
   | { readonly kind: 'refused'; readonly error: StorageError };
 
-/** A queue of appends, as its connection sees it. */
+/** The callbacks through which a connection drives an append queue. */
 export interface ConnectedQueue {
   pump(): void;
   settled(group: AppendGroup, attempt: number, outcome: GroupOutcome): void;
@@ -56,12 +57,11 @@ export interface AppendConnectionInit {
   readonly lingerMs: number;
 }
 
-/** The connection of this client to one journal node, for appends. */
 export class AppendConnection {
   readonly #init: AppendConnectionInit;
   readonly #call: LongCall<Buffer, Buffer>;
   readonly #wanted = new Set<ConnectedQueue>();
-  /** Groups on their way, in the order in which they are written. */
+  /** Groups waiting to be written, in order. */
   readonly #outgoing = new Map<AppendGroup, Travelling>();
   #outgoingBytes = 0;
   readonly #unanswered = new Map<number, Travelling>();
@@ -70,7 +70,7 @@ export class AppendConnection {
   #takesIfEnd = false;
   #ordinal = 0;
   #flush: 'idle' | 'scheduled' = 'idle';
-  /** Whether close() was called. A queue that had nothing on the stream is not told, and looks here. */
+  /** Whether close() was called. Queues without pending appends are not notified, so they check this flag. */
   isClosed = false;
   #linger: Timer | undefined;
 
@@ -89,7 +89,7 @@ export class AppendConnection {
     });
   }
 
-  /** Whether send() may be called: the stream stands and has been welcomed. */
+  /** Whether the stream is open and has received the welcome message. Required for send(). */
   get isUp(): boolean {
     return this.#windowBytes > 0;
   }
@@ -102,7 +102,7 @@ export class AppendConnection {
     return this.#unansweredBytes;
   }
 
-  /** The queue's pump() is called when the stream stands, or its lost() when it could not be opened. */
+  /** Opens the stream. Calls the queue's pump() on success and its lost() on failure. */
   want(queue: ConnectedQueue): void {
     this.#wanted.add(queue);
     this.#call.want();
@@ -118,7 +118,9 @@ export class AppendConnection {
     this.#scheduleFlush();
   }
 
-  /** Forgets those of the groups that are not written yet: their queue gives them up, or sends them elsewhere. */
+  /**
+   * Removes the given groups unless they are already written. The queue then fails them or sends them to another node.
+   */
   withdraw(groups: readonly AppendGroup[]): void {
     for (const group of groups) {
       const travelling = this.#outgoing.get(group);
@@ -127,7 +129,7 @@ export class AppendConnection {
       this.#outgoingBytes -= travelling.bytes;
     }
     assert(this.#outgoingBytes >= 0, 'what waits to be sent is counted');
-    if (this.#outgoing.size > 0) this.#scheduleFlush(); // a smaller one may be the next, and fit the window
+    if (this.#outgoing.size > 0) this.#scheduleFlush(); // the next group may be small enough for the window
   }
 
   #scheduleFlush(): void {
@@ -161,7 +163,7 @@ export class AppendConnection {
     return call;
   }
 
-  /** Writes messages as long as the window allows; a small one waits for more while others are unanswered. */
+  /** Writes messages until the window is full. A small message lingers while others are in flight. */
   #write(why: 'gathered' | 'lingered'): void {
     while (this.isUp) {
       const [next] = this.#outgoing.values();
@@ -200,7 +202,8 @@ export class AppendConnection {
         const text = `an append to shard ${group.shard} cannot be written: ${errorMessage(cause)}`;
         const code = cause instanceof StorageError ? cause.code : 'INVALID_ARGUMENT';
         const error = new StorageError(code, text, { cause });
-        refused.push(() => queue.settled(group, attempt, { kind: 'refused', error })); // the rest of the message goes
+        // the other appends are still sent
+        refused.push(() => queue.settled(group, attempt, { kind: 'refused', error }));
         continue;
       }
       group.fate = 'written';

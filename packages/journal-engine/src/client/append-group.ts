@@ -9,7 +9,7 @@ import type {
 } from '@robustmq/storage-adapter';
 import { framedBytes } from '../transport/append-frame.js';
 
-/** The size of a group: the journal keeps it whole, and a client keeps it until it is answered. */
+/** Maximum group size. The journal stores a group atomically, and the client buffers it until it is acknowledged. */
 const GROUP_BYTES_MAX = 1024 * 1024;
 const GROUP_RECORDS_MAX = 65_536;
 
@@ -19,25 +19,28 @@ interface WaitingAppend {
   reject(error: unknown): void;
 }
 
-/** Appends of one shard that travel as one, and are kept whole or not at all. */
+/** Appends to one shard that are sent together and stored atomically. */
 export class AppendGroup {
   readonly shard: string;
   readonly createdMs: number;
   readonly appends: WaitingAppend[] = [];
   /**
-   * `alone`: one append, whose producer the caller named, or which depends on the end. Its sequence is not that of the
-   * others.
+   * `alone`: a single append with a caller-supplied producer or an `ifEnd` condition. It does not use the queue's
+   * sequence.
    */
   readonly origin: 'gathered' | 'alone';
   readonly ifEnd: number | undefined;
   producer: Producer | undefined;
   recordCount = 0;
   recordBytes = 0;
-  /** `written`: it may have reached a journal node. */
+  /** `written`: the group may have reached a journal node. */
   fate: 'unsent' | 'written' = 'unsent';
-  /** Refused because one before it is missing, whose own outcome is not known yet. */
+  /**
+   * Set if the group was rejected because an earlier group is missing, and the earlier group's outcome is still
+   * unknown.
+   */
   gap: StorageError | undefined;
-  /** Counts how often it was sent; what is said of an older attempt is not heard. */
+  /** The send attempt number. Responses to earlier attempts are ignored. */
   attempt = 0;
 
   constructor(shard: string, createdMs: number, { producer, ifEnd }: AppendOptions = {}) {
@@ -49,8 +52,8 @@ export class AppendGroup {
   }
 
   /**
-   * Whether so many records fit. A group that has its sequence takes none, for the next one begins where it ended; nor
-   * does one that the journal may have kept.
+   * Returns whether the records fit. A group cannot grow once it has a sequence, because the next group's sequence
+   * follows it, or once it may have been stored.
    */
   takes(recordCount: number, recordBytes: number): boolean {
     if (this.origin === 'alone' || this.producer !== undefined || this.fate === 'written') return false;
@@ -65,7 +68,7 @@ export class AppendGroup {
     this.recordBytes += recordBytes;
   }
 
-  /** Bytes that the group takes in a frame; known once it has its producer. */
+  /** The encoded size in a frame. Valid once the producer is set. */
   get framedBytes(): number {
     return framedBytes(this);
   }
@@ -74,7 +77,7 @@ export class AppendGroup {
     let next = firstOffset;
     for (const { records, resolve } of this.appends) {
       const behind = next + records.length;
-      // a batch's offsets follow each other
+      // the offsets of a batch are consecutive
       resolve({ firstOffset: next as Offset, lastOffset: (behind - 1) as Offset });
       next = behind;
     }

@@ -1,17 +1,17 @@
-// The appends of one shard on their way to the node that writes it.
+// The client's queue of appends for one shard. Sends them to the shard's writer and retries them.
 //
 // Invariants:
-//   - Groups are sent in the order they were made, and settle in it.
-//   - A group that is sent again carries the same producer, epoch and sequence: the journal keeps it once. It remembers
-//     five batches of a producer, so fewer are unanswered at any time.
-//   - What is given up without an answer is never sent again, and what follows it comes in a new epoch: a late copy of
-//     it cannot land behind its successor.
-//   - While nothing of an epoch was kept yet, one group is under way: the journal takes the first one it sees as the
-//     beginning, so the first one must be the first.
-//   - An append that depends on the end has a producer of its own, with an epoch for each, and one of them is under
-//     way: it may be refused, and leaves no gap.
-//   - When a gathered group is refused or given up, those behind it are too, also those that were not sent; the next
-//     one opens an epoch.
+//   - Groups are sent and settled in creation order.
+//   - A retried group has the same producer, epoch and sequence, so the journal deduplicates it. The journal tracks
+//     five batches per producer, so fewer than five are in flight.
+//   - A group that times out is never resent. Later groups use a new epoch, so a delayed duplicate cannot be stored
+//     after them.
+//   - Until the journal has stored a group of an epoch, only one group is in flight, because the journal starts the
+//     sequence at the first group it receives.
+//   - Conditional (`ifEnd`) appends use a separate producer with a new epoch each, and only one is in flight. Rejecting
+//     such an append therefore leaves no sequence gap.
+//   - If a gathered group is rejected or times out, all later gathered groups fail too, even unsent ones. The next
+//     group starts a new epoch.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -27,31 +27,28 @@ import {
 import type { AppendConnection, GroupOutcome } from './append-connection.js';
 import { AppendGroup } from './append-group.js';
 
-/** Fewer than the five batches that the journal remembers of a producer. */
+/** Must be below the five batches that the journal tracks per producer. */
 const UNANSWERED_MAX = 4;
 
 export interface AppendQueueDeps {
   readonly clock: Clock;
   readonly backoff: Backoff;
-  /** Names this client among all producers of the journal. */
+  /** Identifies this client among the journal's producers. */
   readonly producerId: string;
-  /** Finds the node that writes the shard. */
   readonly findWriter: (shard: ShardId) => Promise<AppendConnection>;
-  /** Drops what is known of the shard's node, because it is out of date. */
+  /** Invalidates the cached writer of the shard. */
   readonly forgetWriter: (shard: ShardId) => void;
   readonly onEnd: (shard: ShardId, end: Offset) => void;
-  /** Called when bytes are no longer pending. */
   readonly onSettled: (bytes: number) => void;
 }
 
-/** What this client knows of the node that writes the shard. */
+/** The state of the writer lookup. */
 type Writer =
   | { readonly kind: 'unknown' }
   | { readonly kind: 'sought' }
   | { readonly kind: 'known'; readonly connection: AppendConnection }
   | { readonly kind: 'waiting'; readonly timer: Timer };
 
-/** Sends all appends of one shard in their order. */
 export class AppendQueue {
   readonly shard: ShardId;
   readonly #deps: AppendQueueDeps;
@@ -60,10 +57,10 @@ export class AppendQueue {
   #sent: AppendGroup[] = [];
   #epoch = 0;
   #sequence = 0;
-  /** The epoch of the next append that depends on the end. */
+  /** The epoch of the next conditional (`ifEnd`) append. */
   #ifEndEpoch = 0;
   #established: 'no' | 'yes' = 'no';
-  /** The error with which the appends under way will be refused. */
+  /** The error with which the in-flight appends will be rejected. */
   #refusal: StorageError | undefined;
   #lastError: StorageError | undefined;
   #idle: (() => void)[] = [];
@@ -77,15 +74,15 @@ export class AppendQueue {
     return this.#waiting.length === 0 && this.#sent.length === 0;
   }
 
-  /** The oldest append that waits, and why as far as that is known. */
+  /** The age of the oldest pending append and the last known reason for the delay. */
   get waiting(): { readonly sinceMs: number; readonly why: string } | undefined {
     const oldest = this.#sent[0] ?? this.#waiting[0];
     return oldest && { sinceMs: oldest.createdMs, why: this.#lastError?.message ?? 'its journal node does not answer' };
   }
 
   /**
-   * The node that has taken nothing since that time, because it does not answer or there is no connection to it. It may
-   * hang or be cut off, and another node may write the shard by now.
+   * Returns the writer node if an append created before `beforeMs` is still pending. That node may be hung or
+   * partitioned, and the shard may have moved.
    */
   silentSince(beforeMs: number): number | undefined {
     const oldest = this.#sent[0] ?? this.#waiting[0];
@@ -105,7 +102,7 @@ export class AppendQueue {
     });
   }
 
-  /** Sends what may be sent; finds the shard's node first. */
+  /** Sends as many groups as allowed, looking up the writer first if necessary. */
   pump(): void {
     if (!this.#maySend()) return;
     if (this.#writer.kind === 'known' && this.#writer.connection.isClosed) this.#writer = { kind: 'unknown' };
@@ -117,7 +114,7 @@ export class AppendQueue {
     else connection.want(this);
   }
 
-  /** Whether a group may be sent. While a refusal works itself out, only what was sent before goes again. */
+  /** Returns whether the next group may be sent. While a rejection is being resolved, only retries are sent. */
   #maySend(): boolean {
     const [next] = this.#waiting;
     if (!next || this.#sent.length >= this.#unansweredMax) return false;
@@ -149,13 +146,13 @@ export class AppendQueue {
   settled(group: AppendGroup, attempt: number, outcome: GroupOutcome): void {
     if (group.attempt !== attempt) return;
     const at = this.#sent.indexOf(group);
-    if (at < 0) return; // given up
+    if (at < 0) return; // already timed out
     if (outcome.kind === 'refused' && isAway(outcome.error)) {
       this.lost(outcome.error);
       return;
     }
     if (outcome.kind === 'refused' && outcome.error.code === 'SEQUENCE_GAP' && group.origin === 'gathered' && at > 0) {
-      group.gap = outcome.error; // why is known when the one before it is settled
+      group.gap = outcome.error; // the cause is known once the previous group settles
       return;
     }
     this.#sent.splice(at, 1);
@@ -175,7 +172,7 @@ export class AppendQueue {
     this.#lastError = undefined;
     this.#deps.backoff.reset();
     this.#deps.onSettled(group.recordBytes);
-    this.#deps.onEnd(this.shard, (firstOffset + group.recordCount) as Offset); // behind an offset
+    this.#deps.onEnd(this.shard, (firstOffset + group.recordCount) as Offset); // the offset after the last record
     group.resolve(firstOffset);
   }
 
@@ -199,8 +196,7 @@ export class AppendQueue {
   }
 
   /**
-   * Begins another epoch when no sent append is left: waiting ones have no sequence of the old epoch, or get another
-   * one.
+   * Starts a new epoch once no append is in flight. Queued groups lose their old sequence and get a new one when sent.
    */
   #beginEpoch(): void {
     assert(this.#sent.length === 0, 'an epoch ends when nothing of it is under way');
@@ -211,7 +207,7 @@ export class AppendQueue {
     for (const group of this.#waiting) if (group.origin === 'gathered') group.producer = undefined;
   }
 
-  /** Sends all appends under way again, in their order, once the shard's node is found. */
+  /** Requeues all in-flight appends, to be resent in order after a new writer lookup. */
   lost(error: StorageError): void {
     this.#lastError = error;
     this.#deps.forgetWriter(this.shard);
@@ -251,14 +247,13 @@ export class AppendQueue {
     }
   }
 
-  /** Tells those who have waited for longer than this what is known of their appends. */
+  /** Fails the appends that have been pending for longer than `giveUpMs`. */
   expire(giveUpMs: number): void {
     const bornBefore = this.#deps.clock.now() - giveUpMs;
     const oldest = this.#sent[0] ?? this.#waiting[0];
     if (!oldest || oldest.createdMs > bornBefore) return;
     const isOld = ({ attempt, createdMs }: AppendGroup) => attempt > 0 || createdMs <= bornBefore;
-    // If a gathered group is given up, all gathered groups behind it are too. A group that travels alone takes no
-    // others with it.
+    // A gathered group that times out also fails all later gathered groups. A standalone group affects no others.
     const isGathered = ({ origin }: AppendGroup) => origin === 'gathered';
     const takesOthers = [...this.#sent, ...this.#waiting].some((group) => isGathered(group) && isOld(group));
     const isOver = (group: AppendGroup) => isOld(group) || (takesOthers && isGathered(group));
@@ -271,8 +266,8 @@ export class AppendQueue {
   }
 
   /**
-   * Ends all appends under way. Those that the connection has not written yet are never sent, and their callers are
-   * told so.
+   * Removes and returns the in-flight groups. Withdraws those that the connection has not written yet, so they are
+   * never sent.
    */
   #takeSent(): readonly AppendGroup[] {
     const sent = this.#sent;
@@ -287,7 +282,7 @@ export class AppendQueue {
     this.#reject(group, new StorageError('UNAVAILABLE', text, { cause: this.#lastError }));
   }
 
-  /** No later attempt can help: every append is told. */
+  /** Rejects all appends after a non-retriable error. */
   #rejectAll(error: StorageError): void {
     const groups = [...this.#takeSent(), ...this.#waiting];
     this.#waiting = [];
@@ -296,10 +291,7 @@ export class AppendQueue {
     this.#tellIdle();
   }
 
-  /**
-   * Rejects a group. If it may have been stored, the outcome is unknown; a shard that is gone keeps nothing in any
-   * case.
-   */
+  /** Rejects a group. Uses UNKNOWN_OUTCOME if the group may have been stored, unless the shard no longer exists. */
   #reject(group: AppendGroup, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
     const isUnknown = group.fate === 'written' && error.code !== 'SHARD_NOT_FOUND';
@@ -307,7 +299,7 @@ export class AppendQueue {
     group.reject(isUnknown ? new StorageError('UNKNOWN_OUTCOME', text, { cause: error }) : error);
   }
 
-  /** Resolves when everything that was accepted is settled. */
+  /** Resolves when all accepted appends have settled. */
   drain(): Promise<void> {
     if (this.isIdle) return Promise.resolve();
     return new Promise((resolve) => {
@@ -328,8 +320,8 @@ export class AppendQueue {
 }
 
 /**
- * Whether another attempt may succeed at this or another node. The append may even have been done, by a writer that
- * another one has replaced meanwhile: the repetition is then told the offset of the first time.
+ * Returns whether the error is retriable on this or another node. If a replaced writer already stored the append, the
+ * retry returns the original offset.
  */
 function isAway({ code }: StorageError): boolean {
   return code === 'UNAVAILABLE' || code === 'NOT_LEADER' || code === 'UNKNOWN_OUTCOME';

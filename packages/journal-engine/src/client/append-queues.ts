@@ -1,5 +1,5 @@
-// The queues of all shards that a client appends to: their common bound in bytes, their common end of a turn, and the
-// one timer that gives up what waits too long.
+// Holds a client's append queues, one per shard. The queues share a byte limit, one flush per event-loop iteration and
+// one timeout timer.
 
 import { randomUUID } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -19,26 +19,20 @@ import { assertProducer } from '../batch/producer-codec.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { AppendQueue, type AppendQueueDeps } from './append-queue.js';
 
-/** Closing waits so long for what is under way, in milliseconds: a stop must not hang on a node that is away. */
+/** How long close() waits for pending appends. Shutdown must not hang on an unreachable node. */
 const CLOSE_GIVE_UP_MS = 5_000;
-/** How often it is looked for appends that have waited too long, in parts of giveUpMs; once a second at least. */
+/** Number of timeout checks per giveUpMs. A check runs at least once a second. */
 const EXPIRE_LOOKS = 20;
 const LOOK_MS_MAX = 1_000;
-/**
- * A shard whose oldest append has waited for so long is said to take none, in milliseconds: no hand-over takes that
- * long.
- */
+/** A shard is reported as stalled when its oldest append has waited this long. A normal handover is faster. */
 const STALLED_MS = 3_000;
-/** A shard that moves has its new writer within seconds: looking for it four times a second costs little. */
+/** A moving shard has a new writer within seconds, and four lookups a second are cheap. */
 const BACKOFF = { firstMs: 20, longestMs: 250 };
 
-/**
- * A node that has not answered for so long is asked about in the metadata, in milliseconds: it may hang and not know
- * it.
- */
+/** After this long without a response, the client checks in the metadata whether the shard has moved. */
 const SILENT_MS = 1_000;
 assert(SILENT_MS < STALLED_MS, 'another writer is looked for before a shard is said to take nothing');
-/** Shards that are asked about at one time: a node that hangs may write thousands. */
+/** Maximum number of shards checked at a time. A hung node may be the writer of thousands. */
 const ASKED_MAX = 64;
 
 export interface AppendQueuesOptions {
@@ -47,14 +41,13 @@ export interface AppendQueuesOptions {
 }
 
 export interface AppendQueuesDeps extends Pick<AppendQueueDeps, 'findWriter' | 'forgetWriter' | 'onEnd'> {
-  /** Whether another node than `from` writes the shard. Never rejects. */
+  /** Returns whether a node other than `from` writes the shard. Never rejects. */
   readonly hasMoved: (shard: ShardId, from: number) => Promise<boolean>;
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
 }
 
-/** The appends of one client of the journal, in a queue for each shard. */
 export class AppendQueues {
   readonly #options: AppendQueuesOptions;
   readonly #deps: AppendQueuesDeps;
@@ -64,7 +57,7 @@ export class AppendQueues {
   #pendingBytes = 0;
   #giveUpMs: number;
   #expiry: Timer | undefined;
-  /** What the log says of shards that take no records. */
+  /** The last logged stall state. */
   #said: 'all are written' | 'some are not' = 'all are written';
 
   constructor(options: AppendQueuesOptions, deps: AppendQueuesDeps) {
@@ -73,12 +66,12 @@ export class AppendQueues {
     this.#giveUpMs = options.giveUpMs;
   }
 
-  /** Accepted and not settled. */
+  /** Bytes accepted but not yet settled. */
   get pendingBytes(): number {
     return this.#pendingBytes;
   }
 
-  /** Which shards take no appends, and why; undefined: all that are written to do. */
+  /** Describes the stalled shards and the cause. Undefined if no shard is stalled. */
   get trouble(): string | undefined {
     const { clock } = this.#deps;
     const stalled = [...this.#queues.values()].flatMap(({ shard, waiting }) => {
@@ -107,12 +100,12 @@ export class AppendQueues {
     }
   }
 
-  /** The shard is about to be deleted. */
+  /** Waits for the shard's pending appends. Called before the shard is deleted. */
   async drain(shard: ShardId): Promise<void> {
     await this.#queues.get(shard)?.drain();
   }
 
-  /** Drops the queue of a shard that is gone. Appends that came meanwhile still get their answers. */
+  /** Drops the queue of a deleted shard, unless it has received new appends in the meantime. */
   forget(shard: ShardId): void {
     if (this.#queues.get(shard)?.isIdle) this.#queues.delete(shard);
   }
@@ -155,7 +148,7 @@ export class AppendQueues {
     return queue;
   }
 
-  /** Sends all records that are appended in this turn together, at the end of the turn. */
+  /** Schedules the queue to be flushed at the end of this event-loop iteration. */
   #dirtied(queue: AppendQueue): void {
     this.#dirty.push(queue);
     if (this.#dirty.length === 1)

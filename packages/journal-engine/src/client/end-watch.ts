@@ -1,5 +1,5 @@
-// Tells listeners how far shards have grown: by this client's own appends at once, by those of others as the journal
-// node tells them.
+// Notifies listeners when the log end of a shard advances. This client's appends are reported immediately, and other
+// appends when the journal node reports them.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -7,10 +7,10 @@ import { type EndListener, EndListeners, type ShardId } from '@robustmq/storage-
 import type { NodeConnection } from './node-connection.js';
 import type { TailConnection } from './tail-connection.js';
 
-/** Delay before a broken subscription is made again, in milliseconds. Ends of own appends are known without it. */
+/** Delay before resubscribing after a failure. This client's own appends are still reported in the meantime. */
 const AGAIN_MS = 200;
 
-/** The subscription to one shard that has listeners. */
+/** The subscription for a shard that has listeners. */
 interface Watched {
   readonly shard: ShardId;
   subscription: { readonly tail: TailConnection; readonly id: number } | undefined;
@@ -35,17 +35,17 @@ export class EndWatch {
     this.#deps = deps;
   }
 
-  /** Returns what ends the listening. */
+  /** Adds a listener and returns a function that removes it. */
   listen(shard: ShardId, listener: EndListener): () => void {
     return this.#listeners.listen(shard, listener);
   }
 
-  /** An end that is known; listeners hear only of larger ones than before. */
+  /** Records a log end. Listeners are called only if it has advanced. */
   grew(shard: ShardId, end: number): void {
     this.#listeners.grew(shard, end);
   }
 
-  /** The shard's writer is another node now, or may be: what the old one was asked for it may never tell. */
+  /** Resubscribes because the shard may have a new writer. The old writer may never send another update. */
   moved(shard: ShardId): void {
     const watched = this.#watched.get(shard);
     if (!watched?.subscription) return;
@@ -53,7 +53,6 @@ export class EndWatch {
     this.#again(watched);
   }
 
-  /** Ends all watches. */
   close(): void {
     for (const shard of [...this.#watched.keys()]) this.#end(shard);
   }
@@ -85,7 +84,7 @@ export class EndWatch {
       });
       watched.subscription = { tail, id };
     } catch {
-      this.#again(watched); // a shard that is not there may come
+      this.#again(watched); // the shard may be created later
     }
   }
 

@@ -1,9 +1,9 @@
-// A long-lived stream to a node that is opened again when it breaks.
+// A long-lived gRPC stream to a node that reconnects after a failure.
 //
 // Invariants:
-//   - One stream at a time; what an older one still says is not heard.
-//   - Nothing is written before the other side has said its first word.
-//   - A broken stream is told once. What was written to it is the user's to repeat.
+//   - Only one stream is open at a time. Messages from an older stream are ignored.
+//   - Nothing is written until the peer has sent its first message.
+//   - A broken stream is reported once. The caller must resend what it wrote to that stream.
 
 import type { ServiceError } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
@@ -12,7 +12,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { StorageError } from '@robustmq/storage-adapter';
 import { fromRpcFailure } from '../transport/rpc-failure.js';
 
-/** The part of a ClientDuplexStream that this file needs. */
+/** The subset of ClientDuplexStream used here. */
 export interface DuplexCall<Request, Response> {
   write(request: Request, taken: () => void): boolean;
   cancel(): void;
@@ -24,14 +24,14 @@ export interface DuplexCall<Request, Response> {
 export interface LongCallInit<Request, Response> {
   readonly clock: Clock;
   readonly backoff: Backoff;
-  /** How long the first word may take, in milliseconds. */
+  /** Timeout for the peer's first message. */
   readonly connectTimeoutMs: number;
-  /** Names the other side in messages: `node 3 at 10.0.0.3:1228`. */
+  /** Describes the peer for error messages, such as `node 3 at 10.0.0.3:1228`. */
   readonly where: () => string;
   readonly open: () => DuplexCall<Request, Response>;
   readonly onMessage: (response: Response) => void;
   readonly onLost: (error: StorageError) => void;
-  /** Whether the stream is still wanted after it broke. */
+  /** Returns whether to reconnect after a failure. */
   readonly isWanted: () => boolean;
 }
 
@@ -54,12 +54,12 @@ export class LongCall<Request, Response> {
     return this.#phase.kind === 'up';
   }
 
-  /** Opens the stream unless it is open, being opened, or waits for its next attempt. */
+  /** Opens the stream unless it is open, connecting or in backoff. */
   want(): void {
     if (this.#phase.kind === 'idle') this.#connect();
   }
 
-  /** Sends a message; to be called only while isUp. `taken` is called when the connection has taken it. */
+  /** Sends a message. Requires `isUp`. Calls `taken` when the connection has accepted the message. */
   write(request: Request, taken: () => void): void {
     assert(this.#phase.kind === 'up', 'what is written to a stream that broke would be lost without a word');
     this.#phase.call.write(request, taken);
@@ -102,7 +102,7 @@ export class LongCall<Request, Response> {
 
   #lost(call: DuplexCall<Request, Response>, error: StorageError): void {
     const phase = this.#phase;
-    // An older stream, or told before.
+    // An older stream, or a failure that was already reported.
     if ((phase.kind !== 'connecting' && phase.kind !== 'up') || phase.call !== call) return;
     if (phase.kind === 'connecting') phase.timer.cancel();
     call.cancel();

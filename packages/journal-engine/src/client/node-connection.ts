@@ -1,4 +1,4 @@
-// The connection to one journal node: its streams, and calls of one request and one answer.
+// The connection to one journal node: its streams and its unary calls.
 
 import type { ServiceError } from '@grpc/grpc-js';
 import { channelCredentials } from '@robustmq/meta-raft/client';
@@ -17,16 +17,14 @@ import { TailConnection } from './tail-connection.js';
 
 const RECONNECT = { firstMs: 20, longestMs: 250 };
 
-/** A journal node and its address. */
 export interface JournalNode {
   readonly node: number;
-  /** host:port of its gRPC server. */
+  /** The host:port of the node's gRPC server. */
   readonly address: string;
 }
 
 type Methods = Omit<typeof JOURNAL_SERVICE, 'append' | 'tail'>;
 
-/** The calls of one request and one answer. */
 export type UnaryMethod = keyof Methods;
 export type RequestOf<Method extends UnaryMethod> = Parameters<Methods[Method]['requestSerialize']>[0];
 export type ResponseOf<Method extends UnaryMethod> = ReturnType<Methods[Method]['responseDeserialize']>;
@@ -73,14 +71,14 @@ export class NodeConnection {
     request: RequestOf<Method>,
     timeoutMs: number,
   ): Promise<ResponseOf<Method>> {
-    // Which of them is the caller's.
+    // The compiler cannot correlate the method with its request type.
     const { path, requestSerialize, responseDeserialize } = JOURNAL_SERVICE[name] as unknown as UnaryShape<Method>;
     const metadata = callMetadata(this.#options, this.node);
     return new Promise((resolve, reject: (failed: FailedCall) => void) => {
       const answered = (failure: ServiceError | null, response?: ResponseOf<Method>) => {
         timer.cancel();
         if (failure) reject(fromRpcFailure(failure, this.where));
-        else resolve(response as ResponseOf<Method>); // without a failure there is one
+        else resolve(response as ResponseOf<Method>); // set unless the call failed
       };
       const call = this.#client.makeUnaryRequest(
         path,

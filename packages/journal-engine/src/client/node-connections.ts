@@ -1,4 +1,4 @@
-// The journal nodes of the cluster and the connections to them.
+// Discovers the cluster's journal nodes and pools the connections to them.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
@@ -8,14 +8,11 @@ import type { FailedCall } from '../transport/rpc-failure.js';
 import { type JournalNode, NodeConnection } from './node-connection.js';
 import type { ResolvedRemoteStorageOptions } from './remote-options.js';
 
-/**
- * Nodes that were looked up less than this long ago, in milliseconds, are not looked up again: many shards miss their
- * node at one time.
- */
+/** How long the node list is cached. Many shards lose their writer at the same time, and they share one lookup. */
 const FRESH_MS = 100;
 /**
- * Time limit for the list of present nodes when older ones are known, in milliseconds. An election of the metadata
- * takes 1 to 3 s, and the older list is right for all nodes but those that have just gone.
+ * Timeout for refreshing the node list when a cached list exists. A metadata election takes 1 to 3 s, and the cached
+ * list is wrong only about nodes that have just left.
  */
 const ANSWER_MS_MAX = 3_500;
 
@@ -24,7 +21,7 @@ export type NodeAnswer = 'answers' | 'is silent' | 'is not registered';
 export interface NodeConnectionsDeps {
   readonly clock: Clock;
   readonly prng: Prng;
-  /** The nodes that are registered with the role journal now. */
+  /** Lists the nodes currently registered with the journal role. */
   readonly findNodes: () => Promise<readonly JournalNode[]>;
 }
 
@@ -35,7 +32,7 @@ export class NodeConnections {
   #known: readonly JournalNode[] = [];
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #asking: Promise<void> | undefined;
-  /** `is silent`: callers do not wait for the metadata again before it has answered. */
+  /** `is silent`: a lookup timed out, and callers do not wait for the metadata service until it responds again. */
   #metadata: 'answers' | 'is silent' = 'answers';
   #state: 'open' | 'closed' = 'open';
 
@@ -48,7 +45,10 @@ export class NodeConnections {
     return this.#connections.values();
   }
 
-  /** The connection to a node. UNAVAILABLE when it is not registered, or when the metadata does not answer. */
+  /**
+   * Returns the connection to a node. Throws UNAVAILABLE if the node is not registered or the metadata service does not
+   * respond.
+   */
   async connection(node: number): Promise<NodeConnection> {
     const open = this.#connections.get(node);
     if (open?.append.isUp) return open;
@@ -58,7 +58,7 @@ export class NodeConnections {
     return this.#open(found);
   }
 
-  /** A connection to any of the nodes, the lowest id first; another node for another attempt. */
+  /** Returns a connection to some node, starting with the lowest id and rotating with each attempt. */
   async any(attempt = 0): Promise<NodeConnection> {
     await this.#refresh();
     const found = this.#known[attempt % Math.max(1, this.#known.length)];
@@ -66,41 +66,42 @@ export class NodeConnections {
     return this.#open(found);
   }
 
-  /** The connections to all of them; UNAVAILABLE when there is none. */
+  /** Returns connections to all nodes. Throws UNAVAILABLE if there are none. */
   async all(): Promise<readonly NodeConnection[]> {
     await this.#refresh();
     if (this.#known.length === 0) throw new StorageError('UNAVAILABLE', 'no node with the role journal is registered');
     return this.#known.map((found) => this.#open(found));
   }
 
-  /** The connections to the nodes as last known. Waits for the metadata only while no node is known. */
+  /** Returns connections to the cached nodes. Waits for the metadata service only if the cache is empty. */
   async known(): Promise<readonly NodeConnection[]> {
     if (this.#known.length === 0) return await this.all();
-    this.#refresh().catch(() => {}); // the next call may know more
+    this.#refresh().catch(() => {}); // refreshes the cache for the next call
     return this.#known.map((found) => this.#open(found));
   }
 
-  /** The ids of the nodes that are registered. */
+  /** Returns the ids of the registered nodes. */
   async ids(): Promise<readonly number[]> {
     await this.#refresh();
     return this.#known.map(({ node }) => node);
   }
 
-  /** Whether a node says anything. Never rejects. */
+  /** Checks whether a node responds. Never rejects. */
   async ask(node: number, timeoutMs: number): Promise<NodeAnswer> {
-    await this.#refresh().catch(() => {}); // then what was known last is asked
+    await this.#refresh().catch(() => {}); // falls back to the cached list
     const found = this.#known.find((known) => known.node === node);
     if (!found || this.#state === 'closed') return 'is not registered';
     try {
       await this.#open(found).call('describe', {}, timeoutMs);
       return 'answers';
     } catch (thrown) {
-      return (thrown as Partial<FailedCall>).fate === 'refused' ? 'answers' : 'is silent'; // what call() rejects with
+      // call() rejects with a FailedCall
+      return (thrown as Partial<FailedCall>).fate === 'refused' ? 'answers' : 'is silent';
     }
   }
 
   /**
-   * Makes every call say what this client has claimed. Streams begin anew, because they say it when they begin.
+   * Attaches the claim to all later calls. Closes the connections, because a stream sends the claim only when it opens.
    */
   speakFor({ epoch, writer }: Claim): void {
     this.#options = { ...this.#options, epoch, writer };
@@ -118,7 +119,7 @@ export class NodeConnections {
     if (this.#state === 'closed') throw new StorageError('CLOSED', 'the storage is closed');
     const open = this.#connections.get(found.node);
     if (open?.address === found.address) return open;
-    open?.close(); // it came back somewhere else
+    open?.close(); // the node has a new address
     const connection = new NodeConnection(found, this.#options, this.#deps);
     this.#connections.set(found.node, connection);
     return connection;
@@ -137,7 +138,7 @@ export class NodeConnections {
         this.#asking = undefined;
       });
     if (this.#known.length > 0) {
-      // The nodes known so far may still be right: the metadata is not on the path of a record.
+      // Fall back to the cached list, so that the metadata service stays off the data path.
       const waitMs = this.#metadata === 'answers' ? ANSWER_MS_MAX : 0;
       const answer = await waitAtMost(clock, waitMs, this.#asking).catch(() => 'failed');
       if (answer === 'late') this.#metadata = 'is silent';

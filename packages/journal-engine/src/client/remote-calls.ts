@@ -1,4 +1,4 @@
-// Calls of one request and one answer, repeated while it makes sense.
+// Runs unary calls with retries.
 
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -8,7 +8,7 @@ import { StorageError } from '@robustmq/storage-adapter';
 import type { FailedCall } from '../transport/rpc-failure.js';
 import type { NodeConnection } from './node-connection.js';
 
-/** An attempt that cannot be answered in time would hide why those before it failed. */
+/** Minimum timeout of an attempt. A shorter attempt would time out and hide the error of the earlier attempts. */
 const ATTEMPT_MS_MIN = 100;
 const RETRY = { firstMs: 20, longestMs: 500 };
 
@@ -27,7 +27,7 @@ export class RemoteCalls {
     this.#prng = prng;
   }
 
-  /** Makes one attempt. StorageError. */
+  /** Makes one attempt. Throws StorageError. */
   async once<Response>(call: () => Promise<Response>): Promise<Response> {
     try {
       return await call();
@@ -37,8 +37,8 @@ export class RemoteCalls {
   }
 
   /**
-   * Repeats a call until it is answered, refused for good, or requestTimeoutMs are over. It must be one that changes
-   * nothing a second time. `missed` is called before every repetition. StorageError.
+   * Retries an idempotent call until it succeeds, fails permanently or exceeds requestTimeoutMs. Calls `missed` before
+   * each retry. Throws StorageError.
    */
   async repeat<Response>(
     find: (attempt: number) => Promise<NodeConnection>,
@@ -66,14 +66,12 @@ export class RemoteCalls {
 
 function errorOf(thrown: unknown): StorageError {
   if (thrown instanceof StorageError) return thrown;
-  const failed = thrown as Partial<FailedCall>; // what NodeConnection.call() rejects with
+  const failed = thrown as Partial<FailedCall>; // NodeConnection.call() rejects with a FailedCall
   if (failed.error instanceof StorageError) return failed.error;
-  throw thrown; // a fault of ours
+  throw thrown; // a bug in this process
 }
 
-/**
- * Whether a call may be repeated: nothing was done, or doing it again changes nothing, and it may succeed in a moment.
- */
+/** Returns whether the error is transient and a retry is safe. */
 function isWorthRepeating({ code }: StorageError): boolean {
   return code === 'UNAVAILABLE' || code === 'NOT_LEADER' || code === 'NOT_YET';
 }

@@ -4,25 +4,25 @@ import { resolveRanges } from '@robustmq/stdx/option-ranges';
 import { StorageError } from '@robustmq/storage-adapter';
 
 export interface RemoteStorageOptions {
-  /** The journal's nodes turn away who names another cluster. */
+  /** Journal nodes reject clients with a different cluster name. */
   readonly clusterName: string;
-  /** The shared secret of the cluster, when it has one. */
+  /** The cluster's shared secret, if it has one. */
   readonly secret?: string | undefined;
-  /** The grpc-js channel credentials for TLS between nodes. Plain text by default. */
+  /** The grpc-js channel credentials for TLS between nodes. Defaults to plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
-  /** How long an append is repeated while its journal node cannot be reached, in milliseconds. */
+  /** How long an append is retried while its journal node is unreachable, in milliseconds. */
   readonly giveUpMs?: number;
-  /** How long every other call is repeated, in milliseconds. */
+  /** How long other calls are retried, in milliseconds. */
   readonly requestTimeoutMs?: number;
-  /** How long one attempt of such a call, or a new stream, may take, in milliseconds. */
+  /** Timeout for one attempt of such a call, or for opening a stream, in milliseconds. */
   readonly attemptTimeoutMs?: number;
-  /** Appends accepted and not settled, in bytes; beyond it OVERLOADED. */
+  /** Maximum bytes of pending appends. Further appends fail with OVERLOADED. */
   readonly pendingBytesMax?: number;
-  /** Under load a message waits until it has this many bytes, or for lingerMs. */
+  /** Under load, a message is sent when it reaches this size or after lingerMs. */
   readonly frameBytes?: number;
-  /** How long a smaller one waits while others are unanswered, in milliseconds. */
+  /** How long a smaller message waits while others are in flight, in milliseconds. */
   readonly lingerMs?: number;
-  /** Group offsets go to the metadata at most once per so many milliseconds, in one transaction. */
+  /** Minimum interval between transactions that commit group offsets to the metadata, in milliseconds. */
   readonly offsetCommitIntervalMs?: number;
 }
 
@@ -34,23 +34,23 @@ export type ResolvedRemoteStorageOptions = Required<Omit<RemoteStorageOptions, '
 const MINUTES_10 = 600_000;
 
 const RANGES = {
-  /** Longer than the restart of a journal node takes, shorter than a publisher waits. */
+  /** Longer than a journal node restart, shorter than a publisher's timeout. */
   giveUpMs: { standard: 30_000, low: 1, high: MINUTES_10 },
-  /** A restart of a journal node is ridden over; a start step that waits for the journal says so in time. */
+  /** Outlasts a journal node restart, but lets a startup step report promptly that it is waiting for the journal. */
   requestTimeoutMs: { standard: 15_000, low: 1, high: MINUTES_10 },
-  /** A read of a page takes milliseconds; a node that collects garbage for a second is alive. */
+  /** Reading a page takes milliseconds, but a healthy node may pause for a second to collect garbage. */
   attemptTimeoutMs: { standard: 5_000, low: 1, high: MINUTES_10 },
-  /** As much as in the journal: half a second of a fast disk. */
+  /** Same as in the journal: half a second of writes to a fast disk. */
   pendingBytesMax: { standard: 192 * MiB, low: 4096, high: 4096 * MiB },
-  /** gRPC carries 9,000 messages a second whatever their size, and 160 MB/s from this size on. */
+  /** gRPC carries about 9,000 messages a second regardless of size, and reaches 160 MB/s at this size. */
   frameBytes: { standard: 64 * KiB, low: 1, high: 4 * MiB },
-  /** A fifth of a group commit on a fast disk, ten times that on a slow one: nobody notices it. */
+  /** Small compared with a group commit, so the added latency is negligible. */
   lingerMs: { standard: 1, low: 0, high: 1000 },
-  /** As long as in the journal. */
+  /** Same as in the journal. */
   offsetCommitIntervalMs: { standard: 100, low: 0, high: 60_000 },
 } as const;
 
-/** Fills in defaults and refuses what is out of range (INVALID_ARGUMENT). */
+/** Applies the defaults. Throws INVALID_ARGUMENT for a value that is out of range. */
 export function resolveRemoteStorageOptions(given: RemoteStorageOptions): ResolvedRemoteStorageOptions {
   const { clusterName, secret, credentials } = given;
   const refused = (problem: string) => new StorageError('INVALID_ARGUMENT', problem);

@@ -1,14 +1,14 @@
-// The journal of other nodes as a ShardStorage: what a broker holds that keeps nothing of its own.
+// A ShardStorage client for a journal on other nodes. Used by brokers without local storage.
 //
 // Invariants:
-//   - An append is never done twice: queues send it with a producer and a sequence (append-queue.ts).
-//   - Other calls that are repeated are such that a second time changes nothing.
-//   - Group offsets go to the metadata from here: a journal node that hung would commit, when it goes on, what was long
-//     replaced.
-//   - What waits is bounded in bytes, and in time: the answer is then a coded error, UNKNOWN_OUTCOME where the append
-//     may have been done.
-//   - What is remembered of a shard's writer is forgotten as soon as that node cannot be found or does not answer: the
-//     metadata says who writes it now.
+//   - An append is never stored twice, because it carries a producer and a sequence (append-queue.ts).
+//   - All other retried calls are idempotent.
+//   - The client commits group offsets directly to the metadata. Otherwise a hung journal node could resume and commit
+//     stale offsets.
+//   - Pending appends are bounded in bytes and in time. Exceeding a bound yields a coded error, which is
+//     UNKNOWN_OUTCOME if the append may have been stored.
+//   - The cached writer of a shard is invalidated as soon as that node is unregistered or does not respond. The client
+//     then looks it up in the metadata.
 
 import { randomUUID } from 'node:crypto';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -59,32 +59,32 @@ import { ShardWriters } from './shard-writers.js';
 import { TailFollower } from './tail-follower.js';
 import { UnreachedNodes } from './unreached-nodes.js';
 
-/** A claim changes the record of every shard: enough at one time to share the syncs of the metadata. */
+/** A claim updates every shard record. Concurrent updates share the syncs of the metadata service. */
 const CLAIMED_AT_ONCE = 128;
-/** The page of a follower, besides one record that is larger. */
+/** Page limits for follow(). A single record may exceed them. */
 const FOLLOWED_PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
-/** The largest number of 32 bits: a reader that asks for more records gets them in pages anyway. */
+/** The largest u32. A reader that requests more records gets them in pages anyway. */
 const RECORDS_MAX = 0xffff_ffff;
 
 /**
- * How long the first node is waited for with a call that any node can serve, in milliseconds, and twice as long each
- * next one. A node that is cut off from the metadata waits for that.
+ * Timeout for the first attempt of a call that any node can serve, doubled for each further node. A node that cannot
+ * reach the metadata service would otherwise block the call.
  */
 const ANY_MS = 1_000;
 
 export interface RemoteStorageDeps {
-  /** The metadata in which the journal registers its shards. Not closed with the storage. */
+  /** The metadata store in which the journal registers its shards. Not closed with the storage. */
   readonly meta: MetaClient;
-  /** The metadata in which it keeps group offsets; `meta` by default. Not closed either. */
+  /** The metadata store for group offsets. Defaults to `meta`. Not closed with the storage. */
   readonly offsets?: MetaClient;
-  /** The nodes that are registered with the role journal now. */
+  /** Lists the nodes currently registered with the journal role. */
   readonly findNodes: () => Promise<readonly JournalNode[]>;
   readonly clock?: Clock;
   readonly prng?: Prng;
   readonly metrics?: MetricsRegistry;
-  /** Says when shards take no appends, and when they do again. */
+  /** Logs when shards stall and when they recover. */
   readonly logger?: Logger;
-  /** The id of the node that this process is, where it is one. */
+  /** The node id of this process, if it is a cluster node. */
   readonly nodeId?: number;
 }
 
@@ -146,7 +146,7 @@ export class RemoteShardStorage extends ShardStorage {
     });
   }
 
-  /** Resolves when a journal node has answered. StorageError: UNAVAILABLE, REFUSED, INVALID_ARGUMENT. */
+  /** Resolves when a journal node has responded. Throws StorageError: UNAVAILABLE, REFUSED or INVALID_ARGUMENT. */
   static async open(given: RemoteStorageOptions, deps: RemoteStorageDeps): Promise<RemoteShardStorage> {
     const options = resolveRemoteStorageOptions(given);
     const { clock = systemClock, prng = createPrng(randomUUID()), meta, findNodes, metrics = nullMetrics } = deps;
@@ -158,7 +158,8 @@ export class RemoteShardStorage extends ShardStorage {
         (attempt) => nodes.any(attempt),
         (connection, timeoutMs) => connection.call('describe', {}, timeoutMs),
       );
-      // A node of this version; what a newer one claims is its to keep. Group offsets go to meta from here.
+      // Trusts the capabilities that the node reports. This client supports group generations itself, because it
+      // commits offsets directly to the metadata.
       const capabilities: Capabilities = { ...(described as Capabilities), groupGenerations: true };
       const storage = new RemoteShardStorage({
         ...{ options, clock, prng, meta, offsets, nodes, capabilities, logger, nodeId },
@@ -171,14 +172,14 @@ export class RemoteShardStorage extends ShardStorage {
     }
   }
 
-  /** Why appends have waited for seconds, for people; undefined while all shards take them. */
+  /** A human-readable reason why appends have been stalled for seconds. Undefined if no shard is stalled. */
   get trouble(): string | undefined {
     return this.#queues.trouble;
   }
 
   /**
-   * Asks all journal nodes once, also while the metadata does not answer; one answer is enough. StorageError
-   * UNAVAILABLE when none comes in time.
+   * Probes all journal nodes once, even while the metadata service is unavailable. Throws StorageError UNAVAILABLE if
+   * no node responds in time.
    */
   async probe(timeoutMs: number): Promise<void> {
     const connections = await this.#nodes.known();
@@ -205,14 +206,15 @@ export class RemoteShardStorage extends ShardStorage {
 
   protected override async _claim(epoch: number): Promise<void> {
     this.#nodes.speakFor({ epoch });
-    await this.#askAny('claim', { shard: '' }); // what is created from here on belongs to the epoch, or is in the list
+    // from now on a new shard either has this epoch or appears in the list below
+    await this.#askAny('claim', { shard: '' });
     await this.#askEach((shard) => this.#ask(shard, 'claim', { shard }));
     this.#offsets = this.#offsetsOf({ epoch });
   }
 
   protected override async _claimAs(claim: WriterClaim): Promise<void> {
     this.#nodes.speakFor(claim);
-    await this._fence(claim); // of itself
+    await this._fence(claim); // fences earlier instances of this writer
     this.#offsets = this.#offsetsOf(claim);
   }
 
@@ -226,12 +228,12 @@ export class RemoteShardStorage extends ShardStorage {
     return groupOffsetsOf(claim, { meta: this.#offsetsMeta, clock: this.#clock, intervalMs });
   }
 
-  /** Asks the writers of all shards there are. */
+  /** Calls `ask` for every shard. */
   async #askEach(ask: (shard: ShardId) => Promise<unknown>): Promise<void> {
     const shards = await this.#writers.names('');
     const askOne = (shard: ShardId) =>
       ask(shard).catch((error: unknown) => {
-        // it was deleted meanwhile
+        // The shard was deleted in the meantime.
         if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND') throw error;
       });
     for (let at = 0; at < shards.length; at += CLAIMED_AT_ONCE)
@@ -247,8 +249,8 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   /**
-   * The node that creates the shard: its writer, where the shard exists. Otherwise the hash of its name chooses a node,
-   * so that shards spread, and each attempt takes the next one.
+   * Returns the node that should create the shard: its writer if the shard exists, otherwise a node chosen by hashing
+   * the name. Each retry moves on to the next node.
    */
   async #creator(shard: ShardId, attempt: number): Promise<NodeConnection> {
     const node = await this.#writers.nodeOf(shard);
@@ -271,14 +273,14 @@ export class RemoteShardStorage extends ShardStorage {
         () => this.#writers.forget(shard),
       )
       .catch((error: unknown) => {
-        // An attempt whose answer was lost has done it.
+        // An earlier attempt deleted the shard, but its response was lost.
         if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND' || attempts < 2) throw error;
       });
     this.#writers.forget(shard);
     this.#queues.forget(shard);
   }
 
-  /** Reads the metadata, so the list is complete also while a journal node is away. */
+  /** Reads the metadata, so the list is complete even while a journal node is down. */
   protected override _listShards(prefix: string): Promise<ShardId[]> {
     return this.#writers.names(prefix);
   }
@@ -372,7 +374,10 @@ export class RemoteShardStorage extends ShardStorage {
     return await this.#writerAt(shard, node);
   }
 
-  /** A node that cannot be found has left, and others write its shards. */
+  /**
+   * Connects to the writer. If that fails, invalidates the cached writer, because the node has left and its shards
+   * move.
+   */
   async #writerAt(shard: ShardId, node: number): Promise<NodeConnection> {
     try {
       return await this.#nodes.connection(node);
@@ -382,7 +387,7 @@ export class RemoteShardStorage extends ShardStorage {
     }
   }
 
-  /** A call to the node that writes the shard; such that a second time changes nothing. */
+  /** Sends an idempotent call to the shard's writer, with retries. */
   #ask<Method extends UnaryMethod>(
     shard: ShardId,
     method: Method,

@@ -1,4 +1,4 @@
-// Which node writes a shard, as the metadata says; kept until it turns out to be wrong.
+// Looks up the writer of each shard in the metadata and caches it until it is invalidated.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -12,18 +12,18 @@ export class ShardWriters {
   readonly #meta: MetaClient;
   readonly #missed: (node: number) => void;
   readonly #known = new Map<ShardId, number>();
-  /** Calls to a node that hangs all ask for the next writer of its shards. */
+  /** Pending lookups, shared by all calls that are stuck on the same hung writer. */
   readonly #looking = new Map<ShardId, Promise<number | undefined>>();
 
-  /** `missed` is called with a node that did not answer, or writes a shard no more. */
+  /** `missed` is called with a node that did not respond or no longer writes a shard. */
   constructor(meta: MetaClient, missed: (node: number) => void) {
     this.#meta = meta;
     this.#missed = missed;
   }
 
   /**
-   * The node that writes the shard; undefined when there is no such shard. UNAVAILABLE when the metadata does not
-   * answer.
+   * Returns the shard's writer, or undefined if the shard does not exist. Throws UNAVAILABLE if the metadata service
+   * does not respond.
    */
   async nodeOf(shard: ShardId): Promise<number | undefined> {
     const known = this.#known.get(shard);
@@ -34,8 +34,8 @@ export class ShardWriters {
   }
 
   /**
-   * Whether the metadata names another node than `from`, whatever is remembered here: a read may have found that out
-   * before. False when the metadata does not answer.
+   * Returns whether the metadata names a writer other than `from`. Bypasses the cache, which a read may already have
+   * updated. Returns false if the metadata service does not respond.
    */
   async hasMoved(shard: ShardId, from: number): Promise<boolean> {
     this.#missed(from);
@@ -52,14 +52,14 @@ export class ShardWriters {
     this.#missed(node);
   }
 
-  /** The names of all shards that begin with the prefix, sorted. */
+  /** Returns the sorted names of all shards with the prefix. */
   async names(prefix: string): Promise<ShardId[]> {
     const names: ShardId[] = [];
     for (let after: string | undefined; ; ) {
       const from = after === undefined ? {} : { after };
       const wanted = { prefix: JOURNAL_KEYS.shards + prefix };
       const { kvs } = await answered(() => this.#meta.range(wanted, { limit: PAGE_KEYS, ...from }));
-      // checked when it was created
+      // validated when the shard was created
       names.push(...kvs.map(({ key }) => key.slice(JOURNAL_KEYS.shards.length) as ShardId));
       after = kvs.at(-1)?.key;
       if (kvs.length < PAGE_KEYS) return names;

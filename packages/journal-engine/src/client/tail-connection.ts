@@ -1,7 +1,6 @@
 // The Tail stream to one journal node.
 //
-// Invariants:
-//   - A subscription is told when it is over: by the node, or because the stream broke. It is then no more.
+// Invariant: when the node ends a subscription or the stream breaks, the listener is notified and removed.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -15,7 +14,7 @@ import { type DuplexCall, LongCall } from './long-call.js';
 
 export interface TailListener {
   readonly shard: ShardId;
-  /** The offset from which records are sent, as far as the credit goes; left out: only ends are told. */
+  /** The offset from which to stream records, subject to credit. If omitted, only log ends are reported. */
   readonly from?: number | undefined;
   readonly creditBytes?: number | undefined;
   onEnd(end: number): void;
@@ -27,7 +26,7 @@ export interface TailPage {
   readonly records: readonly StoredRecord[];
   readonly next: number;
   readonly end: number;
-  /** Bytes of the credit that this message has used. */
+  /** The credit that this page consumed, in bytes. */
   readonly bytes: number;
 }
 
@@ -50,7 +49,7 @@ export class TailConnection {
     const { client, identity, node, ...rest } = init;
     this.#call = new LongCall({
       ...rest,
-      // its overloads say less
+      // the generated overloads are less precise
       open: () => client.tail(callMetadata(identity, node)) as DuplexCall<TailRequest, TailResponse>,
       onMessage: (response) => this.#heard(response),
       onLost: (error) => this.#lost(error),
@@ -96,7 +95,7 @@ export class TailConnection {
 
   #stands = false;
 
-  /** The stream has just said its first word: what was asked for meanwhile goes out. */
+  /** Sends the queued subscriptions after the stream's first message. */
   #begin(): void {
     this.#stands = true;
     for (const [id, listener] of this.#listeners) this.#request(id, listener);

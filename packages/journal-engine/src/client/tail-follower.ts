@@ -1,8 +1,8 @@
-// Follows a shard through the node that writes it, which sends what comes without being asked.
+// Follows a shard by streaming new records from its writer.
 //
-//   - What is there already is read first, and again after the node has stopped sending: a read finds who writes the
-//     shard now, and says why nothing more comes, where that is so.
-//   - No more bytes wait here than credit was given, but for one page.
+//   - Existing records are fetched with ordinary reads, at the start and whenever the stream ends. A read finds the
+//     current writer, or fails with the reason why no more records arrive.
+//   - The buffered bytes exceed the granted credit by at most one page.
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -18,18 +18,18 @@ import {
 import type { NodeConnection } from './node-connection.js';
 
 const CREDIT_BYTES = 1024 * KiB;
-/** Delay after a node has stopped sending, in milliseconds. */
+/** Delay before retrying after the stream has ended. */
 const AGAIN_MS = 200;
 
 export interface TailFollowerDeps {
   readonly clock: Clock;
-  /** Errors: StorageError, when nothing more can be had from this place. */
+  /** Throws StorageError if the shard cannot be read from this offset. */
   readonly read: (from: Offset) => Promise<ReadResult>;
   readonly findWriter: (shard: ShardId) => Promise<NodeConnection>;
   readonly forgetWriter: (shard: ShardId) => void;
 }
 
-/** A page, and what it took of the credit. */
+/** A page and the credit it consumed. */
 interface Sent extends ReadResult {
   readonly bytes: number;
 }
@@ -40,7 +40,7 @@ export class TailFollower {
   readonly #listener: FollowListener;
   readonly #over = new AbortController();
   #next: Offset;
-  /** Ends what the node was asked for. */
+  /** Cancels the current subscription. */
   #unsubscribe = () => {};
 
   constructor(
@@ -55,8 +55,8 @@ export class TailFollower {
   }
 
   /**
-   * Follows the shard until the end. Calls back from the next turn on, so that the caller has this object to end it
-   * with. Resolves when it is over.
+   * Follows the shard and resolves when following ends. Never calls the listener synchronously, so the listener can
+   * call end().
    */
   async run(): Promise<void> {
     const { clock, read } = this.#deps;
@@ -83,16 +83,16 @@ export class TailFollower {
     this.#unsubscribe();
   }
 
-  /** Called when another node writes the shard now, or may: the old one may never send what it was asked for. */
+  /** Called when the shard may have a new writer. The old writer may never send another record. */
   moved(): void {
     this.#unsubscribe();
   }
 
-  /** Resolves when the node sends no more, and what it has sent was taken. */
+  /** Resolves when the stream has ended and all received pages are processed. */
   async #listen(): Promise<void> {
     const { findWriter, forgetWriter } = this.#deps;
     const { shard } = this;
-    const connection = await findWriter(shard).catch(() => undefined); // the next read says what is wrong
+    const connection = await findWriter(shard).catch(() => undefined); // the next read reports the error
     if (connection === undefined || this.#over.signal.aborted) return;
     const { tail } = connection;
     const sent: Sent[] = [];

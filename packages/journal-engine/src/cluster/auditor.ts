@@ -1,19 +1,19 @@
-// Looks after all replicated shards, on one node: shards whose writer is gone get another, closed segments that lost a
-// copy get another, nodes that drain are emptied.
+// The auditor runs on one node and maintains all replicated shards. It reassigns shards whose writer is down,
+// re-replicates under-replicated closed segments, and moves data off draining nodes.
 //
 // Invariants:
-//   - A copy counts after it was compared with the record by its digest, and the set of disks changes by a transaction
-//     on the segment's own record.
-//   - A node or a disk that is gone is waited for before its copies are made elsewhere (graceMs): most come back. A
-//     disk that was replaced is not: what it held is lost.
-//   - A copy is never taken away before the one that replaces it counts, and each new one replaces one: a node that
-//     drains keeps its copies while there are too few others.
-//   - A shard does not wait for a copy: copies are made beside the rounds that look for writers.
-//   - A copy that cannot be made holds up neither other copies nor the writers that are evened out.
-//   - A node that was cut off knows others as gone that are there. So it moves shards only while it still is the one that
-//     looks after them.
-//   - Shards move to a node that writes fewer only while nothing else is to be done, a few at a time: each one's users
-//     wait for some milliseconds.
+//   - A new replica is valid only after its digest matches the segment record. The replica set changes by a transaction
+//     on that record.
+//   - The replicas of an unavailable node or disk are re-created only after repairGraceMs, because most outages are
+//     short. A replaced disk gets no grace period, because its data is lost.
+//   - A replica is removed only after its replacement is valid, one for one. A draining node keeps its replicas while
+//     there are too few other nodes.
+//   - Copying runs concurrently with the audit rounds, so it never delays a writer reassignment.
+//   - A failed copy blocks neither other copies nor writer balancing.
+//   - A partitioned node sees healthy nodes as down, so shards are reassigned only by a transaction that checks that
+//     this node is still the auditor.
+//   - Writers are balanced only when there is no other work, and a few at a time, because each move pauses the shard
+//     for some milliseconds.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -48,14 +48,14 @@ export interface AuditorDeps {
   readonly access: ReplicaAccess;
 }
 
-/** A closed segment that lacks a copy. */
+/** An under-replicated closed segment. */
 interface Lacking extends WantedCopy {
   readonly shardUid: number;
   readonly segment: SegmentRecord;
-  /** Disks that have the segment and still count. */
+  /** The replicas that are still valid. */
   readonly kept: readonly Replica[];
   readonly target: Replica;
-  /** How many copies it should have. */
+  /** The target number of replicas. */
   readonly replication: number;
 }
 
@@ -67,13 +67,13 @@ export class Auditor {
   #lastStandings = '';
   #auditedAtMs = Number.NEGATIVE_INFINITY;
   #nextRepairMs = 0;
-  /** Segments that lacked a copy at the last look, if there was a disk for it, until that disk is asked. */
+  /** The under-replicated segments from the last round that have a target disk and have not been attempted yet. */
   #lacking: Lacking[] = [];
-  /** Whether the next round should not wait for its time: there may be more to copy. */
+  /** Whether to run the next round early because there may be more to copy. */
   #hasMore = false;
-  /** Since when the set of nodes has not changed. */
+  /** When the state of the nodes last changed. */
   #steadySinceMs = Number.NEGATIVE_INFINITY;
-  /** Segments, open ones included, that have fewer copies on nodes that are there and stay than they should. */
+  /** The number of segments, including open ones, with too few replicas on live, non-draining nodes. */
   underReplicated = 0;
   repaired = 0;
 
@@ -83,7 +83,7 @@ export class Auditor {
     this.#failed = new FailedCopies(deps);
   }
 
-  /** Errors are of meta. */
+  /** Runs one audit round. Throws metadata errors. */
   async runRound(): Promise<void> {
     const { clock, directory, registry } = this.#deps;
     const nodes = directory.known;
@@ -100,7 +100,7 @@ export class Auditor {
     const loaded = await registry.load();
     this.underReplicated = this.#countShort(loaded, nodes);
     const replaced = await this.#replaceWriters(loaded, nodes);
-    if (replaced === 'not asked') return; // the next round looks again, if it is still for this node to do
+    if (replaced === 'not asked') return; // the next round retries, if this node is still the auditor
     this.#lacking = this.#failed.due(await this.#findLacking(loaded, nodes));
     const isRepaired = this.#lacking.every((lacking) => this.#failed.has(lacking));
     const isSteady = clock.now() - this.#steadySinceMs >= this.#options.spreadAfterMs;
@@ -110,8 +110,8 @@ export class Auditor {
   }
 
   /**
-   * `all stay`: every shard has a writer that is alive, and none is on its way to another. `not asked`: this node does
-   * not look after the shards any more.
+   * Reassigns the shards that need a new writer. Returns `all stay` if every shard has a live writer and none is
+   * moving, and `not asked` if this node is no longer the auditor.
    */
   async #replaceWriters(
     loaded: LoadedRegistry,
@@ -134,7 +134,7 @@ export class Auditor {
     return pending.size + moves.length > 0 ? 'some move' : 'all stay';
   }
 
-  /** Together: who publishes to the last of them waits for all. */
+  /** Requests the takeovers in bulk, because a client that publishes to the last shard waits for all of them. */
   async #askToTakeOver(moves: readonly WriterMove[], said: string): Promise<'asked' | 'refused'> {
     const { meta, logger } = this.#deps;
     const self = Buffer.from(String(this.#options.nodeId));
@@ -154,21 +154,18 @@ export class Auditor {
     return 'asked';
   }
 
-  /** Moves shards to nodes that write fewer, after one came back or joined. */
+  /** Moves shards to less loaded nodes, for example after a node has joined or restarted. */
   async #spreadWriters(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<void> {
     await this.#askToTakeOver(evenOut(loaded, nodes), 'a shard moves to a node that writes fewer');
   }
 
-  /**
-   * Makes the copies that were missing at the last look, one after the other and no faster than the throttle. Errors
-   * are of meta.
-   */
+  /** Creates the replicas that the last round found missing, sequentially and throttled. Throws metadata errors. */
   async repair(): Promise<void> {
     this.#hasMore = false;
     const silent = new Set<number>();
     for (const lacking of this.#lacking.splice(0)) {
       const { node } = lacking.target;
-      if (silent.has(node)) continue; // other nodes get theirs meanwhile
+      if (silent.has(node)) continue; // carry on with the other nodes
       const isAhead = this.#nextRepairMs - this.#deps.clock.now() >= REPAIR_BURST_MS;
       const outcome = isAhead ? 'later' : await this.#copy(lacking);
       if (outcome !== 'failed' && !this.#failed.has(lacking)) this.#hasMore = true;
@@ -196,7 +193,7 @@ export class Auditor {
         }
         const sources = segment.replicas.filter((replica) => isThere(replica, nodes));
         const target = placeReplacement(segment.replicas, roomy) ?? placeReplacement(kept, roomy);
-        // Without a target or a source the segment waits for a node, and holds up no other one.
+        // Without a target or a source, skip the segment until a node is available.
         if (!target || sources.length === 0) continue;
         const { uid: shardUid, name } = shard;
         const file = segmentFileName({ ...segment, shardUid });
@@ -206,7 +203,10 @@ export class Auditor {
     return found;
   }
 
-  /** Every disk that had it is lost, and the object store has it: readers go there, and there is nothing to repair. */
+  /**
+   * Clears the replica set of a segment whose disks are all lost but which is in the object store. Readers then use the
+   * object store.
+   */
   async #leaveToStore({ uid, name }: ShardRecord, segment: SegmentRecord): Promise<void> {
     const found = await this.#deps.registry.findSegment(uid, segment.epoch);
     if (
@@ -217,7 +217,7 @@ export class Auditor {
       this.#deps.logger.warn({ shard: name, epoch: segment.epoch }, 'only the object store has this segment now');
   }
 
-  /** Takes copies away from nodes that drain, where fewer copies are to be had than when these copies were made. */
+  /** Removes replicas from draining nodes if the replica target has dropped since those replicas were created. */
   async #leaveDrained({ uid }: ShardRecord, segment: SegmentRecord, kept: readonly Replica[]): Promise<void> {
     const { registry, directory } = this.#deps;
     if (countLive(kept, directory.known) < kept.length) return;
@@ -225,7 +225,10 @@ export class Auditor {
     if (found && isSameRecord(found.record, segment)) await registry.copies.swap(uid, found, { replicas: kept });
   }
 
-  /** Has a disk copy a segment. `later`: no answer came. The copy may be under way, and the next request joins it. */
+  /**
+   * Requests a disk to copy a segment. Returns `later` if there was no response: the copy may be in progress, and the
+   * next request joins it.
+   */
   async #copy(lacking: Lacking): Promise<'copied' | 'failed' | 'later'> {
     const { access, registry, clock } = this.#deps;
     const { file, shardUid: uid, segment, kept, sources, target } = lacking;
@@ -247,8 +250,8 @@ export class Auditor {
     }
     const found = (await registry.segmentsOf(uid)).find(({ record }) => record.epoch === segment.epoch);
     if (!found || found.record.generation !== segment.generation || isOnNoDisk(found.record)) {
-      // The segment or its copies were removed meanwhile, with the tombstones of the copies. This copy came too late
-      // for them.
+      // The segment or its replicas were removed in the meantime. Their tombstones do not cover the new replica, so add
+      // one.
       await registry.bury([{ node: target.node, file }]);
     } else if (
       isSameRecord(found.record, segment) &&
@@ -259,7 +262,9 @@ export class Auditor {
     return 'copied';
   }
 
-  /** Whether a copy still counts: its disk is registered, and its node is alive or has not been gone for long. */
+  /**
+   * Returns whether a replica is still valid: its disk is registered, and its node is live or within the grace period.
+   */
   #counts(replica: Replica, nodes: readonly NodeView[]): boolean {
     const view = nodes.find((one) => isSameDisk(one.replica, replica));
     if (!view || view.mode === 'drains') return false;
@@ -288,10 +293,12 @@ export class Auditor {
   }
 }
 
-/** Copies may be ahead of the throttle by this much, in milliseconds. */
+/** How far copying may run ahead of the throttle. */
 const REPAIR_BURST_MS = 1_000;
 
-/** The disks of a segment once another disk has it. Disks that do not count any more stay until it has enough. */
+/**
+ * Returns the replica set with the target added. Invalid replicas stay in the set until there are enough valid ones.
+ */
 function withCopy({ kept, sources, target, replication }: Lacking): readonly Replica[] {
   const counted = [...kept, target];
   assert(counted.length <= replication, 'a segment that has enough copies gets no more');
@@ -299,7 +306,7 @@ function withCopy({ kept, sources, target, replication }: Lacking): readonly Rep
   return [...counted, ...sources.filter(isSpare).slice(0, replication - counted.length)];
 }
 
-/** Whether the disk is lost: its node is registered with others. */
+/** Returns whether the disk is lost, that is, its node is registered with other disks only. */
 function isReplaced(replica: Replica, nodes: readonly NodeView[]): boolean {
   const disks = nodes.filter(({ replica: { node } }) => node === replica.node);
   return disks.length > 0 && !disks.some((view) => isSameDisk(view.replica, replica));
@@ -309,7 +316,9 @@ function isThere(replica: Replica, nodes: readonly NodeView[]): boolean {
   return nodes.some((view) => view.standing === 'live' && isSameDisk(view.replica, replica));
 }
 
-/** No disk has to hold it: the object store does, or it went with disks that were given up. */
+/**
+ * Returns whether the segment has no replicas, because it is only in the object store or its disks were declared lost.
+ */
 function isOnNoDisk({ replicas }: SegmentRecord): boolean {
   return replicas.length === 0;
 }

@@ -1,9 +1,8 @@
-// Has a journal node taken for gone as soon as its process is: a stream to or from it ended, and its port is closed.
-// The lease of that node ends only some seconds later.
+// Detects a crashed journal node without waiting for its lease to expire. If a stream to or from a node ends and the
+// node's port is closed, its lease is revoked.
 //
-// Invariants:
-//   - What is taken back is the lease that was there before the node was asked for: a life that began since has
-//     another. A node that lives all the same takes a new one and has lost its shards, nothing else.
+// Invariant: only the lease read before the probe is revoked, so a restarted node is not affected. A node that is
+// wrongly declared dead acquires a new lease and loses only its role as writer.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -31,7 +30,7 @@ export class CrashWatch {
     this.#state = 'stopped';
   }
 
-  /** A connection to another node ended. */
+  /** Probes the peers. Called when a connection to a peer ends. */
   look(): void {
     if (this.#state === 'looking') this.#state = 'looking, and once more';
     if (this.#state !== 'idle' || !this.#deps.transport.isDown) return;
@@ -48,7 +47,7 @@ export class CrashWatch {
 
   async #lookAtAll(): Promise<void> {
     const { node: self, meta, transport, logger } = this.#deps;
-    // The leases are read before the node is asked for: a life that begins meanwhile has another lease.
+    // Read the leases before probing. A node that restarts in the meantime has a different lease.
     const { kvs } = await meta.range({ prefix: JOURNAL_KEYS.live });
     await Promise.all(
       kvs.map(async ({ key, lease }) => {

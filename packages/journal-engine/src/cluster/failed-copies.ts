@@ -1,28 +1,28 @@
-// Copies of closed segments that could not be made. Each is told once, and none holds up anything else.
+// Tracks failed copies of closed segments, so that each failure is logged once and does not block other copies.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { isSameDisk } from '../model/placement.js';
 import type { Replica } from '../model/records.js';
 
-/** A copy that is wanted of a segment file. */
+/** A segment file that needs another replica. */
 export interface WantedCopy {
   readonly file: string;
   readonly shard: string;
-  /** Disks that have the file and can be reached. */
+  /** The reachable disks that have the file. */
   readonly sources: readonly Replica[];
 }
 
 interface Failure {
-  /** `damaged`: on every disk that was asked. */
+  /** `damaged`: the file is corrupt on every source disk. */
   readonly reason: string;
   readonly atMs: number;
   readonly sources: readonly Replica[];
 }
 
 /**
- * A file that is damaged on the same disks as before is copied again, up to the damage, only after this time, in
- * milliseconds: it may be hundreds of megabytes, and the disks need that time to mend each other where they can.
+ * Retry delay for a file that is corrupt on the same disks as before. A retry may copy hundreds of megabytes before it
+ * hits the corruption, and the disks need time to repair each other.
  */
 const DAMAGED_PAUSE_MS = 60_000;
 
@@ -31,7 +31,7 @@ const ADVICE =
 
 export class FailedCopies {
   readonly #deps: { readonly clock: Clock; readonly logger: Logger };
-  /** Failures by file, the latest one last. */
+  /** Failures by file name, oldest first. */
   readonly #failures = new Map<string, Failure>();
 
   constructor(deps: { readonly clock: Clock; readonly logger: Logger }) {
@@ -42,7 +42,7 @@ export class FailedCopies {
     return this.#failures.has(file);
   }
 
-  /** The copies to try now: first those that have not failed, then those that failed longest ago. */
+  /** Returns the copies to try now: untried copies first, then failed copies, oldest failure first. */
   due<T extends WantedCopy>(wanted: readonly T[]): T[] {
     const files = new Set(wanted.map(({ file }) => file));
     for (const file of this.#failures.keys()) if (!files.has(file)) this.#failures.delete(file);
@@ -53,7 +53,7 @@ export class FailedCopies {
 
   note({ file, shard, sources }: WantedCopy, reason: string): void {
     const isSaid = this.#failures.get(file)?.reason === reason;
-    this.#failures.delete(file); // it goes behind the others
+    this.#failures.delete(file); // moves the entry to the end
     this.#failures.set(file, { reason, atMs: this.#deps.clock.now(), sources });
     if (isSaid) return;
     const { logger } = this.#deps;

@@ -1,12 +1,13 @@
-// Removes the files of segments that the disks of this node need not hold any more, while the journal runs.
+// Deletes the segment files that this node's disks no longer need, while the journal is running.
 //
 // Invariants:
-//   - A file goes when meta does not list its disk for it: because a tombstone says so, or because meta has passed the
-//     segment and can never list it again.
-//   - What a shard of this node still reads from meta's past goes when the shard has let it go, which is the shard's to
-//     do.
-//   - What meta could list again goes by tombstone only: while there is one, this node's copy cannot come to count.
-//   - The disk is asked, not only what is known of it: one that was away has what seemed to be removed.
+//   - A file is deleted only if the metadata does not list its disk, and either the file has a tombstone or the segment
+//     is obsolete and can never be listed again.
+//   - An obsolete file that a local shard still reads is deleted only after the shard releases it.
+//   - A file that the metadata could list again is deleted only by tombstone. While the tombstone exists, this node's
+//     replica cannot become valid.
+//   - The disk itself is checked, not only the in-memory state, because a disk that was offline still has files that
+//     were thought deleted.
 
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
@@ -39,7 +40,7 @@ export class FileRemoval {
     this.#deps = deps;
   }
 
-  /** Errors are of meta or of a disk; the next call goes on. */
+  /** Deletes the files that have tombstones. Throws metadata or disk errors; the next call resumes the work. */
   async removeTombstoned(): Promise<void> {
     const { registry, disks } = this.#deps;
     const settled: string[] = [];
@@ -58,9 +59,9 @@ export class FileRemoval {
   }
 
   /**
-   * Looks for files without a tombstone: copies that came or moved while their segment was removed, and those of disks
-   * that were no longer written to when it was closed. A segment that ended empty has no file, but this node may know
-   * of its copy.
+   * Finds unneeded files without a tombstone. These are replicas that were copied or moved while their segment was
+   * being removed, and replicas on disks that had dropped out before the segment was closed. Also drops the in-memory
+   * replicas of empty segments, which have no file.
    */
   async sweep(): Promise<void> {
     const found = new Map<JournalDisk, readonly string[]>();
@@ -68,33 +69,35 @@ export class FileRemoval {
     const copies = this.#working.map((disk) => {
       return { disk, names: [...disk.store.all()].map(({ segment }) => segment.fileName) };
     });
-    const loaded = await this.#deps.registry.load(); // after that: whatever is made from now on is left alone
-    const surplus = new Set<string>(); // of two disks of this node that have one, one tombstone speaks
+    const loaded = await this.#deps.registry.load(); // loaded after the listing, so newer files are not touched
+    const surplus = new Set<string>(); // one tombstone covers all disks of this node
     for (const [disk, names] of found) {
       for (const key of passedFiles(names, loaded)) await this.#removePassed(key, disk);
       const { replica, copier } = disk;
       for (const key of surplusFiles(names, loaded, { replica, keeps: (file) => copier.keeps(file) }))
         surplus.add(segmentFileName(key));
-      // Some copies were vouched for, and never listed. The next round finds their files.
+      // Some replicas were confirmed but never listed. The next sweep deletes their files.
       const unlisted = surplusFiles(names, loaded, { replica, keeps: () => false });
       await copier.takeBackAll(unlisted, () => this.#deps.registry.beginLife());
     }
     for (const { disk, names } of copies)
       for (const key of passedFiles(names, loaded)) if (!this.#readHere(key)) this.#forget(key, disk);
-    await this.#deps.registry.buryHere([...surplus]); // a tombstone keeps the copy from counting until it is gone
+    await this.#deps.registry.buryHere([...surplus]); // the tombstone keeps the replica invalid until it is deleted
   }
 
   get #working(): readonly JournalDisk[] {
     return this.#deps.disks.all.filter(({ state }) => !state.failed);
   }
 
-  /** Removes all files of deleted shards. Returns the shards that this node still reads: their files go later. */
+  /**
+   * Deletes all files of deleted shards. Returns the shards that this node still reads, whose files are deleted later.
+   */
   async #removeShards(uids: ReadonlySet<number>): Promise<ReadonlySet<number>> {
     const staying = new Set<number>();
     for (const disk of uids.size > 0 ? this.#working : []) {
       const copies = [...disk.store.all()].map(({ segment }) => segment.fileName);
       const segments = new Map<string, SegmentName>();
-      const { underWay } = disk.copier; // read first: a copy that ends while files are listed is missed by neither
+      const { underWay } = disk.copier; // read first, so that a copy that finishes during the listing is not missed
       for (const name of [...(await disk.files.list()), ...copies, ...underWay]) {
         const key = parseSegmentFileName(name);
         if (key && uids.has(key.shardUid)) segments.set(segmentFileName(key), key);
@@ -113,9 +116,9 @@ export class FileRemoval {
       for (const disk of this.#working) outcomes.push(await this.#removePassed(key, disk));
       return outcomes.includes('later') ? 'later' : 'settled';
     }
-    const listed = disks.listed(found.record); // there it counts after all
+    const listed = disks.listed(found.record); // the replica on this disk is valid after all
     for (const disk of this.#working) {
-      // A disk that was away may have it again.
+      // A disk that was offline may still have the file.
       if (disk === listed || !(disk.has(key) || (await disk.files.exists(segmentFileName(key))))) continue;
       if (isOnlyStored(found.record)) disk.copier.takeBack(key);
       await disk.copier.remove(key, async () => {
@@ -123,11 +126,11 @@ export class FileRemoval {
         await this.#remove(key, disk);
       });
     }
-    return 'settled'; // a tombstone would keep what a disk vouched for from counting
+    return 'settled'; // a remaining tombstone would keep a confirmed replica from becoming valid
   }
 
   async #removePassed(key: SegmentName, disk: JournalDisk): Promise<'settled' | 'later'> {
-    if (this.#readHere(key)) return 'later'; // it goes when the shard has let it go
+    if (this.#readHere(key)) return 'later'; // deleted after the shard releases it
     disk.copier.takeBack(key);
     return (await disk.copier.remove(key, () => this.#remove(key, disk))) ? 'settled' : 'later';
   }
@@ -145,7 +148,7 @@ export class FileRemoval {
     store.forget(key);
   }
 
-  /** A shard this node writes loses its copy of a closed segment: others have it. */
+  /** Switches a local shard to remote replicas before its local replica of a closed segment is deleted. */
   async #readElsewhere(key: SegmentName): Promise<void> {
     const segment = this.#readHere(key);
     if (!segment) return;

@@ -1,7 +1,7 @@
 import type { Logger } from '@robustmq/stdx/logger';
 import type { NodeView } from '../model/placement.js';
 
-/** Says which of the other nodes takes no records because its disks are full or hang, and when it does again. */
+/** Logs when a peer stops accepting records because its disks are full or hung, and when it recovers. */
 export class FullNodes {
   readonly #node: number;
   readonly #logger: Logger;

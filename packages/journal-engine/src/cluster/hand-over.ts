@@ -1,13 +1,13 @@
-// The first part of an orderly stop: the other nodes take over what this one writes, and write to other disks than its
-// own.
+// The first phase of a graceful shutdown: peers take over this node's shards and move open segments off its disks.
 //
 // Invariants:
-//   - This node writes its shards until it is fenced, and keeps copies for others until they need them no more: nobody
-//     waits for longer than one take-over takes.
-//   - It waits only while somebody can replace it: when all nodes stop at the same time nobody does.
-//   - Of two nodes, one that stops tells the other one to go on alone: that node has everything that was acknowledged.
-//   - Nodes that were removed from the cluster are no reason to leave earlier: the nodes that stay get everything first,
-//     also when all removed nodes stop at the same time.
+//   - This node writes its shards until it is fenced, and serves its replicas until peers no longer need them. Clients
+//     therefore wait for at most one takeover.
+//   - The node waits only while a peer can replace it, so stopping all nodes at once does not block.
+//   - In a two-node cluster, the stopping node marks itself as away so that its peer continues alone. The peer has
+//     every acknowledged record.
+//   - Removed nodes do not shorten the handover. The remaining nodes receive all data first, even if all removed nodes
+//     stop at once.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -21,9 +21,9 @@ import type { ShardMap } from '../shard/shard-map.js';
 import type { NodeRounds } from './node-rounds.js';
 import type { TakeOverQueue } from './take-over-queue.js';
 
-/** A thousand shards take seconds; an orderly stop has twenty for everything. */
+/** A thousand shards take seconds. The whole graceful shutdown has 20 s. */
 const HAND_OVER_MS = 8_000;
-/** An election of the metadata takes less. */
+/** Longer than a metadata election. */
 const ANSWER_MS = 2_500;
 const LOOK_MS = 100;
 
@@ -46,7 +46,7 @@ export class HandOver {
     this.#deps = deps;
   }
 
-  /** `removed`: the nodes that were removed from the cluster, as far as this node knows. */
+  /** `removed` returns the nodes known to have been removed from the cluster. */
   async run(removed: () => readonly number[] = () => []): Promise<void> {
     this.#running ??= this.#run(removed);
     await waitAtMost(this.#deps.clock, HAND_OVER_MS, this.#running);
@@ -56,18 +56,19 @@ export class HandOver {
     const { node, clock, logger, queue, rounds, directory, registry } = this.#deps;
     const startedMs = clock.now();
     queue.stop();
-    const answer = directory.load().catch(() => {}); // why it fails is said below
+    const answer = directory.load().catch(() => {}); // errors are logged below
     if ((await waitAtMost(clock, ANSWER_MS, answer)) === 'late') {
       logger.warn('this node stops before others write its shards: the metadata does not answer');
       await rounds.stop();
       return;
     }
     const isLate = () => clock.now() - startedMs >= HAND_OVER_MS;
-    while (queue.running > 0 && !isLate()) await pause(clock, LOOK_MS); // what it is about to write is handed over too
+    // shards being taken over must be handed over too
+    while (queue.running > 0 && !isLate()) await pause(clock, LOOK_MS);
     try {
       const known = await this.#leaveOut(removed());
       if (removed().includes(node) || isOneOfTwo(known, node)) await registry.setAway();
-    } catch {} // the metadata has just answered, and is asked again below
+    } catch {} // the metadata service is queried again below
     await rounds.stop();
     try {
       while (!isLate() && (await this.#isNeeded(removed()))) await pause(clock, LOOK_MS);
@@ -76,7 +77,7 @@ export class HandOver {
     }
   }
 
-  /** Has the journal go on without removed nodes that are gone, and returns all disks. JournalError UNAVAILABLE. */
+  /** Marks removed nodes that are down as away, and returns all disks. Throws JournalError UNAVAILABLE. */
   async #leaveOut(removed: readonly number[]): Promise<readonly NodeView[]> {
     const { directory, registry } = this.#deps;
     const known = await directory.load();
@@ -87,7 +88,10 @@ export class HandOver {
     return expected.size === 0 ? known : await directory.load();
   }
 
-  /** Whether other nodes can take over. JournalError when meta does not answer: then no node can. */
+  /**
+   * Returns whether peers still have to take over from this node and are able to. Throws JournalError if the metadata
+   * service is unavailable, in which case no takeover is possible.
+   */
   async #isNeeded(removed: readonly number[]): Promise<boolean> {
     const { node, directory, shards, registry } = this.#deps;
     const others = (await this.#leaveOut(removed)).filter(({ replica }) => replica.node !== node);
@@ -104,13 +108,13 @@ export class HandOver {
   }
 }
 
-/** Whether only one other node is expected to be there, and it is. */
+/** Returns whether exactly one peer is expected and that peer is live. */
 function isOneOfTwo(known: readonly NodeView[], node: number): boolean {
   const others = known.filter(({ replica, isAway }) => replica.node !== node && !isAway);
   return countNodes(others.map(({ replica }) => replica)) === 1 && others.some(({ standing }) => standing === 'live');
 }
 
-/** Whether the others can acknowledge without this node, where a segment gets so many copies. */
+/** Returns whether the peers form a quorum for `copies` replicas without this node. */
 function isReplaceable(copies: number, others: readonly NodeView[]): boolean {
   const alive = new Set(others.filter(({ standing }) => standing === 'live').map(({ replica }) => replica.node));
   return alive.size >= ackQuorum(copies);

@@ -1,12 +1,11 @@
-// Tells of changes in meta as they happen. Who listens looks at meta now and then anyway: what is missed here costs
-// time and nothing else.
+// Watches a metadata prefix and reconnects after errors. Listeners also poll, so a missed event only causes a delay.
 
 import type { MetaClient, WatchEvent } from '@robustmq/meta-raft/client';
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 
-/** How soon a watch that broke is begun again. */
+/** Backoff for restarting a broken watch. */
 const AGAIN = { firstMs: 100, longestMs: 5_000 };
 
 export interface KeyWatchDeps {
@@ -41,7 +40,7 @@ export class KeyWatch {
     this.#pause?.cancel();
   }
 
-  /** Reads the watch until that ends, for whatever reason. */
+  /** Reads events until the watch ends or fails. */
   async #follow(): Promise<void> {
     const { meta, changed } = this.#deps;
     const { signal } = this.#stopping;
@@ -52,7 +51,7 @@ export class KeyWatch {
         changed(events);
       }
     } catch {
-      // The metadata is away, or was too far ahead.
+      // The metadata service is unavailable, or the watch fell too far behind.
     }
   }
 }

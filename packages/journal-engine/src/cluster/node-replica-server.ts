@@ -1,9 +1,9 @@
-// Answers the other nodes: requests and pushes for the copies on this node's disks, each disk for itself.
+// Routes requests and pushes from peers to the replicas on this node's disks.
 //
 // Invariants:
-//   - A request for a disk that is not here is answered `unknown`: an emptied disk never speaks for the one before it.
-//   - Of two disks of a node only one counts for a segment. The other has all of it or nothing, so that its file may be
-//     read by name. If another disk has a part of a segment that is to be copied here, that part is removed first.
+//   - A request for a disk that is not here gets `unknown`, so a wiped disk never responds in place of its predecessor.
+//   - Only one disk of a node is a valid replica of a segment. Any other disk has either the complete file or none, so
+//     files can be read by name. A partial file on another disk is deleted before the segment is copied here.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { JournalDisk } from '../disk/journal-disk.js';
@@ -24,7 +24,7 @@ import { filesOfSegment, type SegmentName, segmentFileName } from '../segment/se
 export interface NodeReplicaServerDeps {
   readonly disks: JournalDisks;
   readonly registry: JournalRegistry;
-  /** A stream from another node ended. */
+  /** Called when a stream from a peer ends. */
   readonly peerEnded: () => void;
 }
 
@@ -89,8 +89,8 @@ export class NodeReplicaServer implements ReplicaService {
   }
 
   /**
-   * Whether a segment may be copied here. Late copies of a deleted shard would never be removed. A part of the segment
-   * on another disk of this node is removed first, because files are read by name.
+   * Returns whether a segment may be copied to the disk. Rejects deleted segments, because a late replica would never
+   * be cleaned up. First deletes partial files on this node's other disks, because files are read by name.
    */
   async #mayCopy(disk: JournalDisk, name: SegmentName): Promise<boolean> {
     const { disks, registry } = this.#deps;
@@ -103,7 +103,7 @@ export class NodeReplicaServer implements ReplicaService {
       if (generation === name.generation && others.some(counts)) return false;
       for (const { copier, store, files } of others) {
         const copy = store.find(name);
-        if (copy?.isClosed && !copy.isCorrupt) continue; // whole; the next start removes it
+        if (copy?.isClosed && !copy.isCorrupt) continue; // complete; deleted at the next startup
         const isGone = await copier.remove(name, async () => {
           copy?.segment.discard();
           store.forget(name);
@@ -113,7 +113,7 @@ export class NodeReplicaServer implements ReplicaService {
       }
       return true;
     } catch {
-      return false; // meta or the disk does not answer: the auditor asks again
+      return false; // metadata or disk error: the auditor retries
     }
   }
 }

@@ -1,5 +1,5 @@
-// The replication of one node: its copies and its answers for them, the shards that it writes to other disks, and its
-// part in looking after all of them.
+// Wires up replication on one node: the replicas it serves, the shards it replicates to other disks, and its share of
+// cluster maintenance.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -54,9 +54,9 @@ export interface NodeReplicationDeps {
   readonly registry: JournalRegistry;
   readonly transport: ReplicaTransport;
   readonly shards: ShardMap;
-  /** A shard this node may write now, on that disk; returns its handle. */
+  /** Opens a shard for writing on the given disk and returns its handle. */
   readonly open: (state: ShardLogState, registered: RegisteredShard, disk: HomeDisk) => ShardHandle;
-  /** A segment of a shard of this node was closed. */
+  /** Called when a segment of a local shard has been closed. */
   readonly closed: (handle: ShardHandle) => void;
 }
 
@@ -76,12 +76,12 @@ export class NodeReplication {
   readonly #crashes: CrashWatch;
   readonly #handOver: HandOver;
   readonly #life: string;
-  /** Called with every shard that this node wrote and writes no more. */
+  /** Listeners that are called when this node stops writing a shard. */
   readonly left = new Set<(shard: ShardId) => void>();
   #attempts = 0;
-  /** Tokens of shards that were this node's at the last look, and that it did not write. */
+  /** Writer tokens of the shards that, at the last check, were assigned to this node but not open here. */
   #missed: ReadonlySet<string> = new Set();
-  /** Copies that were open here at the last look, and whose segments are closed. */
+  /** Replicas that, at the last check, were still open although their segments were closed. */
   #unclosed: ReadonlySet<LocalReplica> = new Set();
   #stopped = false;
 
@@ -128,15 +128,15 @@ export class NodeReplication {
     this.#handOver = new HandOver({ node, clock, logger, shards, directory, registry, queue, rounds: this.#rounds });
   }
 
-  /** Begins an orderly stop. Resolves when the other nodes do without this one, or cannot. */
+  /** Starts a graceful shutdown. Resolves when peers have taken over or cannot take over. */
   async handOver(removed?: () => readonly number[]): Promise<void> {
     await this.#handOver.run(removed);
   }
 
-  /** Whether a shard that its disk refuses to write is about to be written on another disk, or by another node. */
+  /** Returns whether a shard whose disk rejects writes is about to move to another disk or node. */
   willLeave({ registration, disk }: ShardHandle): boolean {
     if (this.#deps.disks.shouldLeave(disk)) return true;
-    // The others may not know yet that the disk is full.
+    // The metadata may not show yet that the disk is full.
     const nodes = this.directory.known.map((view) =>
       isSameDisk(view.replica, disk.replica) ? { ...view, full: true as const, hangs: undefined } : view,
     );
@@ -151,7 +151,7 @@ export class NodeReplication {
     return `${this.#life}/${this.#attempts++}`;
   }
 
-  /** Answers others from now on, and takes back the shards this node wrote before. */
+  /** Starts serving peers and reclaims the shards that this node wrote before the restart. */
   async start(loaded: LoadedRegistry): Promise<void> {
     const { transport, disks } = this.#deps;
     for (const { record } of loaded.shards) {
@@ -164,25 +164,25 @@ export class NodeReplication {
     for (const { record } of loaded.shards) this.takeBack(record);
   }
 
-  /** Becomes the writer of a shard that is this node's and that it does not write. */
+  /** Queues a takeover of a shard that is assigned to this node but not open here. */
   takeBack({ name, writer, replication = 1 }: ShardRecord): void {
     if (replication > 1 && writer?.node === this.#options.nodeId) this.queue.add(name, new Set([writer.token]));
   }
 
   /**
-   * Leaves the shards that this node writes and that another node has taken over. Without appends here the fence is not
-   * noticed, and readers would wait for ever.
+   * Resigns from the shards that another node has taken over. Without appends this node would never notice the fence,
+   * and its readers would wait forever.
    */
   #leaveOvertaken(registered: readonly RegisteredShard[]): void {
     for (const shard of registered) {
-      const handle = this.#deps.shards.find(shard.record.name as ShardId); // parsed when it was created
+      const handle = this.#deps.shards.find(shard.record.name as ShardId); // validated when the shard was created
       if (handle && isOvertaken(handle.registration.current, shard)) this.replicator.resign(handle.log);
     }
   }
 
   /**
-   * Stops using disks that an operator gave up while this node was silent: the others do not count what is written
-   * there. The next start is refused with the reason that is logged here.
+   * Fails the disks that an operator declared lost while this node was unreachable, because peers ignore writes to
+   * them. The next startup fails with the same reason.
    */
   async #leaveGivenUpDisks(): Promise<void> {
     for (const { directory, replica, state } of this.#deps.disks.all)
@@ -193,10 +193,9 @@ export class NodeReplication {
   }
 
   /**
-   * Closes copies of segments that the metadata says are closed. The writer that closes a segment tells the others
-   * once, and a node that missed it would keep its copy in memory as an open one. A copy is closed at the second look:
-   * at the first one the writer may still wait for meta's answer, and would be deposed by a copy that takes nothing
-   * more.
+   * Closes the replicas of segments that are closed in the metadata. The writer notifies replicas only once, so a node
+   * that missed the notification would keep its replica open. A replica is closed at the second check, because at the
+   * first the writer may still be waiting for the metadata response and a closed replica would depose it.
    */
   #closeCopies({ segments }: LoadedRegistry): void {
     const unclosed = new Set<LocalReplica>();
@@ -212,9 +211,9 @@ export class NodeReplication {
   }
 
   /**
-   * Leaves shards that others have taken over. Takes back the shards that this node should write according to meta, and
-   * does not, at two looks: no other node would write them. For shards with lost records that is an attempt a minute,
-   * because the disk with the records may be back.
+   * Reconciles the local shards with the metadata. Resigns from shards that peers have taken over. Reclaims shards that
+   * are assigned to this node but were not open at two consecutive checks, because no other node would write them.
+   * Shards with lost records are thus retried once a minute, in case the missing disk is back.
    */
   async lookAfterOwn(): Promise<void> {
     const { registry, shards } = this.#deps;
@@ -225,12 +224,13 @@ export class NodeReplication {
     this.#leaveOvertaken(loaded.shards);
     for (const { record } of loaded.shards) {
       const { name, writer } = record;
-      if (writer?.node !== this.#options.nodeId || shards.find(name as ShardId)) continue; // parsed when it was created
+      // validated when the shard was created
+      if (writer?.node !== this.#options.nodeId || shards.find(name as ShardId)) continue;
       elsewhere.delete(name);
       if (this.#missed.has(writer.token)) this.takeBack(record);
       missed.add(writer.token);
     }
-    for (const name of elsewhere) this.queue.lost.delete(name); // another node answers for it now, or nobody
+    for (const name of elsewhere) this.queue.lost.delete(name); // the shard was reassigned or deleted
     this.#missed = missed;
   }
 
@@ -243,12 +243,12 @@ export class NodeReplication {
     await this.#rounds.stop();
   }
 
-  /** `drains`: this node's shards get other writers and its copies other disks; `serves` takes that back. */
+  /** `drains` moves this node's shards and replicas to other nodes. `serves` cancels that. */
   async setMode(mode: NodeMode): Promise<void> {
     await this.#deps.registry.setMode(mode);
   }
 
-  /** The disks for the first segment of a shard. StorageError UNAVAILABLE when there are too few. */
+  /** Selects the disks for a shard's first segment. Throws StorageError UNAVAILABLE if there are too few. */
   async placeFirst(own: Replica): Promise<{ readonly replicas: readonly Replica[]; readonly writer: ShardWriter }> {
     const { replicationFactor: count, nodeId: node } = this.#options;
     const replicas = await this.directory.place(own, count);
@@ -260,30 +260,31 @@ export class NodeReplication {
     return { replicas, writer: { node, token: this.newToken() } };
   }
 
-  /** Replaces a damaged file by a copy of what other disks have of the segment. */
+  /** Replaces a corrupt segment file with data from other replicas. */
   async repair(segment: Segment): Promise<RepairOutcome> {
     const { registry, disks } = this.#deps;
     const { shardUid, epoch, generation } = segment;
     const found = (await registry.segmentsOf(shardUid)).find(({ record }) => record.epoch === epoch);
-    // An open one is closed without this disk.
+    // An open segment will be closed without this disk.
     if (found?.record.state !== 'closed' || found.record.generation !== generation) return 'spared';
     const { record } = found;
     const here = disks.listed(record) ?? disks.holding(segment.fileName);
-    if (!here || here.store.find(segment)?.writer) return 'spared'; // written here: meta is a moment ahead
+    // still being written here; the metadata is slightly ahead
+    if (!here || here.store.find(segment)?.writer) return 'spared';
     if (await this.#isElsewhere(segment)) {
       const others = record.replicas.filter((replica) => !isSameDisk(replica, here.replica));
-      // Damaged in different places they give a whole one.
+      // Replicas that are corrupt in different ranges can be combined into an intact file.
       const answer = await here.copier.fetch({ shardUid, record, sources: [...others, here.replica] });
       if (answer.kind === 'done') return 'repaired';
-      // This disk may be full, or a node may have gone meanwhile: that is no loss.
+      // This disk may be full or a source node may be down. Neither means data loss.
       if (answer.kind === 'failed') throw new JournalError('UNAVAILABLE', answer.reason);
     }
     return record.tier ? 'spared' : 'lost';
   }
 
   /**
-   * Whether another disk has the records that are damaged here. Without this question a large file would be copied up
-   * to its gap again and again.
+   * Returns whether another disk has the records that are corrupt here. Without this check, a large file would
+   * repeatedly be copied up to the corrupt range.
    */
   async #isElsewhere(segment: Segment): Promise<boolean> {
     try {
@@ -295,7 +296,10 @@ export class NodeReplication {
     }
   }
 
-  /** Takes the shard over again if no other node has: this node's own disk may have refused the append. */
+  /**
+   * Takes the shard over again unless another node has, because the writer may have stopped only because its own disk
+   * rejected an append.
+   */
   #writerEnded(log: ShardLog, { writer }: ShardRecord): void {
     for (const listener of this.left) listener(log.id);
     if (!log.isDeleted && writer) this.queue.add(log.id, new Set([writer.token]));
@@ -309,7 +313,7 @@ export class NodeReplication {
     const state = await assembleShard(taken, { disks, files, remote, tier, producersMax, indexIntervalBytes });
     const disk = taken.open.replicas.map((replica) => disks.of(replica)).find((own) => own !== undefined);
     if (this.#stopped || !disk) return;
-    // This node wrote the shard before, and has not heard that another one did since.
+    // This node still has the shard open from before another node took it over.
     const overtaken = shards.find(state.id);
     if (overtaken) this.replicator.resign(overtaken.log);
     const handle = open(state, taken.registered, disk);
@@ -321,7 +325,7 @@ export class NodeReplication {
   }
 }
 
-/** Whether the record that a writer has is older than one of another writer. */
+/** Returns whether the current shard record is newer than `own` and names a different writer. */
 function isOvertaken(own: RegisteredShard, now: RegisteredShard): boolean {
   return own.revision < now.revision && own.record.writer?.token !== now.record.writer?.token;
 }

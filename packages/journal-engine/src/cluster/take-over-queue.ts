@@ -1,5 +1,5 @@
-// The shards this node is to become the writer of: one attempt at a time each, again and again until it is clear. One
-// that did not get on goes behind those that wait for their turn.
+// The queue of shards that this node must take over. Each shard has one attempt at a time and is retried until the
+// outcome is definite. A failed attempt moves the shard to the back of the queue.
 
 import { assert } from '@robustmq/stdx/assert';
 import { Backoff } from '@robustmq/stdx/backoff';
@@ -18,15 +18,15 @@ export interface TakeOverQueueDeps {
   readonly taken: (shard: TakenShard) => Promise<void>;
 }
 
-/** Attempts at the same time: a node may inherit a thousand shards at once. */
+/** Maximum concurrent attempts. A node may inherit a thousand shards at once. */
 const CONCURRENCY = 32;
 
 interface Wanted {
   readonly name: string;
-  /** The shard is wanted only while one of these tokens is its writer's. */
+  /** The takeover proceeds only while the shard's writer has one of these tokens. */
   readonly from: Set<string> | undefined;
   readonly backoff: Backoff;
-  /** Why the last attempt failed: logged once, however many attempts follow. */
+  /** Why the last attempt failed. The same reason is logged only once. */
   reason: string | undefined;
 }
 
@@ -34,11 +34,14 @@ export class TakeOverQueue {
   readonly #deps: TakeOverQueueDeps;
   readonly #waiting: Wanted[] = [];
   readonly #known = new Set<string>();
-  /** Shards that were asked for while an attempt was under way, which may end for another reason; each one counts. */
+  /**
+   * Shards that were requested again during an attempt. That attempt may end for an unrelated reason, so they are
+   * requeued afterwards.
+   */
   readonly #again = new Map<string, ReadonlySet<string> | undefined>();
   #running = 0;
   #stopped = false;
-  /** Shards whose last attempt did not find what was committed: they wait for a disk, or for a person. */
+  /** Shards whose last attempt could not find the committed records. They wait for a disk or an operator. */
   readonly lost = new Map<string, string>();
 
   constructor(deps: TakeOverQueueDeps) {
@@ -49,7 +52,7 @@ export class TakeOverQueue {
     return this.#known.size;
   }
 
-  /** Attempts under way. */
+  /** The number of attempts in progress. */
   get running(): number {
     return this.#running;
   }
@@ -59,7 +62,7 @@ export class TakeOverQueue {
     this.#waiting.length = 0;
   }
 
-  /** `from`: only while one of these tokens is its writer's. */
+  /** Queues a takeover. With `from`, it proceeds only while the shard's writer has one of these tokens. */
   add(name: string, from?: ReadonlySet<string>): void {
     if (this.#stopped) return;
     if (this.#known.has(name)) {
@@ -103,7 +106,7 @@ export class TakeOverQueue {
     const { name, from, backoff } = wanted;
     const { clock, logger, takeOver, taken } = this.#deps;
     const attempt = new TakeOver(name, { ...takeOver, isInTheWay: () => this.#waiting.length > 0 });
-    from?.add(attempt.token); // the bump may have happened although nobody said so
+    from?.add(attempt.token); // the epoch bump may succeed even if its response is lost
     try {
       const outcome = await attempt.run(from);
       if (outcome.kind === 'taken') await taken(outcome.shard);
@@ -120,7 +123,7 @@ export class TakeOverQueue {
   }
 
   #report(name: string, why: string): void {
-    if (this.lost.get(name) === why) return; // another attempt that found the same
+    if (this.lost.get(name) === why) return; // already reported
     this.lost.set(name, why);
     this.#deps.logger.error({ shard: name }, why);
   }

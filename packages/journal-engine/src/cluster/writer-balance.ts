@@ -1,4 +1,4 @@
-// Which shards should be written by another node so that all write about as many. Pure.
+// Plans moves that balance the number of shards written by each node. Pure.
 
 import { assert } from '@robustmq/stdx/assert';
 import { isSameDisk, type NodeView } from '../model/placement.js';
@@ -10,21 +10,21 @@ export interface WriterMove {
   readonly to: Replica;
 }
 
-/** Shards that move at one time: appends to them wait meanwhile. */
+/** Maximum moves at a time. Appends to a moving shard are delayed. */
 const MOVES_MAX = 8;
-/** A node writes at most so many times what the one with the fewest writes, and one more, before anything moves. */
+/** Shards move only if a node writes more than this factor times the lowest count, plus one. */
 const UNEVENNESS = 1.25;
 
 interface Load {
   readonly node: number;
   count: number;
-  /** The shards that may go elsewhere. */
+  /** The shards that can still be moved. */
   readonly shards: ShardRecord[];
 }
 
 /**
- * Returns the next moves. A shard goes only to a node that has a copy of its open segment: then little is left to be
- * copied while nobody writes.
+ * Returns the next moves. A shard moves only to a node with a replica of its open segment, so little has to be copied
+ * while writes are paused.
  */
 export function evenOut(loaded: LoadedRegistry, nodes: readonly NodeView[]): readonly WriterMove[] {
   const serving = nodes.filter(
@@ -44,7 +44,7 @@ export function evenOut(loaded: LoadedRegistry, nodes: readonly NodeView[]): rea
   }
   return moves;
 
-  /** Finds a shard of the node that writes most, and the node with the fewest that has a copy of it. */
+  /** Finds a shard of the most loaded node, and the least loaded node that has a replica of it. */
   function nextMove(): WriterMove | undefined {
     const most = loads.at(-1);
     for (const load of loads) {

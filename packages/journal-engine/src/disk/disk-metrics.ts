@@ -6,8 +6,8 @@ interface DiskReading {
 }
 
 /**
- * A registry for each disk, by its directory. What several register under one name is one metric, with the disk as its
- * label; a histogram is of all disks together.
+ * Returns a metrics registry per disk directory. Counters and gauges with the same name become one metric with a `disk`
+ * label. Histograms aggregate all disks.
  */
 export function metricsByDisk(metrics: MetricsRegistry): (directory: string) => MetricsRegistry {
   const readings = new Map<string, DiskReading[]>();

@@ -1,12 +1,12 @@
-// Brings durable batches from memory to their segment files, and releases the WAL behind them.
+// Writes durable batches from memory to their segment files, and checkpoints the WAL.
 //
 // Invariants:
-//   - A checkpoint releases WAL frames only when every batch in them is in a synced segment file.
-//   - One flush at a time; it takes everything that was durable when it began.
-//   - A failed sync is final for the engine; a full disk is not, nor are file descriptors that somebody else has taken:
-//     the batches stay in memory and in the WAL, and are written when there is space.
-//   - A sidecar goes beside its segment. A shard that is written here may have older segments on other disks of the
-//     node, and a name here would send their readers here.
+//   - A checkpoint releases WAL frames only after all their batches are in synced segment files.
+//   - One flush runs at a time. It writes everything that was durable when it started.
+//   - A failed sync is permanent. Running out of space or file descriptors is not: the batches stay in memory and in
+//     the WAL, and the write is retried.
+//   - A sidecar is stored on the same disk as its segment. A shard may have older segments on other disks, and a
+//     sidecar here would direct their readers to the wrong disk.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -27,12 +27,14 @@ import { type DurableSegment, encodeCheckpointState } from '../wal-frames/checkp
 import { encodeFences } from '../wal-frames/fence-frame.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
 
-/** One write call carries at most this many bytes and parts (Linux takes 1,024 parts). */
+/** Limits for one write call. Linux accepts at most 1,024 buffers. */
 const WRITE_BYTES_MAX = 4 * 1024 * 1024;
 const WRITE_PARTS_MAX = 512;
-/** Shards written at the same time: the thread pool of Node is shared with the WAL. */
+/** Maximum segments written concurrently. The Node.js thread pool is shared with the WAL. */
 const WRITERS = 4;
-/** An open segment gets a new sidecar at a checkpoint when it grew by this much: bounds the scan after a crash. */
+/**
+ * A checkpoint rewrites the sidecar of an open segment that has grown by this much. This bounds the scan after a crash.
+ */
 const SIDECAR_EVERY_BYTES = 16 * 1024 * 1024;
 
 export interface FlusherOptions {
@@ -54,7 +56,6 @@ export interface FlusherDeps {
   readonly replicas: ReplicaStore;
 }
 
-/** Writes the segment files of one disk. */
 export class Flusher {
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
@@ -71,7 +72,7 @@ export class Flusher {
     this.#checkpointedAtMs = deps.clock.now();
   }
 
-  /** A segment has batches to write. */
+  /** Schedules a flush for a segment with unwritten batches. */
   onUnwritten(segment: Segment): void {
     assert(segment.unwritten.length > 0, 'a segment is to be written when it has batches that are not');
     this.#dirty.add(segment);
@@ -79,17 +80,17 @@ export class Flusher {
     else this.#timer ??= this.#deps.clock.setTimer(this.#options.flushIntervalMs, () => this.#schedule());
   }
 
-  /** Whether the file of a segment will never have all of it: the disk failed before that was written. */
+  /** Returns whether the disk failed before the segment was completely written. */
   hasGivenUp(segment: Segment): boolean {
     return this.#deps.state.failed && this.#dirty.has(segment);
   }
 
-  /** Writes what is durable now to the segment files. */
+  /** Writes all durable batches to the segment files. */
   flush(): Promise<void> {
     return this.#exclusively(() => this.#flush());
   }
 
-  /** Flushes, syncs, and releases the WAL. */
+  /** Flushes and syncs the segment files, then releases the WAL. */
   checkpoint(): Promise<void> {
     return this.#exclusively(() => this.#checkpoint());
   }
@@ -156,11 +157,11 @@ export class Flusher {
   }
 
   /**
-   * Writes a segment's batches to its file. They stay in the list until they are in the file, so that a reader finds
-   * them in one of the two.
+   * Writes a segment's batches to its file. They stay in the unwritten list until the write completes, so readers
+   * always find them.
    */
   async #writeSegment(segment: Segment): Promise<void> {
-    const count = segment.unwritten.length; // what comes later is for the next flush
+    const count = segment.unwritten.length; // later batches go into the next flush
     let written = 0;
     try {
       while (written < count) {
@@ -171,7 +172,7 @@ export class Flusher {
     } catch (error) {
       if (!segment.isDiscarded) throw error;
     } finally {
-      // Bytes of a discarded segment count as written, because they are not needed.
+      // The batches of a discarded segment are not needed, so they count as written.
       for (const batch of segment.takeUnwritten(segment.isDiscarded ? count : written)) {
         batch.written = true;
         this.#deps.writer.budget.noteWritten(batch.buffer.length);
@@ -193,7 +194,7 @@ export class Flusher {
     const firstNeeded = wal.durableSequence;
     const durable = this.#durableSegments();
     this.#checkpointedAtMs = clock.now();
-    // a relaxed shard has batches that no WAL has
+    // A relaxed shard can have batches that are not in the WAL.
     if (firstNeeded === wal.firstSequence && this.#dirty.size === 0) return;
     const unwritten = [...this.#dirty].map((segment) => ({ segment, bytes: segment.bytes }));
     await this.#flush();
@@ -201,13 +202,13 @@ export class Flusher {
     await this.#writeSidecars();
     await files.syncAll();
     await wal.appendDurably(WAL_KIND.checkpoint, [encodeCheckpointState(durable)]);
-    const fences = this.#deps.replicas.fences(); // as of now: one that came since is in the WAL anyway
+    const fences = this.#deps.replicas.fences(); // later fences are in the WAL anyway
     if (fences.length > 0) await wal.appendDurably(WAL_KIND.fence, [encodeFences(fences)]);
-    await wal.checkpoint(firstNeeded); // every batch before it is in a synced file
+    await wal.checkpoint(firstNeeded); // all earlier batches are in synced files
     this.checkpoints++;
   }
 
-  /** How far the segments that meta does not know as closed are durable, in this very moment. */
+  /** Returns the current durable ends of the segments that are not yet closed in the metadata. */
   #durableSegments(): DurableSegment[] {
     const durable: DurableSegment[] = [];
     const add = ({ shardUid, epoch, endOffset, bytes, digest }: Segment) => {
@@ -221,7 +222,7 @@ export class Flusher {
   async #writeSidecars(): Promise<void> {
     for (const { log } of this.#deps.shards.all()) {
       for (const segment of unfinished(log.segments)) {
-        // The sidecar of a segment on another disk lies there.
+        // Skip segments on other disks.
         const producers = this.#deps.files.holds(segment.fileName) ? sidecarDue(log, segment) : undefined;
         if (producers) await writeSidecar(this.#deps.files, segment, producers);
       }
@@ -233,7 +234,10 @@ export class Flusher {
     }
   }
 
-  /** Writes sidecars of the open segments before a clean stop, so that the next start need not scan them. */
+  /**
+   * Writes the sidecars of open segments during a graceful shutdown, so that the next startup does not have to scan
+   * them.
+   */
   async writeLastSidecars(): Promise<void> {
     await this.#exclusively(async () => {
       for (const { log } of this.#deps.shards.all()) {
@@ -246,7 +250,7 @@ export class Flusher {
   }
 }
 
-/** Whether the file has all that was durable; of one that was cut or discarded meanwhile, what is left of it. */
+/** Returns whether the file contains the first `bytes` bytes, or as many as remain after a truncation or discard. */
 function isWritten({ segment, bytes }: { readonly segment: Segment; readonly bytes: number }): boolean {
   return segment.isDiscarded || segment.writtenBytes >= Math.min(bytes, segment.bytes);
 }
@@ -255,18 +259,18 @@ function openTable(segment: Segment, producers: StoredProducers): Buffer | undef
   return segment.bytes - segment.sidecarBytes >= SIDECAR_EVERY_BYTES ? producers.encode() : undefined;
 }
 
-/** Returns the segments at the end that are open, or closed without a sidecar. */
+/** Returns the trailing segments that are open or lack a complete sidecar. */
 function unfinished(segments: readonly Segment[]): readonly Segment[] {
   const last = segments.findLastIndex(({ state, sidecarBytes, bytes }) => state === 'closed' && sidecarBytes === bytes);
   return segments.slice(last + 1);
 }
 
-/** The producer table for the sidecar of a segment that should get one now. */
+/** Returns the producer table for the sidecar, or undefined if no sidecar is due. */
 function sidecarDue(log: ShardLog, segment: Segment): Buffer | undefined {
   if (segment.bytes === segment.sidecarBytes || segment.writtenBytes < segment.bytes) return undefined;
   if (segment.sealEnd !== undefined) return segment.sealEnd === segment.endOffset ? segment.producersAtEnd : undefined;
   if (segment.bytes - segment.sidecarBytes < SIDECAR_EVERY_BYTES) return undefined;
-  // The table runs ahead of what is durable, unless there is nothing in it or nothing under way.
+  // The table is ahead of the durable state unless it is empty or no append is in flight.
   return log.producers.size === 0 || log.isQuiet ? log.producers.encode() : undefined;
 }
 
@@ -277,7 +281,7 @@ export async function writeSidecar(files: SegmentFiles, segment: Segment, produc
   segment.noteSidecar(covered);
 }
 
-/** Where the run of batches for one write call ends: its bytes and parts are bounded. */
+/** Returns the end index of the batches that fit into one write call. */
 function runEnd(batches: readonly UnwrittenBatch[], from: number): number {
   let bytes = 0;
   let to = from;

@@ -1,7 +1,7 @@
-// Watches the free space: read-only before the disk is full, writable again when there is room.
+// Monitors free disk space. Makes the disk read-only before it is full, and writable again when space is freed.
 //
-// The reserve is only looked at, and others may use it up. A start has to write: what the last life left in the WAL, a
-// checkpoint. So some of the reserve is held as ballast, which a start on a full disk gives up.
+// Other processes can use up the reserve, but startup must be able to replay the WAL and write a checkpoint. Part of
+// the reserve is therefore allocated as a ballast file, which is deleted when the node starts on a full disk.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -13,11 +13,9 @@ import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
 import { RETRIED_WORK } from '../model/retried-work.js';
 
-/** Appends resume only with this much more than the reserve, so that the state does not flap. */
+/** Appends resume only at this multiple of the reserve, so that the state does not flap. */
 const RESUME_FACTOR = 1.25;
-/**
- * Bytes kept in reserve: half of what the journal leaves unflushed for a second. A start writes as much after a crash.
- */
+/** Maximum ballast size: half of what the journal leaves unflushed, and about what startup writes after a crash. */
 const BALLAST_BYTES_MAX = 8 * MiB;
 
 export interface FreeSpaceOptions {
@@ -31,12 +29,12 @@ export class FreeSpace {
   readonly #deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger; readonly state: DiskState };
   readonly #failures: LimitedLog;
   #timer: Timer | undefined;
-  /** Undefined where no space is kept in reserve. */
+  /** Undefined if the reserve is zero. */
   readonly #ballast: Ballast | undefined;
   #stopped = false;
-  /** The look that the timer began last. */
+  /** The most recent periodic check. */
   #looking: Promise<void> = Promise.resolve();
-  /** The free bytes at the last look. */
+  /** The free bytes at the last check. */
   freeBytes = Number.MAX_SAFE_INTEGER;
 
   constructor(
@@ -50,7 +48,7 @@ export class FreeSpace {
     this.#ballast = bytes > 0 ? new Ballast({ path: `${options.directory}/ballast`, bytes }, deps) : undefined;
   }
 
-  /** Gives up the ballast when there is no room for what a start writes. To be called before anything is written. */
+  /** Deletes the ballast if there is not enough space for startup. Must be called before the first write. */
   async makeRoom(): Promise<void> {
     assert(this.#timer === undefined, 'the ballast is given up before the disk is written to');
     await this.check();
@@ -58,16 +56,16 @@ export class FreeSpace {
     if (!ballast || this.freeBytes >= ballast.bytes) return;
     const { directory } = this.#options;
     this.#deps.logger.warn({ directory, bytes: ballast.bytes }, 'the disk is full: its ballast is given up');
-    await ballast.giveUp(); // also what there is of one that was cut short
+    await ballast.giveUp(); // also deletes a partially written ballast
   }
 
-  /** Begins to look at the free space. `looked` is called after every look. */
+  /** Starts the periodic checks. Calls `looked` after each one. */
   async start(looked?: () => void): Promise<void> {
     await this.check();
     this.#arm(looked);
   }
 
-  /** Resolves when nothing is written any more. */
+  /** Resolves when the running check, which may write the ballast, has finished. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -113,7 +111,7 @@ export class FreeSpace {
     if (!this.#stopped) this.#arm(looked);
   }
 
-  /** Takes the ballast from free space that is not needed: holding it must not make the journal read-only. */
+  /** Allocates the ballast only if that does not make the disk read-only. */
   async #holdBallast(): Promise<void> {
     const ballast = this.#ballast;
     if (!ballast) return;

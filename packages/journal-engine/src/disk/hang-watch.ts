@@ -1,7 +1,7 @@
-// Notices a disk that neither writes nor fails: a write that does not return, as of a dying disk or a network volume
-// that lost its server. Whoever waits for it would wait until somebody restarts the node.
+// Detects a hung disk: a write that neither completes nor fails, as on a dying disk or a disconnected network volume.
+// Without detection, clients would wait until the node is restarted.
 //
-// A disk that is only slow is left alone: a sync of a second or two is common on cloud volumes and busy machines.
+// A slow disk is tolerated, because syncs of one or two seconds are common on cloud volumes and busy machines.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -9,9 +9,7 @@ import type { WriteWatch } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
 import { isLate } from '../model/late-timer.js';
 
-/**
- * After a hang the other nodes do without the disk for this many times the time limit of a write: it may hang again.
- */
+/** After a hang, peers avoid the disk for this many write timeouts, because it may hang again. */
 const STEADY_AFTER = 6;
 
 export class HangWatch implements WriteWatch {
@@ -19,9 +17,9 @@ export class HangWatch implements WriteWatch {
   readonly #clock: Clock;
   readonly #state: DiskState;
   #beganMs: number | undefined;
-  /** From this time on the disk could answer. */
+  /** The time from which the write timeout is measured. */
   #fromMs = 0;
-  /** One timer for all writes that begin before it fires: there may be thousands a second. */
+  /** One timer serves all writes, because there may be thousands a second. */
   #timer: Timer | undefined;
   #steadyFromMs = Number.NEGATIVE_INFINITY;
 
@@ -34,7 +32,7 @@ export class HangWatch implements WriteWatch {
     this.#state = deps.state;
   }
 
-  /** Whether the disk hangs, or did a short while ago. */
+  /** Whether the disk is hung or was hung recently. */
   get isUnsteady(): boolean {
     return this.#state.hangs || this.#clock.now() < this.#steadyFromMs;
   }
@@ -66,13 +64,14 @@ export class HangWatch implements WriteWatch {
     const beganMs = this.#beganMs;
     if (beganMs === undefined) return; // the next write sets the timer
     const nowMs = this.#clock.now();
-    if (isLate(this.#clock, dueMs)) this.#fromMs = nowMs; // the disk perhaps stood still, too
+    if (isLate(this.#clock, dueMs)) this.#fromMs = nowMs; // the process was paused, so restart the timeout
     const leftMs = this.#fromMs + this.#hangMs - nowMs;
     if (leftMs > 0) {
       this.#lookIn(leftMs);
       return;
     }
-    // After a short standstill of the process the answer of the disk is there, and is read in this turn.
+    // After a short process pause, the write may have completed already. Let the event loop deliver the completion
+    // first.
     this.#clock.setImmediate(() => {
       if (this.#beganMs === beganMs) this.#state.hang(this.#reason(beganMs));
     });

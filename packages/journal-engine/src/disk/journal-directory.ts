@@ -1,11 +1,11 @@
-// The data directory: whose it is, and its lock.
+// Opens a journal data directory: takes its lock and verifies its identity.
 //
 //   journal.json   {"format":1,"cluster":...,"node":...,"incarnation":...}, written once
 //   wal/           the write-ahead log of all shards (@robustmq/wal)
 //   segments/      segment files and their sidecars
 //
-// The incarnation names the disk, not the node: an emptied or restored directory gets another one, and what
-// meta recorded for the old one is then known to be gone.
+// The incarnation identifies the disk, not the node. A wiped or restored directory gets a new incarnation, which shows
+// that the replicas recorded for the old one are gone.
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ export interface JournalDirectory {
   readonly lock: DiskLock;
 }
 
-/** Takes the directory, creates what is missing, refuses what is foreign. */
+/** Locks the directory and creates missing files. Rejects a directory of another node or cluster. */
 export async function openJournalDirectory(
   disk: Disk,
   directory: string,
@@ -48,7 +48,7 @@ export async function openJournalDirectory(
   }
 }
 
-/** Resolves with the incarnation; with undefined where there is no such file. */
+/** Returns the incarnation, or undefined if the identity file does not exist. */
 export async function readIdentity(disk: Disk, directory: string, identity: Identity): Promise<string | undefined> {
   const path = join(directory, IDENTITY);
   if (!(await disk.exists(path))) return undefined;
@@ -82,8 +82,8 @@ interface StoredIdentity {
 
 function parseIdentity(bytes: Buffer, path: string): StoredIdentity {
   try {
-    const stored = JSON.parse(bytes.toString()) as Partial<StoredIdentity>; // checked next
-    // by format
+    const stored = JSON.parse(bytes.toString()) as Partial<StoredIdentity>; // validated below
+    // The caller checks the format.
     if (typeof stored.format === 'number' && typeof stored.incarnation === 'string') return stored as StoredIdentity;
   } catch (cause) {
     throw new JournalError('CORRUPT', `${path} cannot be read; restore it from a copy`, { cause });
@@ -91,7 +91,7 @@ function parseIdentity(bytes: Buffer, path: string): StoredIdentity {
   throw new JournalError('CORRUPT', `${path} is not what this program wrote; restore it from a copy`);
 }
 
-/** Whole or not at all, whenever power goes: written aside, synced, renamed. */
+/** Writes the identity file atomically: write a temporary file, sync it, rename it. */
 export async function writeIdentity(
   disk: Disk,
   directory: string,

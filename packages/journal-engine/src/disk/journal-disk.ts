@@ -1,8 +1,8 @@
-// One directory of the journal at work. It is taken for a disk of its own: with its WAL, its budgets, the copies of
-// segments on it, and its own end. Nothing of it is shared with the other disks of the node.
+// A running journal disk: one data directory with its own WAL, write budgets, replicas and failure state. It shares
+// none of these with the node's other disks.
 //
-// Invariant: a failure here ends this disk and nothing else. Its shards are refused or go on elsewhere; its records are
-// read as long as it gives them.
+// Invariant: a failure affects only this disk. Its shards reject appends or move elsewhere, and its records stay
+// readable as long as the disk returns them.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -39,7 +39,7 @@ export interface JournalDiskDeps {
   readonly transport: ReplicaTransport;
   /** All shards of the node. */
   readonly shards: ShardMap;
-  /** Called when another node has met damage in a segment here. */
+  /** Called when a peer hits corruption in a segment on this disk. */
   readonly damaged: (segment: Segment) => void;
 }
 
@@ -50,7 +50,7 @@ export class JournalDisk implements HomeDisk, DiskRoom {
   readonly flusher: Flusher;
   readonly copier: SegmentCopier;
   readonly reader: ReplicaReader;
-  /** Shards that are being created here: a broker creates all of its at once. */
+  /** The number of shards being created here. A broker creates all its shards at once. */
   coming = 0;
   readonly #opened: OpenDisk;
   readonly #shards: ShardMap;
@@ -100,7 +100,7 @@ export class JournalDisk implements HomeDisk, DiskRoom {
     return this.#opened.guard.freeBytes;
   }
 
-  /** Whether the disk hangs, or did a short while ago: the others do without it then. */
+  /** Whether the disk is hung or was hung recently. Peers avoid such a disk. */
   get isUnsteady(): boolean {
     return this.#opened.hangs.isUnsteady;
   }
@@ -113,22 +113,24 @@ export class JournalDisk implements HomeDisk, DiskRoom {
     return open;
   }
 
-  /** Whether anything of a segment is here, in memory or in a file. */
+  /** Returns whether any part of the segment is on this disk, in memory or in a file. */
   has(name: SegmentName): boolean {
     return this.store.find(name) !== undefined || this.files.holds(segmentFileName(name));
   }
 
-  /** The shards that this node writes here. */
+  /** Yields the shards that this node writes to this disk. */
   *shards(): IterableIterator<ShardHandle> {
     for (const handle of this.#shards.all()) if (handle.disk === this) yield handle;
   }
 
-  /** `looked`: called again and again, when the state of the disk is known. */
+  /** Starts monitoring free space. Calls `looked` after each check. */
   async start(looked: (() => void) | undefined): Promise<void> {
     await this.#opened.guard.start(looked);
   }
 
-  /** Ends appends: accepted ones become durable and get to their files, as far as the disk takes them. */
+  /**
+   * Waits for accepted appends to become durable, flushes them to the segment files if possible, and closes the disk.
+   */
   async close(): Promise<void> {
     const { wal, state, directory } = this.#opened;
     try {
@@ -146,7 +148,10 @@ export class JournalDisk implements HomeDisk, DiskRoom {
     }
   }
 
-  /** A disk that failed may not even let its files be closed; that is no reason for the others to end badly. */
+  /**
+   * Closes the files and releases the lock. Ignores errors from a failed disk, so that the other disks still shut down
+   * cleanly.
+   */
   async #letGo(): Promise<void> {
     const { files, lock, state } = this.#opened;
     try {
@@ -157,7 +162,7 @@ export class JournalDisk implements HomeDisk, DiskRoom {
     }
   }
 
-  /** Ends the looks at the free space. To be called before close(), after which the state is not reported any more. */
+  /** Stops the free-space checks. Call it before close(), after which the state is no longer reported. */
   stopLooking(): void {
     void this.#opened.guard.stop(); // close() waits for it
   }

@@ -1,4 +1,4 @@
-// The disks of one node: which of them has what, and which gets the next segment.
+// The disks of one node. Finds the disk that holds a segment and selects the disk for the next one.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { DiskStatus } from '../model/disk-state.js';
@@ -11,19 +11,19 @@ import type { HomeDisk } from '../shard/shard-map.js';
 import type { JournalDisk } from './journal-disk.js';
 import type { FailedDisk } from './registered-disks.js';
 
-/** A disk, as people are told of it. */
+/** The state of a disk, for status output. */
 export interface DiskReport {
   readonly directory: string;
   readonly status: DiskStatus;
   readonly freeBytes: number;
-  /** Shards this node writes there. */
+  /** The number of shards that this node writes to the disk. */
   readonly shards: number;
 }
 
 export interface MissingDisks {
-  /** The disks that a start could not open. */
+  /** The disks that could not be opened at startup. */
   readonly failed: readonly FailedDisk[];
-  /** Whether no disk of this node is waited for. */
+  /** Whether all registered disks of this node are present. */
   readonly isComplete: boolean;
 }
 
@@ -39,7 +39,7 @@ export class JournalDisks {
     this.#isComplete = isComplete;
   }
 
-  /** Whether all disks of this node are here and work: only then is what a tombstone asks for done everywhere. */
+  /** Whether all disks of this node are present and healthy. Only then can a tombstone be applied to all of them. */
   get isWhole(): boolean {
     return this.#isComplete && this.all.every(({ state }) => !state.failed);
   }
@@ -60,7 +60,7 @@ export class JournalDisks {
     ];
   }
 
-  /** The record of this node for the others; undefined when no disk works: then the node counts as gone. */
+  /** The liveness record that peers read. Undefined if all disks have failed, so that peers treat the node as down. */
   get live(): LiveRecord | undefined {
     const disks = this.all
       .filter(({ state }) => !state.failed)
@@ -74,7 +74,7 @@ export class JournalDisks {
     return disks[0] && { ...disks[0], ...(disks.length > 1 ? { disks } : {}) };
   }
 
-  /** The status of the best disk: the node works with one. */
+  /** The status of the healthiest disk. One disk is enough for the node to work. */
   get status(): DiskStatus {
     const all = this.all.map(({ state }) => state.status);
     const best = all.find(({ kind }) => kind === 'writable') ?? all.find(({ kind }) => kind === 'read-only') ?? all[0];
@@ -86,7 +86,7 @@ export class JournalDisks {
     return this.all.find((disk) => isSameDisk(disk.replica, replica));
   }
 
-  /** The disk that meta lists for a segment, if it works. */
+  /** Returns the disk that the metadata lists for a segment, unless it has failed. */
   listed({ replicas }: SegmentRecord): JournalDisk | undefined {
     return this.all.find(({ replica, state }) => !state.failed && replicas.some((one) => isSameDisk(one, replica)));
   }
@@ -96,22 +96,23 @@ export class JournalDisks {
     return this.all.find(({ files, state }) => files.holds(fileName) && !state.failed);
   }
 
-  /** The disk that gets the next segment; one without space only when all are. Undefined: none works. */
+  /** The disk for the next segment. A full disk is chosen only if all are full. Undefined if all have failed. */
   get next(): JournalDisk | undefined {
     const writable = this.all.filter(isWritable);
     return roomiest(writable.length > 0 ? writable : this.all.filter(({ state }) => !state.failed));
   }
 
   /**
-   * Whether what is written there should go on on another disk, or on another node. Not where the disk hangs: what it
-   * was given has no outcome yet, and only replicas can tell how a shard ends without it. They acknowledge meanwhile.
+   * Returns whether the disk's shards should move to another disk or node. False for a hung disk: its pending writes
+   * have no outcome yet, and only the other replicas can determine the log end. They keep acknowledging in the
+   * meantime.
    */
   shouldLeave({ state }: HomeDisk): boolean {
     if (state.failed) return true;
     return !state.hangs && state.status.kind === 'read-only' && this.all.some(isWritable);
   }
 
-  /** This node's copy of a segment, on a disk that works. */
+  /** Returns this node's replica of a segment, ignoring failed disks. */
   find(key: SegmentKey): LocalReplica | undefined {
     for (const { store, state } of this.all) {
       const copy = state.failed ? undefined : store.find(key);
@@ -120,7 +121,7 @@ export class JournalDisks {
     return undefined;
   }
 
-  /** Whether the file of a segment has all that it will ever have. */
+  /** Returns whether no more data will be written to the segment's file. */
   isDoneWith(segment: Segment): boolean {
     return segment.writtenBytes >= segment.bytes || this.all.some(({ flusher }) => flusher.hasGivenUp(segment));
   }
@@ -133,7 +134,7 @@ export class JournalDisks {
     for (const { store } of this.all) yield* store.all();
   }
 
-  /** Writes what is durable now to the segment files. */
+  /** Writes all durable batches to the segment files. */
   async flush(): Promise<void> {
     await Promise.all(this.all.map(({ flusher }) => flusher.flush()));
   }

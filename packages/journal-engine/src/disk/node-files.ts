@@ -1,10 +1,10 @@
-// The segment files of a node with several disks, by name.
+// Accesses segment files by name across all disks of a node.
 //
 // Invariants:
-//   - All files of one segment lie on one disk. Another generation of it is another segment here, and may lie on
-//     another disk. Who begins a segment writes to its disk, not here.
-//   - What a failed disk has beside another one is not read. Of two that work it does not matter which is: both have
-//     all of the segment (cluster/node-replica-server.ts).
+//   - All files of a segment are on one disk. Another generation counts as another segment and may be on another disk.
+//     A new segment is created through its disk, not through this class.
+//   - A failed disk is not read if another disk has the file. If two healthy disks have it, either will do, because
+//     both files are complete (cluster/node-replica-server.ts).
 
 import { JournalError } from '../model/errors.js';
 import type { DirectoryFiles, SegmentFiles } from '../segment/segment-files.js';
@@ -58,7 +58,7 @@ export class NodeFiles implements SegmentFiles {
     return (await Promise.all(this.#disks.map(({ files }) => files.list()))).flat();
   }
 
-  /** Removes files from all disks. If one disk refuses, the others still remove theirs. */
+  /** Deletes files from all disks. An error on one disk does not stop the others. */
   async remove(names: readonly string[]): Promise<void> {
     const failures: unknown[] = [];
     for (const { files } of this.#disks) {
@@ -68,14 +68,14 @@ export class NodeFiles implements SegmentFiles {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** Retention or compaction may have taken the segment away. */
+  /** Throws if no disk has the file. Retention or compaction may have deleted it. */
   #of(name: string): DirectoryFiles {
     const files = this.#holderOf(name);
     if (!files) throw new JournalError('CORRUPT', `no disk has ${name}; restore it from a copy`);
     return files;
   }
 
-  /** A disk that works, if one has the file. */
+  /** Returns the files of a disk that has `name`, preferring a healthy disk. */
   #holderOf(name: string): DirectoryFiles | undefined {
     const holders = this.#disks.filter(({ files }) => files.holds(name));
     return (holders.find(({ state }) => !state.failed) ?? holders[0])?.files;

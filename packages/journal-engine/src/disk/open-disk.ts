@@ -1,4 +1,4 @@
-// Opens a data directory as a disk for the engine: its WAL is replayed, and its copies of segments are as they were.
+// Opens a data directory as a journal disk: replays its WAL and recovers its replicas.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -30,7 +30,7 @@ export interface OpenDisk {
   readonly state: DiskState;
   readonly guard: FreeSpace;
   readonly hangs: HangWatch;
-  /** Batches of the WAL, for the recovery of shards that only this node has. */
+  /** The batches replayed from the WAL, used to recover unreplicated shards. */
   readonly replayed: ReplayedBatches;
   readonly copies: readonly LocalReplica[];
 }
@@ -43,7 +43,7 @@ export interface OpenDiskDeps {
   readonly onProgress: (text: string) => void;
 }
 
-/** The part of one disk in an option that holds for all disks together. */
+/** Returns one disk's share of a limit that applies to all disks together. */
 export function shareOf(options: ResolvedJournalOptions, option: 'tailCacheBytes' | 'openFilesMax'): number {
   assert(options.directories.length > 0, 'a node has a disk');
   return Math.floor(options[option] / options.directories.length);
@@ -81,26 +81,23 @@ function walOptions(options: ResolvedJournalOptions, directory: string): WalOpti
     directory,
     name: 'journal',
     fileBytes: options.walFileBytes,
-    // All files between two checkpoints are used again: overwriting them spares the file system a commit for each
-    // growth.
+    // Recycle all files between two checkpoints. Overwriting a file avoids the file system commit that growing it
+    // requires.
     recycledFilesMax: Math.min(1024, Math.ceil(options.checkpointBytes / options.walFileBytes) + 2),
-    // The journal's own budgets refuse first, by append and with their own message.
+    // High enough that the journal's own budgets reject appends first, with a more specific error.
     pendingBytesMax: options.inflightBytesMax * 2 + options.replicaBytesMax + 1024 * 1024,
   };
 }
 
-/**
- * Closes the parts of a start that was given up; the error that ended it says why. The owner of the directory's lock
- * releases it.
- */
+/** Cleans up after a failed startup and ignores further errors. The caller releases the directory lock. */
 export async function letGo({ wal, files }: Pick<OpenDisk, 'wal' | 'files'>): Promise<void> {
   await wal.close().catch(() => {});
   await files.closeAll().catch(() => {});
 }
 
 /**
- * Releases the WAL up to here: all replayed batches are in synced files. The ends of open copies, and their fences, go
- * on in the WAL.
+ * Checkpoints the WAL once all replayed batches are in synced files. Carries the ends and fences of open replicas
+ * forward in the WAL.
  */
 export async function releaseReplayed({ wal, copies }: OpenDisk): Promise<void> {
   const from = wal.nextSequence;

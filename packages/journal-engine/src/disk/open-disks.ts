@@ -1,7 +1,7 @@
-// The directories a node was given, opened as far as they can be.
+// Opens as many of the node's data directories as possible.
 //
-// Invariant: what keeps a directory from being used is a mistake in the settings, which ends the start, or a disk that
-// has failed. Without that the node starts if others have what was on it (disk/registered-disks.ts).
+// Invariant: a configuration error aborts startup. A failed disk does not, provided that its data has other replicas
+// (disk/registered-disks.ts).
 
 import { at } from '@robustmq/stdx/at';
 import type { Disk } from '@robustmq/wal';
@@ -17,7 +17,7 @@ export interface FoundDirectories {
   readonly failed: readonly FailedDisk[];
 }
 
-/** Opens the directories of the journal, with their locks, and reads which node each belongs to. */
+/** Locks the journal's directories and reads their identities. */
 export async function findDirectories(options: ResolvedJournalOptions, disk: Disk): Promise<FoundDirectories> {
   const places = options.directories.map((directory) => ({ directory }));
   const open = async ({ directory }: { readonly directory: string }) => {
@@ -37,7 +37,7 @@ export async function findDirectories(options: ResolvedJournalOptions, disk: Dis
   );
 }
 
-/** Replays what they have. The locks stay, except for those that cannot be worked with. */
+/** Replays the WAL of each directory. Releases the locks of the directories that fail. */
 export async function openDisks(
   { directories, failed }: FoundDirectories,
   known: { readonly options: ResolvedJournalOptions; readonly loaded: LoadedRegistry },
@@ -50,8 +50,8 @@ export async function openDisks(
 }
 
 /**
- * Opens all places that can be opened. When one is refused, the others are closed again, and so is a single one that
- * fails.
+ * Opens each directory and collects the disk failures. Closes everything and throws if there is a configuration error
+ * or nothing could be opened.
  */
 async function openEach<Place extends { readonly directory: string }, Opened>(
   places: readonly Place[],
@@ -64,7 +64,7 @@ async function openEach<Place extends { readonly directory: string }, Opened>(
     const { directory } = at(places, index);
     return outcome.status === 'rejected' ? [{ directory, cause: outcome.reason }] : [];
   });
-  // A mistake in the settings ends the start.
+  // A configuration error aborts startup.
   const refused = opened.length === 0 ? failed[0] : failed.find(({ cause }) => !isOfDisk(cause));
   if (!refused) return { opened, failed };
   for (const one of opened) await close(one);
@@ -74,10 +74,11 @@ async function openEach<Place extends { readonly directory: string }, Opened>(
 const CODES_OF_DISKS: ReadonlySet<unknown> = new Set(['DISK_MISSING', 'CORRUPT', 'FAILED']);
 
 /**
- * Whether the error is of the disk: of the system, damage, or a sync that failed. Another setting would not change it.
+ * Returns whether the error is a disk fault (a system error, corruption or a failed sync) rather than a configuration
+ * error.
  */
 function isOfDisk(error: unknown): boolean {
-  const { code, cause } = error as { code?: unknown; cause?: unknown }; // whatever was thrown
+  const { code, cause } = error as { code?: unknown; cause?: unknown }; // any thrown value
   if (CODES_OF_DISKS.has(code) || /^E[A-Z]+$/.test(String(code))) return true;
   return cause !== undefined && isOfDisk(cause);
 }

@@ -1,10 +1,10 @@
-// The copies of segments that this disk holds for replicated shards, after a stop of whatever kind. What becomes of
-// open ones is decided by votes (recovery/take-over.ts), not here.
+// Recovers a disk's replicas after a shutdown or crash. The end of an open segment is decided later by a vote
+// (recovery/take-over.ts).
 //
 // Invariants:
-//   - A copy is exactly what was durable here before, fenced by what fenced it before. It is never shortened, and never
-//     begun again: a copy that is damaged says so when it is asked.
-//   - Meta is not changed.
+//   - A recovered replica has exactly the durable data and the fence that it had before. It is never truncated or
+//     reset. A corrupt replica reports its corruption when queried.
+//   - Recovery does not modify the metadata.
 
 import { readHeader } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/stored-producers.js';
@@ -27,7 +27,7 @@ export interface ReplicaRecoveryContext extends LocalReplicaOptions {
   readonly onProgress?: (text: string) => void;
 }
 
-/** Resolves when what is in the WAL of these copies is in their files too. */
+/** Recovers the replicas and resolves when their WAL batches are in synced segment files. */
 export async function recoverReplicas(
   context: ReplicaRecoveryContext,
   loaded: LoadedRegistry,
@@ -57,7 +57,7 @@ async function recoverCopy(
   const { epoch, generation, base } = record;
   const segment = new Segment({ shardUid, epoch, generation }, base);
   const isClosed = record.state === 'closed';
-  const written = generation === 0 ? replayed.of(segment) : []; // the WAL knows segments as they were written
+  const written = generation === 0 ? replayed.of(segment) : []; // the WAL contains only generation 0
   const batches = isClosed ? batchesBelow(written, record.bytes ?? 0) : written;
   const floor = replayed.floorOf(segment);
   const fence = replayed.fenceOf(segment);
@@ -67,7 +67,7 @@ async function recoverCopy(
     if (!present.has(segment.fileName)) copy.segment.markCorrupt(base, copy.segment.endOffset);
     return copy;
   }
-  if (batches.length === 0 && !floor && !fence) return undefined; // it never saw it
+  if (batches.length === 0 && !floor && !fence) return undefined; // this disk never received the segment
   await recoverSegment(context.files, segment, { ...context, replayed: batches, floor, producers });
   const copy = new LocalReplica(segment, producers, Math.max(epoch, fence?.fencedEpoch ?? 0));
   if (record.state === 'closed') closeReplica(copy, record);
@@ -75,14 +75,18 @@ async function recoverCopy(
   return copy;
 }
 
-/** The batches below the end of a closed segment. Later ones belong to no segment. */
+/** Returns the batches below the end of a closed segment. Later batches belong to no segment. */
 export function batchesBelow(batches: readonly Buffer[], bytes: number): readonly Buffer[] {
   return batches.filter((batch) => (readHeader(batch)?.position ?? 0) < bytes);
 }
 
-/** A copy that was repaired did not go through the WAL, where an older part of it may lie. */
+/**
+ * Returns whether the file is complete. A repaired replica bypassed the WAL, which may still contain an older prefix of
+ * it.
+ */
 async function isWhole({ files }: ReplicaRecoveryContext, segment: Segment, record: SegmentRecord): Promise<boolean> {
   if (!(await files.exists(segment.fileName)) || !(await holdsAll(files, segment, record))) return false;
-  await files.write(segment.fileName, [], record.bytes ?? 0); // nothing; but now it is synced with the others
+  // an empty write, so that the file is included in the next sync
+  await files.write(segment.fileName, [], record.bytes ?? 0);
   return true;
 }

@@ -1,12 +1,11 @@
-// Brings one segment back after a stop of whatever kind: its file, and what the WAL has beyond it.
+// Recovers one segment from its file and the WAL after a shutdown or crash.
 //
 // Invariants:
-//   - The file must hold exactly the bytes before the first batch the WAL has, or all bytes of the newest checkpoint
-//     when those are more: of a relaxed shard it may have what the WAL got later. Anything else there is damage: it
-//     becomes a corrupt range of that size, the segment keeps its end. Nothing is ever cut because it does not
-//     validate.
-//   - Bytes of the file behind that point were never synced for sure: they are written again from the WAL.
-//   - A batch of the WAL goes exactly behind the one before it.
+//   - The file must contain all bytes before the first batch in the WAL, or all bytes up to the latest checkpoint if
+//     that is further (possible for a relaxed shard). Invalid data below that point becomes a corrupt range, and the
+//     segment keeps its end. A validation failure never truncates a segment.
+//   - Bytes after that point may not have been synced, so they are rewritten from the WAL.
+//   - Each WAL batch directly follows the previous one.
 
 import { assert } from '@robustmq/stdx/assert';
 import { reportMiB } from '@robustmq/stdx/progress';
@@ -23,7 +22,7 @@ import type { DurableSegment } from '../wal-frames/checkpoint-state.js';
 const WRITE_PARTS = 256;
 
 export interface SegmentEvidence {
-  /** The segment's batches in the WAL, in order; empty when it has none. */
+  /** The segment's batches in the WAL, in order. */
   readonly replayed: readonly Buffer[];
   readonly floor: DurableSegment | undefined;
   readonly indexIntervalBytes: number;
@@ -31,7 +30,7 @@ export interface SegmentEvidence {
   readonly onProgress?: (text: string) => void;
 }
 
-/** Fills in everything about the segment, and the producers as of its end. The file is written but not synced. */
+/** Restores the segment's state and its final producer table. Writes the file but does not sync it. */
 export async function recoverSegment(
   files: SegmentFiles,
   segment: Segment,
@@ -49,7 +48,7 @@ export async function recoverSegment(
   segment.noteWritten(mustHold);
   if (replayed.length === 0 && mustHold === 0) return;
   if ((await files.exists(segment.fileName)) && (await files.size(segment.fileName)) > mustHold)
-    await files.truncate(segment.fileName, mustHold); // the WAL has it from here on
+    await files.truncate(segment.fileName, mustHold); // the WAL has the rest
   for (const batch of replayed) {
     if (applyBatch(segment, producers, batch)) continue;
     throw new JournalError('CORRUPT', `the WAL lacks a batch of ${segment.fileName} at offset ${segment.endOffset}`);
@@ -66,7 +65,7 @@ export async function recoverSegment(
   assert(segment.bytes >= mustHold && segment.endOffset >= mustReach, 'what was durable is never shortened');
 }
 
-/** Returns the batches that begin at the position or behind it; usually all. */
+/** Returns the batches that start at or after `position`, which is usually all of them. */
 function batchesFrom(batches: readonly Buffer[], position: number): readonly Buffer[] {
   const first = batches.findIndex((batch) => (readHeader(batch)?.position ?? 0) >= position);
   return first < 0 ? [] : batches.slice(first);
@@ -87,7 +86,7 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
   }
   const from = await adoptSidecar(files, segment, part);
   let damaged = false;
-  // Compaction leaves gaps, so a gap alone is damage only where nothing was compacted.
+  // Compaction leaves offset gaps, so a gap alone indicates corruption only in generation 0.
   const goOnAt = (bytes: number, endOffset: number) => {
     const from = segment.endOffset;
     if (endOffset > from && (damaged || segment.generation === 0)) segment.markCorrupt(from, endOffset);
@@ -110,9 +109,8 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
 }
 
 /**
- * Takes over the sidecar of a segment, so that what it covers is not scanned again. Only of generation 0, which is
- * appended to and never rewritten: beside a later generation the sidecar of a compaction may lie that a crash
- * interrupted.
+ * Loads the segment's sidecar, so that the range it covers need not be scanned. Only for generation 0, which is
+ * append-only. The sidecar of a later generation may be left over from a compaction that a crash interrupted.
  */
 async function adoptSidecar(files: SegmentFiles, segment: Segment, part: FilePart): Promise<number> {
   if (segment.generation > 0) return 0;
@@ -124,7 +122,7 @@ async function adoptSidecar(files: SegmentFiles, segment: Segment, part: FilePar
   return sidecar.bytes;
 }
 
-/** Takes one intact batch as the next of the segment; false when it is not the next. */
+/** Appends an intact batch to the segment. Returns false if the batch is out of sequence. */
 function applyBatch(segment: Segment, producers: StoredProducers, batch: Buffer): boolean {
   const header = readHeader(batch);
   if (!header || header.position !== segment.bytes || header.baseOffset !== segment.endOffset) return false;

@@ -1,10 +1,11 @@
-// Which disks meta knows this node with, which of them are here, and whether a start may do without the others.
+// Compares the disks registered for this node with the disks found, and decides whether the node may start without the
+// missing ones.
 //
 // Invariants:
-//   - A node does not start without a disk that has the only copy of something: an empty journal, or half of one, must
-//     not pass for the whole. What others have as well is no reason to stay away: copies of it are made.
-//   - A disk is another one whenever its identity is. Whoever is not found in any directory is given up only when all
-//     directories could be looked into; otherwise it is waited for.
+//   - A node does not start without a disk that holds the only replica of some data, so that partial data is never
+//     mistaken for the whole journal. Missing data that has other replicas is re-replicated.
+//   - A disk is identified by its incarnation. A missing disk is unregistered only if all directories could be read.
+//     Otherwise it stays registered.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -15,7 +16,7 @@ import type { LoadedRegistry } from '../registry/journal-registry.js';
 import { parseSegmentFileName } from '../segment/segment.js';
 import type { JournalDirectory } from './journal-directory.js';
 
-/** A directory that cannot be used although nothing is wrong with the settings. */
+/** A directory that is configured correctly but unusable. */
 export interface FailedDisk {
   readonly directory: string;
   readonly cause: unknown;
@@ -25,11 +26,14 @@ export interface DisksFound {
   readonly nodeId: number;
   readonly present: readonly KnownDisk[];
   readonly failed: readonly FailedDisk[];
-  /** Disks that an operator gave up: records that only they have are lost. */
+  /** Disks that an operator has declared lost. Records without another replica are lost with them. */
   readonly lostDisks: readonly string[];
 }
 
-/** The disks to register. DISK_MISSING, DISK_REPLACED, or what is wrong with a directory in which no disk was known. */
+/**
+ * Returns the disks to register. Throws DISK_MISSING, DISK_REPLACED, or the error of a failed directory that no
+ * registered disk accounts for.
+ */
 export function disksToRegister(found: DisksFound, loaded: LoadedRegistry): readonly KnownDisk[] {
   const { present, failed, lostDisks } = found;
   const isAway = ({ incarnation }: KnownDisk) =>
@@ -39,10 +43,13 @@ export function disksToRegister(found: DisksFound, loaded: LoadedRegistry): read
   if (broken && (present.length === 0 || failed.length > away.length)) throw broken.cause;
   const needed = onlyCopies(found.nodeId, loaded).find(isAway);
   if (needed) throw missing(needed, { away, broken });
-  return broken ? [...present, ...away] : present; // one of those that are away may be the broken one
+  return broken ? [...present, ...away] : present; // a missing disk may be the failed directory
 }
 
-/** Meta that lost its data must not pass for that of a new node: DISK_UNREGISTERED. */
+/**
+ * Throws DISK_UNREGISTERED if an unregistered node has segment files, so that lost metadata is not mistaken for a new
+ * node.
+ */
 export async function assertRegistered(
   { node }: LoadedRegistry,
   { nodeId, directories }: { readonly nodeId: number; readonly directories: readonly JournalDirectory[] },
@@ -59,7 +66,7 @@ export async function assertRegistered(
   }
 }
 
-/** A node that starts without one of its disks says so. */
+/** Logs the disks that the node starts without. */
 export function reportDisks(
   logger: Logger,
   disks: {
@@ -86,7 +93,7 @@ interface NeededDisk extends KnownDisk {
   readonly shard: string;
 }
 
-/** The disks that hold something of this node that no other disk and no object store has. */
+/** Returns this node's disks that hold the only replica of a segment that is not in the object store. */
 function onlyCopies(nodeId: number, { shards, segments }: LoadedRegistry): NeededDisk[] {
   return shards
     .filter(({ record }) => (record.replication ?? 1) === 1)

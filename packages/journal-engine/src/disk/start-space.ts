@@ -1,14 +1,14 @@
-// Explains why a start ran out of space: which disk, how much it needs, and what to do.
+// Builds the error for a startup that ran out of disk space: which disk, how much it needs, and what to do.
 
 import { join } from 'node:path';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Disk, isDiskFull } from '@robustmq/wal';
 import { JournalError } from '../model/errors.js';
 
-/** Bytes for checkpoints, sidecars and the beginning of a new segment. */
+/** Space for checkpoints, sidecars and the start of a new segment. */
 const SMALL_FILES_BYTES = MiB;
 
-/** Adds to an error how much space a start needs, for the person who starts the node. */
+/** Wraps an out-of-space error with the space that startup needs. Returns other errors unchanged. */
 export async function explainStart(error: unknown, directories: readonly string[], disk: Disk): Promise<unknown> {
   if (!isForSpace(error)) return error;
   const lines = await Promise.all(directories.map((directory) => describe(directory, disk)));
@@ -17,7 +17,7 @@ export async function explainStart(error: unknown, directories: readonly string[
 }
 
 function isForSpace(error: unknown): boolean {
-  const { code, cause } = error as { code?: unknown; cause?: unknown }; // whatever was thrown
+  const { code, cause } = error as { code?: unknown; cause?: unknown }; // any thrown value
   return isDiskFull(error) || code === 'DISK_FULL' || (cause !== undefined && isForSpace(cause));
 }
 
@@ -27,7 +27,7 @@ async function describe(directory: string, disk: Disk): Promise<string> {
   return `${directory} has ${Math.floor(freeBytes / MiB)} MiB free and may need ${Math.ceil(neededBytes / MiB)}`;
 }
 
-/** Bytes of the WAL of the last life, which are written to segment files: at most all of them. */
+/** Returns the size of the WAL, which is an upper bound on what replay writes to segment files. */
 async function walBytes(directory: string, disk: Disk): Promise<number> {
   let bytes = 0;
   for (const name of await disk.list(directory)) {

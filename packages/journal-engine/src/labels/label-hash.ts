@@ -1,5 +1,5 @@
-// FNV-1a over the UTF-16 code units, low byte first, begun with the kind of label: 32 bits, the same on every machine.
-// A string is hashed where it is, without a copy.
+// Hashes a label (a key or a tag) with 32-bit FNV-1a over its UTF-16 code units, low byte first, seeded with the label
+// kind. The result is platform-independent, and the string is not copied.
 
 import { HASH32_START, hash32Step } from '@robustmq/stdx/hash32';
 

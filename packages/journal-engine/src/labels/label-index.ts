@@ -1,22 +1,22 @@
-// Which blocks of one segment hold a key or a tag. A block is a run of records; it is named by its first offset. The
-// index says where a label may be, never that it is: a reader looks into the block (two labels can share a hash).
+// Indexes which blocks of a segment contain a label (a key or a tag). A block is a run of records, identified by its
+// first offset. Hashes can collide, so a reader must check the records in the block.
 //
 // Invariants:
-//   - Never ahead of the log: only records a reader may see are added, and `upTo` says how far.
-//   - Complete below upTo: a label that is in a block is found there.
-//   - A kept file counts only for exactly the segment it names: its bytes, its digest, its end. Otherwise the index is
-//     made again from the segment.
+//   - The index contains only committed records, all below `upTo`.
+//   - The index has no false negatives below `upTo`.
+//   - An index file is valid only if the segment's identity, size, digest and end offset match. Otherwise the index is
+//     rebuilt from the segment.
 //
-// The file `<segment>.lbl`, all integers big-endian:
+// Format of `<segment>.lbl`, big-endian:
 //    0  u32  magic 0x524d4a4c "RMJL"
 //    4  u32  CRC-32 of bytes 8 to the end
-//    8  u8   version, 1; three bytes 0
+//    8  u8   version, 1; then three zero bytes
 //   12  u32  shardUid      16  u32  epoch      20  u32  generation
-//   24  u64  endOffset: upTo, the end of the closed segment
-//   32  u64  bytes: of the segment file
-//   40  u32  digest over them
-//   44  u32  blocks, each u64 first offset
-//    .  u32  entries, each u64 hash * 2^20 + block, rising
+//   24  u64  endOffset of the closed segment
+//   32  u64  size of the segment file
+//   40  u32  segment digest
+//   44  u32  block count, then per block: u64 first offset
+//    .  u32  entry count, then per entry: u64 hash * 2^20 + block, ascending
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -33,12 +33,12 @@ const MAGIC = 0x524d4a4c;
 const VERSION = 1;
 const CRC_START = 8;
 const HEADER_BYTES = 48;
-/** A hit costs the reading of one block; a smaller one makes more entries. */
+/** Each hit reads one block. Smaller blocks need more index entries. */
 const BLOCK_BYTES = 64 * KiB;
 const BLOCK_RECORDS = 1024;
-/** A hash of 32 bits and a block number share one double: 52 of the 53 bits it holds exactly. */
+/** A 32-bit hash and a block number are packed into 52 of a double's 53 exact bits. */
 const BLOCKS_MAX = 2 ** 20;
-/** New entries are merged into the sorted ones in runs of this many. */
+/** New entries are merged into the sorted array when this many have accumulated. */
 const RECENT_MAX = 65_536;
 
 export interface OffsetRange {
@@ -47,11 +47,11 @@ export interface OffsetRange {
 }
 
 export class LabelIndex {
-  /** First offsets of the blocks. */
+  /** The first offset of each block. */
   readonly #blocks: number[];
-  /** hash * 2^20 + block, rising. */
+  /** Entries of the form hash * 2^20 + block, ascending. */
   #sorted: Float64Array;
-  /** The blocks that are not in #sorted yet, by hash. */
+  /** The entries not yet merged into #sorted: blocks by hash. */
   #recent = new Map<number, number[]>();
   #recentCount = 0;
   #upTo: number;
@@ -64,17 +64,17 @@ export class LabelIndex {
     this.#sorted = kept?.sorted ?? new Float64Array(0);
   }
 
-  /** Records below this offset are in. */
+  /** The offset below which all records are indexed. */
   get upTo(): number {
     return this.#upTo;
   }
 
-  /** About what it takes in memory. */
+  /** The approximate memory usage. */
   get memoryBytes(): number {
     return this.#sorted.byteLength + this.#recentCount * 64 + this.#blocks.length * 8 + 256;
   }
 
-  /** Adds the next record of the segment, one that readers may see. */
+  /** Adds the next committed record of the segment. */
   add({ offset, key, tags, payload }: StoredRecord): void {
     assert(offset >= this.#upTo, 'records are added in order');
     if (this.#blocks.length === 0 || this.#blockBytes >= BLOCK_BYTES || this.#blockRecords >= BLOCK_RECORDS) {
@@ -90,12 +90,12 @@ export class LabelIndex {
     this.#upTo = offset + 1;
   }
 
-  /** Notes that there are no more records below this offset. */
+  /** Records that the segment has no further records below `offset`. */
   coverTo(offset: number): void {
     this.#upTo = Math.max(this.#upTo, offset);
   }
 
-  /** Returns where the hash may be, oldest first. */
+  /** Returns the offset ranges that may contain the hash, oldest first. */
   rangesOf(hash: number): OffsetRange[] {
     const first = hash * BLOCKS_MAX;
     const ranges: OffsetRange[] = [];
@@ -107,12 +107,12 @@ export class LabelIndex {
     for (const block of this.#recent.get(hash) ?? []) {
       const range = this.#rangeOf(block);
       assert(range.from >= (ranges.at(-1)?.from ?? 0), 'blocks are named oldest first');
-      if (range.from !== ranges.at(-1)?.from) ranges.push(range); // merged, and came again in the same block
+      if (range.from !== ranges.at(-1)?.from) ranges.push(range); // a block can be in both #sorted and #recent
     }
     return ranges;
   }
 
-  /** The bytes of the file; the segment is closed and all of it is in. */
+  /** Encodes the index file. The segment must be closed and fully indexed. */
   encode(segment: Segment): Buffer {
     assert(segment.state === 'closed' && this.#upTo === segment.endOffset, 'what is kept is complete');
     this.#merge();
@@ -129,7 +129,7 @@ export class LabelIndex {
     return bytes;
   }
 
-  /** Undefined when the bytes are damaged or not of exactly this closed segment. */
+  /** Decodes an index file. Returns undefined if it is corrupt or does not match the segment. */
   static decode(bytes: Buffer, segment: Segment): LabelIndex | undefined {
     if (bytes.length < HEADER_BYTES + 4 || bytes.readUInt32BE(0) !== MAGIC || bytes[8] !== VERSION) return undefined;
     if (crc32(bytes.subarray(CRC_START)) !== bytes.readUInt32BE(4)) return undefined;
@@ -155,10 +155,7 @@ export class LabelIndex {
     if (++this.#recentCount >= RECENT_MAX) this.#merge();
   }
 
-  /**
-   * Merges recent labels into the index. A label may have been merged before and come again in this block: the second
-   * entry is dropped.
-   */
+  /** Merges the recent entries into the sorted array and drops duplicates. */
   #merge(): void {
     if (this.#recentCount === 0) return;
     const all = new Float64Array(this.#sorted.length + this.#recentCount);

@@ -1,5 +1,6 @@
-// The label indexes of segments: made when a query first asks, brought up to date by the next one, kept in a file once
-// their segment is closed. Appending knows nothing of them, and a shard nobody queries by key or tag has none.
+// Caches the label indexes of segments. An index is built by the first query, updated by later queries, and saved to a
+// file once its segment is closed. Appends do not touch the indexes, so a shard that is never queried by key or tag has
+// none.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -13,7 +14,7 @@ import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardReader } from '../shard/shard-reader.js';
 import { LabelIndex } from './label-index.js';
 
-/** How much is read for an index between two turns of the event loop. */
+/** The amount indexed per event-loop iteration. */
 const PAGE = { maxRecords: 2048, maxBytes: 1 * MiB };
 
 export interface LabelIndexesDeps {
@@ -25,9 +26,9 @@ export interface LabelIndexesDeps {
 
 interface KeptIndex {
   index: LabelIndex | undefined;
-  /** Whether the file beside the segment is as complete as it can be. */
+  /** Whether the index file has been loaded or a write has been attempted. */
   isWritten: boolean;
-  /** Ends when the one who works on it is done. */
+  /** Serializes the work on this index. */
   turn: Promise<void>;
 }
 
@@ -42,7 +43,7 @@ export class LabelIndexes {
     this.#deps = deps;
   }
 
-  /** The index of a segment that covers its records below `to`, which are committed. */
+  /** Returns the segment's index, updated to cover the records below the committed offset `to`. */
   async of(log: ShardLog, segment: Segment, to: number): Promise<LabelIndex> {
     const kept = this.#kept.get(segment) ?? { index: undefined, isWritten: false, turn: Promise.resolve() };
     this.#kept.delete(segment);
@@ -55,7 +56,7 @@ export class LabelIndexes {
     });
     kept.turn = found.then(
       () => {},
-      () => {}, // whoever asked is told
+      () => {}, // the caller receives the error
     );
     const index = await found;
     this.#makeRoom(segment);
@@ -72,10 +73,11 @@ export class LabelIndexes {
 
   async #cover(log: ShardLog, index: LabelIndex, to: number): Promise<void> {
     const { reader, clock } = this.#deps;
-    index.coverTo(Math.min(log.logStart, to)); // what was trimmed is not looked for
+    index.coverTo(Math.min(log.logStart, to)); // skip trimmed records
     while (index.upTo < to) {
       const { upTo } = index;
-      const page = await reader.read(log, { from: index.upTo as Offset, ...PAGE }, { to }); // an offset of the segment
+      // an offset within the segment
+      const page = await reader.read(log, { from: index.upTo as Offset, ...PAGE }, { to });
       for (const record of page.records) index.add(record);
       index.coverTo(page.next);
       assert(index.upTo > upTo, 'a page below the end brings its reader forward');
@@ -83,7 +85,7 @@ export class LabelIndexes {
     }
   }
 
-  /** A file that cannot be written is missed by the next start only. */
+  /** Saves the index of a closed segment. If that fails, the index is rebuilt after a restart. */
   async #keepFile(log: ShardLog, segment: Segment, kept: KeptIndex): Promise<void> {
     const { files, logger } = this.#deps;
     const isDue = !kept.isWritten && segment.state === 'closed' && segment.isLocal && segment.corrupt.length === 0;
@@ -92,7 +94,8 @@ export class LabelIndexes {
     const name = labelFileName(segment.fileName);
     try {
       await files.replace(name, kept.index.encode(segment));
-      if (!log.segments.includes(segment)) await files.remove([name]); // retention or compaction was faster
+      // retention or compaction removed the segment meanwhile
+      if (!log.segments.includes(segment)) await files.remove([name]);
     } catch (error) {
       logger.warn(
         { file: name },

@@ -1,4 +1,4 @@
-// Records by key and by tag: the index says in which blocks to look, the records themselves say what is there.
+// Reads records by key or tag. Uses the label index to find candidate blocks, then filters their records.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { KeyQuery, Offset, ReadResult, StoredRecord, TagQuery } from '@robustmq/storage-adapter';
@@ -11,7 +11,7 @@ import type { OffsetRange } from './label-index.js';
 import type { LabelIndexes } from './label-indexes.js';
 
 const ALL = { maxRecords: Number.MAX_SAFE_INTEGER, maxBytes: Number.MAX_SAFE_INTEGER };
-/** Searches that retention or compaction took the ground from, before the caller is told. */
+/** Maximum attempts for a search that races with retention or compaction. */
 const ATTEMPTS_MAX = 8;
 
 interface Part extends OffsetRange {
@@ -27,7 +27,7 @@ export class LabelReader {
     this.#reader = reader;
   }
 
-  /** The newest record of a key; in a compacted shard a deleted key has none. */
+  /** Returns the latest record of a key. In a compacted shard, returns undefined for a deleted key. */
   async byKey(log: ShardLog, { key }: KeyQuery): Promise<StoredRecord | undefined> {
     const found = await this.#overRemovals(log, () => this.#newestOf(log, key));
     const isDeletion = log.config.cleanup === 'compact' && found?.payload.length === 0;
@@ -37,7 +37,7 @@ export class LabelReader {
   async byTag(log: ShardLog, query: TagQuery): Promise<ReadResult> {
     const { tag, from, maxRecords, maxBytes } = query;
     const end = log.committedEnd;
-    // An offset out of range is refused as by every read.
+    // A normal read handles an offset that is out of range.
     if (from < log.logStart || from >= end) return await this.#reader.read(log, { from, maxRecords, maxBytes });
     const wanted = ({ tags }: StoredRecord) => tags.includes(tag);
     const hash = tagHash(tag);
@@ -51,7 +51,7 @@ export class LabelReader {
         if (begin >= to) continue;
         const left = { maxRecords: maxRecords - records.length, maxBytes: maxBytes - bytes };
         if (left.maxRecords <= 0 || left.maxBytes <= 0) return page(records, begin, log);
-        // within a block
+        // an offset within a block
         const found = await this.#reader.read(log, { from: begin as Offset, ...left }, { wanted, to });
         for (const record of found.records) bytes += record.payload.length;
         records.push(...found.records);
@@ -71,7 +71,8 @@ export class LabelReader {
         const from = Math.max(range.from, log.logStart);
         const to = Math.min(range.to, part.to);
         if (from >= to) continue;
-        const { records } = await this.#reader.read(log, { from: from as Offset, ...ALL }, { wanted, to }); // as above
+        // an offset within a block
+        const { records } = await this.#reader.read(log, { from: from as Offset, ...ALL }, { wanted, to });
         const newest = records.at(-1);
         if (newest) return newest;
       }
@@ -79,7 +80,7 @@ export class LabelReader {
     return undefined;
   }
 
-  /** Searches again when the record was removed meanwhile: above the trim, or in the segment that replaced its own. */
+  /** Runs a search, and retries it if a trim or compaction removed records in the meantime. */
   async #overRemovals<T>(log: ShardLog, search: () => Promise<T | undefined>): Promise<T | undefined> {
     for (let attempt = 1; ; attempt++) {
       const { logStart, segments } = log;
@@ -98,13 +99,13 @@ export class LabelReader {
 
 const page = (records: StoredRecord[], next: number, { committedEnd }: ShardLog): ReadResult => ({
   records,
-  next: next as Offset, // a bound of a block, or the end
-  end: committedEnd as Offset, // as told by the reader
+  next: next as Offset, // a block boundary or the log end
+  end: committedEnd as Offset, // the log end
 });
 
 /**
- * The segments between two offsets, oldest first, each with what of it lies between them. A segment reaches to the next
- * one, and the last to what is committed: its file may end before, when other disks were faster than this one.
+ * Returns the segments that overlap an offset range, oldest first, with their ranges. A segment extends to the start of
+ * the next one, and the last segment to `to`. The local file may be shorter if other replicas were faster.
  */
 function partsOf(log: ShardLog, from: number, to: number): Part[] {
   const { segments } = log;

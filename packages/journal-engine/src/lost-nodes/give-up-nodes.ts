@@ -1,9 +1,9 @@
-// Gives journal nodes up whose disks are gone for good, so that the others go on without them. An operator asks for it:
-// the cluster never does it by itself.
+// Declares journal nodes and their disks permanently lost, so that the cluster continues without them. Only an operator
+// can trigger this.
 //
 // Invariants:
-//   - Every step may be done again: after a crash in between the whole is repeated, and ends the same.
-//   - The disks are written down as given up before any record forgets them, so that one that comes back is known.
+//   - Every step is idempotent, so the operation can be rerun after a crash.
+//   - The disks are recorded as lost before they are removed from any record, so a disk that reappears is recognized.
 
 import { randomUUID } from 'node:crypto';
 import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
@@ -26,28 +26,28 @@ import { OPERATIONS_MAX, translated } from '../registry/meta-operations.js';
 import { type GivenUpNodes, type ShardWithout, withoutNodes } from './without-nodes.js';
 
 export interface GiveUpOptions {
-  /** The ids of the nodes to give up; nodes that never carried the journal are passed over. */
+  /** The ids of the lost nodes. Nodes that never ran the journal are ignored. */
   readonly nodes: readonly number[];
-  /** Gets the shards of which no living node has a part, if this node carries the journal. */
+  /** The node that takes the shards without a surviving replica, if it is a journal node. */
   readonly survivor: number;
   readonly nowMs: number;
 }
 
 export interface GiveUpReport {
-  /** Shards that go on with fewer disks, or with others. */
+  /** The number of shards that were changed. */
   readonly shards: number;
-  /** Ranges that no node has any more, of this call and of earlier ones. */
+  /** The offset ranges that no node has any more, including those from earlier calls. */
   readonly lost: readonly LostRange[];
-  /** False: no journal node is left to take the shards; it is to be repeated when one has joined. */
+  /** False if no journal node remains to take the shards. Repeat the call after a node has joined. */
   readonly isDone: boolean;
 }
 
-/** How often a shard that changes meanwhile is looked at again. */
+/** Maximum attempts for a shard that is modified concurrently. */
 const ATTEMPTS_MAX = 20;
-/** Segments in one transaction: each is compared and written, and may be a lost range as well. */
+/** Segments per transaction. Each needs a compare, a put and possibly a lost range. */
 const SEGMENTS_AT_ONCE = Math.floor(OPERATIONS_MAX / 3);
 
-/** Reports what giveUpNodes() would do; changes nothing. */
+/** A dry run of giveUpNodes(). */
 export async function lookAtGivingUp(meta: MetaClient, options: GiveUpOptions): Promise<GiveUpReport> {
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
@@ -63,12 +63,15 @@ export async function lookAtGivingUp(meta: MetaClient, options: GiveUpOptions): 
   return { shards: changes.length, lost: changes.flatMap(({ lost }) => lost), isDone: true };
 }
 
-/** JournalError UNAVAILABLE when the metadata does not answer, and when a shard changes all the time. */
+/**
+ * Declares the nodes lost. Throws JournalError UNAVAILABLE if the metadata service does not respond or a shard keeps
+ * changing.
+ */
 export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Promise<GiveUpReport> {
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);
-  await noteGivenUp(meta, known, options); // first, so that one that comes back is known
+  await noteGivenUp(meta, known, options); // first, so that a disk that reappears is recognized
   const home = homeAmong(known, nodes, survivor);
   let shards = 0;
   if (home) {
@@ -84,27 +87,25 @@ export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Pro
 }
 
 /**
- * Whether the cluster was recovered from a few remaining nodes: its shards may have more copies than there were nodes.
+ * Returns whether the cluster was recovered from a few surviving nodes. Its replication factor may then exceed its node
+ * count.
  */
 export async function isRecovered(meta: MetaClient): Promise<boolean> {
   return (await translated(() => meta.get(JOURNAL_KEYS.recovered))) !== undefined;
 }
 
-/** Forgets all lost ranges, because somebody has taken note of them. */
+/** Deletes the list of lost ranges after an operator has acknowledged it. */
 export async function forgetLostRanges(meta: MetaClient): Promise<void> {
   await translated(() => meta.delete({ prefix: JOURNAL_KEYS.lost }));
 }
 
-/** The ranges that were lost with disks that were given up, by shard. */
+/** Returns the offset ranges that were lost with disks, ordered by shard. */
 export async function lostRanges(meta: MetaClient): Promise<readonly LostRange[]> {
   const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.lost }));
   return kvs.map(({ key, value }) => decodeLost(key, value));
 }
 
-/**
- * DISK_GIVEN_UP: the cluster went on without this disk, and what it has was written without the cluster's knowledge
- * since, or is there already.
- */
+/** Throws DISK_GIVEN_UP if the disk was declared lost. Its data is then either redundant or unknown to the cluster. */
 export async function assertNotGivenUp(meta: MetaClient, directory: string, incarnation: string): Promise<void> {
   const key = JOURNAL_KEYS.givenUp + incarnation;
   const found = await translated(() => meta.get(key));
@@ -146,7 +147,7 @@ async function noteGivenUp(
   await translated(() => meta.transact({ when: [], then }));
 }
 
-/** A disk of the survivor, or else of any node that stays. */
+/** Returns a disk of the survivor, or else of any remaining node. */
 function homeAmong(
   known: ReadonlyMap<number, JournalNodeRecord>,
   gone: ReadonlySet<number>,
@@ -157,14 +158,14 @@ function homeAmong(
   return found && { node: found[0], incarnation: found[1].incarnation };
 }
 
-/** A shard as it was found, and what becomes of it. */
+/** A shard's current records and the planned change. */
 interface Leaving {
   readonly shard: RegisteredShard;
   readonly segments: readonly RegisteredSegment[];
   readonly change: ShardWithout;
 }
 
-/** False when it had nothing there. */
+/** Removes the lost nodes from a shard. Returns false if the shard needed no change. */
 async function leaveNodes(
   { meta, registry }: { readonly meta: MetaClient; readonly registry: JournalRegistry },
   name: string,
@@ -185,7 +186,7 @@ async function leaveNodes(
 }
 
 /**
- * The closed segments first, a part after the other: the shard is as it was until the last step. False as transact().
+ * Updates the closed segments in chunks. The shard record changes only in changeOpen(). Returns false on a conflict.
  */
 async function changeClosed(meta: MetaClient, { shard, segments, change }: Leaving): Promise<boolean> {
   const { uid } = shard.record;
@@ -202,7 +203,7 @@ async function changeClosed(meta: MetaClient, { shard, segments, change }: Leavi
   return true;
 }
 
-/** Changes a shard with its open segment and its writer. Returns false as transact() does. */
+/** Updates the shard record, its writer and its open segment. Returns false on a conflict. */
 async function changeOpen(meta: MetaClient, { shard, segments, change }: Leaving, token: string): Promise<boolean> {
   const { name, uid } = shard.record;
   const { writer } = change.shard;
@@ -211,7 +212,7 @@ async function changeOpen(meta: MetaClient, { shard, segments, change }: Leaving
     { put: { key: JOURNAL_KEYS.shard(name), value: encodeRecord(change.shard) } },
     ...open.map((record) => putSegment(uid, record)),
   ];
-  // A node that runs hears of it there, one that starts from the shard's record.
+  // A running node sees the takeover request. A starting node reads the shard record.
   if (writer?.token === token)
     then.push({ put: { key: JOURNAL_KEYS.takeOvers(writer.node) + name, value: Buffer.from(token) } });
   return await transact(meta, { shard, touched: among(segments, open), then });
@@ -221,12 +222,12 @@ const putSegment = (uid: number, record: SegmentRecord): Operation => ({
   put: { key: JOURNAL_KEYS.segment(uid, record.epoch), value: encodeRecord(record) },
 });
 
-/** The given segments that are registered already. */
+/** Returns the registered segments that match `records`. */
 function among(segments: readonly RegisteredSegment[], records: readonly SegmentRecord[]): RegisteredSegment[] {
   return segments.filter(({ record }) => records.some(({ epoch }) => epoch === record.epoch));
 }
 
-/** False when the shard, or one of these segments, changed meanwhile. */
+/** Returns false if the shard or one of the touched segments has changed in the meantime. */
 async function transact(
   meta: MetaClient,
   {

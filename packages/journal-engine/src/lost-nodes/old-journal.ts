@@ -1,4 +1,4 @@
-// A data directory of a journal whose metadata is lost or old: what is in it, read and never written.
+// Read-only access to a journal directory whose metadata is lost or outdated.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Disk, Wal } from '@robustmq/wal';
@@ -15,19 +15,19 @@ import { scanSegment } from '../segment/segment-scan.js';
 import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 
 export interface OldDirectories {
-  /** Left as it is. */
+  /** The segments directory, which is not modified. */
   readonly segments: string;
-  /** A copy: opening a log tidies it up. */
+  /** A copy of the WAL directory, because opening a WAL modifies it. */
   readonly wal: string;
 }
 
-/** A segment as one directory has it. */
+/** A segment as found in one directory. */
 export interface OldSegment {
   readonly name: SegmentName;
   readonly base: number;
-  /** How far its bytes go, in the file or in the log; of two copies the longer one has all of the other. */
+  /** The size of the data in the file or the WAL. Of two replicas, the shorter is a prefix of the longer. */
   readonly bytes: number;
-  /** Whether its sidecar is there, which compaction writes when the segment file is whole. */
+  /** Whether the sidecar exists. Compaction writes it once the segment file is complete. */
   readonly hasSidecar: boolean;
   readonly from: OldJournal;
 }
@@ -37,7 +37,7 @@ export interface OldBatch {
   readonly batch: Buffer;
 }
 
-/** A range of bytes in a segment; `to` is not in it. */
+/** A byte range of a segment; `to` is exclusive. */
 export interface PositionRange {
   readonly from: number;
   readonly to: number;
@@ -55,7 +55,7 @@ export class OldJournal {
     this.#replayed = replayed;
   }
 
-  /** WalError CORRUPT, JournalError FORMAT_UNSUPPORTED. */
+  /** Throws WalError CORRUPT or JournalError FORMAT_UNSUPPORTED. */
   static async open(
     { segments, wal: directory }: OldDirectories,
     { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
@@ -66,7 +66,7 @@ export class OldJournal {
     return await OldJournal.of(segments, replayed, disk);
   }
 
-  /** The segment files of a directory, and what somebody has read of its log. */
+  /** Opens a segments directory together with batches that were already read from its WAL. */
   static async of(segments: string, replayed: ReplayedBatches, disk: Disk): Promise<OldJournal> {
     const files = await DirectoryFiles.open(disk, segments, { openFilesMax: FILES_MAX, syncFailed: () => {} });
     return new OldJournal(files, replayed);
@@ -83,8 +83,8 @@ export class OldJournal {
   }
 
   /**
-   * All intact batches between two positions where a batch may begin, in order: of the file, and where that has a gap,
-   * of the log. Positions have a gap where both have one.
+   * Yields the intact batches between two batch boundaries, in order. Fills gaps in the file from the WAL, and skips
+   * ranges that neither has.
    */
   async *batches(
     { name, base }: Pick<OldSegment, 'name' | 'base'>,
@@ -116,7 +116,7 @@ export class OldJournal {
     return undefined;
   }
 
-  /** The log knows segments as they were written. */
+  /** The WAL contains only generation 0. */
   #written(name: SegmentName): readonly Buffer[] {
     return name.generation === 0 ? this.#replayed.of(name) : [];
   }
@@ -134,10 +134,7 @@ function* batchesWithin(written: readonly Buffer[], { from, to }: PositionRange)
   }
 }
 
-/**
- * All batches that any of these copies of one segment has intact, in order. The other copies are read only where the
- * first has a gap.
- */
+/** Yields the intact batches of a segment in order, reading from the other replicas only where the first has a gap. */
 export async function* batchesOfAny(
   [first, ...others]: readonly OldSegment[],
   { from, to }: PositionRange = WHOLE,

@@ -1,13 +1,12 @@
-// Makes the journal of a new node from metadata that was restored and the directories that old nodes left.
+// Builds the journal of a new node from restored metadata and the directories of old nodes.
 //
-// Nothing that describes the old machines stays: nodes, disks and writers are those of this node. Shards keep their
-// names and offsets, because sessions remember them. Segments are copied batch by batch, each checked; the old
-// directories stay as they are.
+// All records of old nodes, disks and writers are replaced. Shards keep their names and offsets, because sessions store
+// them. Segments are copied and verified batch by batch. The old directories are not modified.
 //
 // Invariants:
-//   - What is told to the metadata is synced before. A restore that was cut short is begun again, in an empty directory.
-//   - No offset is given again, whatever the old directories lack: a session that remembers one would pass over the new
-//     message.
+//   - Data is synced before the metadata refers to it. An interrupted restore must be restarted in an empty directory.
+//   - No offset is ever reused, even if the old directories are incomplete. Otherwise a session with that offset as its
+//     cursor would skip the new message.
 
 import { randomUUID } from 'node:crypto';
 import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
@@ -34,30 +33,30 @@ import { type ChainSegment, restoredChain } from './restored-chain.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './without-nodes.js';
 
 export interface JournalRestoreOptions {
-  /** The directory of the new node's journal; empty, or not there yet. */
+  /** The new node's journal directory. It must be empty or not exist. */
   readonly directory: string;
   readonly clusterName: string;
   readonly nodeId: number;
-  /** Copies that the shards are to have, as nodes join. */
+  /** The number of replicas that the shards get as nodes join. */
   readonly replicationFactor: number;
-  /** The directories that are left. None: shards begin empty, behind all offsets that they had. */
+  /** The surviving directories. If there are none, the shards start empty, after all their previous offsets. */
   readonly from: readonly OldDirectories[];
 }
 
 export interface JournalRestored {
   readonly shards: number;
   readonly records: number;
-  /** Ranges that the metadata knows of and no directory has, and those that are damaged in all copies. */
+  /** The ranges that are in the metadata but in no directory, or are corrupt in all replicas. */
   readonly lost: readonly LostRange[];
-  /** Shards younger than the metadata: their names are not known any more. */
+  /** The number of shards that are newer than the metadata, so that their names are unknown. */
   readonly unknownShards: number;
 }
 
 const FILES_MAX = 64;
-/** Batches written together. */
+/** The size of one write. */
 const WRITE_BYTES = 4 * 1024 * 1024;
 
-/** JournalError and WalError, as opening an old directory and a new one. */
+/** Restores the journal. Throws JournalError or WalError if a directory cannot be opened. */
 export async function restoreJournal(
   meta: MetaClient,
   options: JournalRestoreOptions,
@@ -84,7 +83,7 @@ export async function restoreJournal(
     for (const { record } of shards) {
       const own = found.filter(({ name }) => name.shardUid === record.uid);
       const restored = await restorer.restore(record, segments.get(record.uid) ?? [], restoredChain(own));
-      await files.syncAll(); // before meta is told of them
+      await files.syncAll(); // before the metadata refers to them
       await putInOrder(meta, restored);
     }
     const known = new Set(shards.map(({ record }) => record.uid));
@@ -105,9 +104,7 @@ async function forgetMachines(meta: MetaClient): Promise<void> {
   await translated(() => meta.transact({ when: [], then }));
 }
 
-/**
- * The node registers itself anew when it starts; until then its disk is known, so that its files are not strange to it.
- */
+/** Registers the new disk, so that the node recognizes its files at startup. */
 async function noteMachine(
   meta: MetaClient,
   { node, directory, incarnation }: Replica & { readonly directory: string },
@@ -133,17 +130,17 @@ async function putInOrder(meta: MetaClient, { shard, segments }: RestoredShard):
 }
 
 interface CopiedSegment {
-  /** Undefined when nothing of the segment is left below the limit. */
+  /** Undefined if the segment has no records below the limit. */
   readonly record: SegmentRecord | undefined;
-  /** The offsets that no copy has intact. */
+  /** The offset ranges that are intact in no replica. */
   readonly gaps: readonly Pick<LostRange, 'from' | 'to'>[];
 }
 
 type OffsetRange = Pick<LostRange, 'from' | 'to'>;
 
 /**
- * The parts of a range that may have held records. `recover` and `restore` skip offsets with holes; a loss that came
- * with one was reported then. `known` is in order of offsets.
+ * Subtracts known holes from a range. `recover` and `restore` create holes to skip offsets, and have already reported
+ * any loss in them. `known` is sorted by offset.
  */
 function withoutHoles({ from, to }: OffsetRange, known: readonly SegmentRecord[]): OffsetRange[] {
   const parts: OffsetRange[] = [];
@@ -154,7 +151,7 @@ function withoutHoles({ from, to }: OffsetRange, known: readonly SegmentRecord[]
     next = end;
   }
   if (next < to) parts.push({ from: next, to });
-  // No segment is that long: this is a hole that is newer than the snapshot of the metadata.
+  // No real segment is this long, so this is a hole created after the metadata snapshot.
   return parts.filter((part) => part.to - part.from !== OFFSETS_OF_SEGMENT_MAX);
 }
 
@@ -176,7 +173,7 @@ class ShardRestorer {
     this.#atMs = atMs;
   }
 
-  /** `known`: the segments as the metadata has them. */
+  /** Restores one shard. `known` lists its segments in the metadata. */
   async restore(
     { name, uid, config, ...old }: ShardRecord,
     known: readonly SegmentRecord[],
@@ -190,7 +187,7 @@ class ShardRestorer {
     let end: number | undefined;
     for (const part of chain) {
       const { record: copied, gaps } = await this.#copy(part);
-      if (!copied || (copied.end ?? 0) <= old.logStart) continue; // retention had passed it
+      if (!copied || (copied.end ?? 0) <= old.logStart) continue; // already trimmed by retention
       if (end !== undefined && copied.base > end) {
         noteLost(end, copied.base);
         const before = segments.at(-1);
@@ -240,9 +237,9 @@ class ShardRestorer {
       parts = [];
     };
     for await (const { header, batch } of batchesOfAny(copies)) {
-      // Batches of the copy beyond the beginning of the next segment belong to no segment.
+      // Batches beyond the start of the next segment belong to no segment.
       if (header.baseOffset >= limit && header.recordCount > 0) break;
-      // Compaction leaves offsets out, and no bytes.
+      // Compaction skips offsets but never byte positions.
       if (header.position !== position && header.baseOffset > end) gaps.push({ from: end, to: header.baseOffset });
       if (header.position !== position || position - written >= WRITE_BYTES) {
         await flush();

@@ -1,20 +1,20 @@
-// Which of the segments that old directories have make up a shard, from where to where. Pure.
+// Orders the segments found in old directories into a shard's segment chain. Pure.
 //
 // Invariants:
-//   - Offsets rise along the chain and are never given twice: a segment ends where the next one begins, whatever its
-//     copy had beyond that.
-//   - What compaction made stands for all segments up to its epoch, also where their files are still there.
-//   - Without a sidecar it may be a half of what earlier versions were writing. It is passed over when the first and the
-//     last of the segments that it stands for are there: they are removed in their order.
+//   - Offsets increase along the chain and never overlap. A segment ends where the next one starts, even if a replica
+//     has more data.
+//   - A compacted segment supersedes all segments up to its epoch, even if their files still exist.
+//   - A compacted segment without a sidecar may be an incomplete file from an earlier version. It is skipped if both
+//     its first and its last source segment exist, because sources are deleted in order.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { OldSegment } from './old-journal.js';
 
 export interface ChainSegment {
   readonly segment: OldSegment;
-  /** The copies of the segment, the longest first: where one is damaged another may be whole. */
+  /** The segment's replicas, longest first. One may be intact where another is corrupt. */
   readonly copies: readonly OldSegment[];
-  /** Where the next segment begins; batches from there on are not taken. */
+  /** The base offset of the next segment. Batches from this offset on are ignored. */
   readonly limit: number;
 }
 
@@ -27,7 +27,7 @@ export function restoredChain(found: readonly OldSegment[]): readonly ChainSegme
     .filter(isWholeAmong(found))
     .sort((a, b) => a.base - b.base || b.name.generation - a.name.generation || a.name.epoch - b.name.epoch);
   const chain: OldSegment[] = [];
-  // A segment that compaction made replaces all segments up to its epoch.
+  // A compacted segment supersedes all segments up to its epoch.
   for (const segment of sorted) if (segment.name.epoch > (chain.at(-1)?.name.epoch ?? 0)) chain.push(segment);
   assert(
     chain.every(({ base }, at) => base <= (chain[at + 1]?.base ?? base)),

@@ -1,38 +1,37 @@
-// Decides how a shard goes on when nodes that had a part of it are given up with their disks. Pure.
+// Plans how a shard continues after nodes that held its replicas are declared lost. Pure.
 //
 // Invariants:
-//   - What a living disk has stays where it is, under the same offsets.
-//   - A segment whose living disks can tell its end is left alone: taking over and repair do the rest. Where too many
-//     are gone for that, every one that is left has to vote: what was acknowledged may be on a single one of them.
-//   - What only given-up disks had, or may have had, becomes a hole. Its offsets are not given again, because sessions
-//     remember offsets.
+//   - Data on surviving disks stays in place, at the same offsets.
+//   - An open segment is unchanged if its surviving replicas can determine its end; takeover and repair handle it. If
+//     too few survive, all of them must vote, because an acknowledged record may be on only one.
+//   - Offsets that only lost disks may have held become a hole. They are never reused, because sessions store offsets.
 
 import { assert } from '@robustmq/stdx/assert';
 import { fenceQuorum } from '../model/quorum.js';
 import type { LostRange, Replica, SegmentRecord, ShardRecord } from '../model/records.js';
 
-/** More than any segment ever has: a record takes four bytes at least, and no segment is larger than 4 GiB. */
+/** Exceeds the offset span of any segment: a record takes at least four bytes, and a segment at most 4 GiB. */
 export const OFFSETS_OF_SEGMENT_MAX = 2 ** 32;
 
 export interface GivenUpNodes {
   readonly nodes: ReadonlySet<number>;
-  /** Incarnations of all disks that were ever given up: records may still name those of an earlier time. */
+  /** The incarnations of all disks ever declared lost. Records may still refer to earlier ones. */
   readonly disks: ReadonlySet<string>;
-  /** A living disk, for shards that have none. */
+  /** A surviving disk, for shards that have none. */
   readonly home: Replica;
-  /** Names this change of writers: no other has it. */
+  /** A unique token for this change of writers. */
   readonly token: string;
   readonly nowMs: number;
 }
 
 export interface ShardWithout {
   readonly shard: ShardRecord;
-  /** The segments that are others now, or new. */
+  /** The changed and new segment records. */
   readonly put: readonly SegmentRecord[];
   readonly lost: readonly LostRange[];
 }
 
-/** `segments`: all of the shard, in order of epoch. Undefined: nothing of it changes. */
+/** Returns the change, or undefined if none is needed. `segments` lists all segments of the shard in epoch order. */
 export function withoutNodes(
   shard: ShardRecord,
   segments: readonly SegmentRecord[],
@@ -42,7 +41,7 @@ export function withoutNodes(
   const put: SegmentRecord[] = [];
   const lost: LostRange[] = [];
   let end = shard.logStart;
-  /** The disks of the segment that takes appends, if any is left that can. */
+  /** The surviving replicas of the open segment. */
   let holders: readonly Replica[] = [];
   let isOpenLeft = false;
   let isEndKnown = true;
@@ -61,19 +60,18 @@ export function withoutNodes(
       const known = state === 'closed' ? 'known' : 'unknown';
       if (from < end) lost.push({ shard: shard.name, from, to: end, end: known, atMs: nowMs });
     } else if (living.length === 0 && replicas.length > 0) {
-      put.push({ ...segment, replicas: [] }); // the object store has it
+      put.push({ ...segment, replicas: [] }); // the object store has the segment
     } else if (
       state !== 'closed' &&
       living.length < (votes === 'all' ? replicas.length : fenceQuorum(replicas.length))
     ) {
       put.push({ ...segment, replicas: living, votes: 'all' });
-      isWriterGone = true; // it waits for disks that never answer
+      isWriterGone = true; // the writer would wait forever for the lost disks
       isEndKnown = false;
     }
   }
   if (isOpenLeft && !isWriterGone && put.length === 0) return undefined;
-  // The epoch of the next segment, or of the hole that recovery/take-over.ts leaves where the open segment is found to
-  // end.
+  // The epoch of the next segment, or of the hole that recovery/take-over.ts adds after the open segment.
   const epoch = isOpenLeft && isEndKnown ? shard.epoch : shard.epoch + 1;
   if (!isOpenLeft) put.push({ epoch, state: 'open', base: end, generation: 0, replicas: [home] });
   const target = isOpenLeft ? (holders.find(({ node }) => node === home.node) ?? holders[0] ?? home) : home;
@@ -86,7 +84,7 @@ export function withoutNodes(
   return { shard: { ...shard, epoch, ...writer }, put, lost };
 }
 
-/** A closed segment without bytes, on no disk. */
+/** Returns the record of a hole: a closed segment with no data and no replicas. */
 export function holeOf(
   { epoch, generation }: Pick<SegmentRecord, 'epoch' | 'generation'>,
   { base, end }: { readonly base: number; readonly end: number },

@@ -1,10 +1,10 @@
-// Whether one disk of the engine takes appends, and why not.
+// Tracks whether a disk accepts appends, and why not.
 //
 // Invariants:
-//   - `failed` is final: no append is acknowledged after a sync error.
-//   - A disk without space is `read-only`: appends are refused and nothing else, until there is space again.
-//   - A disk that hangs is `read-only` as well, for whoever chooses a disk. It refuses nothing: others may acknowledge
-//     without it, and what it was given has no outcome yet.
+//   - `failed` is permanent. No append is acknowledged after a sync error.
+//   - A disk that is low on space is `read-only`. It rejects only appends, until space is freed.
+//   - A hung disk also reports `read-only`, so that placement avoids it. It does not reject appends, because other
+//     replicas may acknowledge them and its pending writes have no outcome yet.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -19,7 +19,7 @@ export class DiskState {
   readonly #directory: string;
   readonly #logger: Logger;
   #status: DiskStatus = { kind: 'writable' };
-  /** Why the disk hangs; undefined when it does not. */
+  /** The reason for the hang, or undefined if the disk is not hung. */
   #hanging: string | undefined;
 
   constructor(directory: string, logger: Logger) {
@@ -40,7 +40,7 @@ export class DiskState {
     return this.#status.kind === 'failed';
   }
 
-  /** The error with which an append is refused now; undefined when it is not refused. */
+  /** Returns the error with which appends are currently rejected, if any. */
   refusal(): StorageError | undefined {
     switch (this.#status.kind) {
       case 'writable':
@@ -52,7 +52,7 @@ export class DiskState {
     }
   }
 
-  /** Returns what every append is told from now on. */
+  /** Marks the disk as failed and returns the error for all later appends. */
   fail(cause: unknown): StorageError {
     const error = this.#failure(this.#status.kind === 'failed' ? this.#status.cause : cause);
     if (this.failed) return error;
@@ -61,16 +61,16 @@ export class DiskState {
     return error;
   }
 
-  /** Called again it changes the reason, which is logged once. */
+  /** Makes the disk read-only. Later calls update the reason without logging it. */
   becomeReadOnly(reason: string): void {
-    if (this.failed) return; // it stays so
+    if (this.failed) return; // failure is permanent
     const isNew = this.#status.kind === 'writable';
     this.#status = { kind: 'read-only', reason };
     if (isNew) this.#logger.warn({ directory: this.#directory }, `journal is read-only: ${reason}`);
   }
 
   becomeWritable(): void {
-    if (this.#status.kind !== 'read-only') return; // a disk that failed stays so
+    if (this.#status.kind !== 'read-only') return; // failure is permanent
     this.#status = { kind: 'writable' };
     this.#logger.info({ directory: this.#directory }, 'journal takes records again: there is space');
   }
@@ -81,7 +81,7 @@ export class DiskState {
     this.#logger.error({ directory: this.#directory }, `the disk of the journal hangs: ${reason}. ${effect}`);
   }
 
-  /** The disk has answered, with an error perhaps. */
+  /** Called when the hung write has returned, with or without an error. */
   endHang(tookMs: number): void {
     this.#hanging = undefined;
     const seconds = Math.round(tookMs / 1000);

@@ -32,7 +32,7 @@ export const JOURNAL_ERRORS = {
 
 export type JournalErrorCode = keyof typeof JOURNAL_ERRORS;
 
-/** Errors of the engine itself. What users of ShardStorage see is StorageError, with one of these as its cause. */
+/** An error of the journal engine. ShardStorage users see it as the cause of a StorageError. */
 export class JournalError extends CodedError<JournalErrorCode> {
   constructor(code: JournalErrorCode, message: string, options?: CodedErrorOptions) {
     super({ code, kind: JOURNAL_ERRORS[code] }, message, options);

@@ -6,169 +6,190 @@ import { JournalError } from './errors.js';
 
 export interface JournalOptions {
   /**
-   * Everything of this engine lies in here: `journal.json`, `wal/`, `segments/`. Created when missing. Or a list, each
-   * on a disk of its own: those must exist, so that a disk that is not mounted is noticed. What is said below of bytes
-   * holds for each of them; what is said of caches and open files, for all together.
+   * The data directory, which holds `journal.json`, `wal/` and `segments/`. A single directory is created if missing. A
+   * list names one directory per disk, and these must exist, so that an unmounted disk is detected. Byte limits apply
+   * per directory, while cache sizes and openFilesMax apply to all together.
    */
   readonly directory: string | readonly string[];
   /**
-   * Incarnations of disks of this node that are gone for good and had the only copy of something. What only they held
-   * is lost: its offsets stay a hole that readers pass over. None: such a disk is asked for instead.
+   * The incarnations of this node's disks that are permanently lost. Records without another replica become a hole that
+   * readers skip. Startup fails if a disk with such records is missing and not listed here.
    */
   readonly lostDisks?: readonly string[];
-  /** A directory written under another name is refused: it belongs to another cluster. `robustmq`. */
+  /** The cluster name. A directory of another cluster is rejected. Default: `robustmq`. */
   readonly clusterName?: string;
-  /** A directory written by another node is refused. 1: embedded and alone. */
+  /** The node id. A directory of another node is rejected. Default: 1. */
   readonly nodeId?: number;
 
-  /** A segment is closed at this size, in bytes. 256 MiB: one unit of retention and repair. Legal: 64 KiB to 1 GiB. */
-  readonly segmentBytes?: number;
   /**
-   * The size at which a segment of a compacted shard is closed, in bytes. 32 MiB: only closed segments are compacted.
+   * The size at which a segment is closed, in bytes. A segment is the unit of retention and repair. Default: 256 MiB.
+   * Range: 64 KiB to 1 GiB.
    */
+  readonly segmentBytes?: number;
+  /** The segment size for compacted shards, in bytes. Only closed segments are compacted. Default: 32 MiB. */
   readonly compactSegmentBytes?: number;
-  /** A segment with records is closed at this age, in milliseconds, so that retention by time works. 1 hour. */
+  /**
+   * The age at which a non-empty segment is closed, in milliseconds, so that time-based retention can delete it.
+   * Default: 1 hour.
+   */
   readonly segmentAgeMs?: number;
   /**
-   * The age at which a segment of a compacted shard is closed, in milliseconds. 10 minutes: how long replaced records
-   * of an idle shard stay.
+   * The segment age for compacted shards, in milliseconds. Bounds how long an idle shard retains superseded records.
+   * Default: 10 minutes.
    */
   readonly compactSegmentAgeMs?: number;
-  /** Bytes of log for one index entry. 16 KiB: a read from disk passes over at most that much. */
+  /** Log bytes per index entry, which is the most that a disk read has to skip. Default: 16 KiB. */
   readonly indexIntervalBytes?: number;
 
   /**
-   * Indexes by key and tag kept in memory, in bytes; one in use is kept whatever its size. 64 MiB: 8 bytes per label
-   * and block.
+   * Memory for key and tag indexes, in bytes, at 8 bytes per label and block. An index in use is never evicted.
+   * Default: 64 MiB.
    */
   readonly labelIndexBytes?: number;
-  /** Newest records kept in memory over all shards, in bytes, so that tail readers leave the disk alone. 64 MiB. */
+  /** Memory for the most recent records of all shards, in bytes, so that tail reads avoid the disk. Default: 64 MiB. */
   readonly tailCacheBytes?: number;
   /**
-   * Appends accepted but not yet durable, in bytes; beyond it OVERLOADED. 192 MiB: two of the largest records, and a
-   * second of a fast disk.
+   * Maximum bytes of appends that are accepted but not yet durable. Further appends fail with OVERLOADED. Default: 192
+   * MiB, enough for two maximum-size records and a second of writes to a fast disk.
    */
   readonly inflightBytesMax?: number;
-  /** Durable records not yet in their segment file, in bytes; beyond it OVERLOADED. 256 MiB. */
+  /**
+   * Maximum bytes of durable records not yet written to segment files. Further appends fail with OVERLOADED. Default:
+   * 256 MiB.
+   */
   readonly unwrittenBytesMax?: number;
-  /** A batch is cut at this size, in bytes, unless one append alone is larger. 1 MiB: one write of the WAL. */
+  /** Maximum batch size in bytes, unless a single append is larger. Default: 1 MiB, one WAL write. */
   readonly batchBytes?: number;
 
   /**
-   * Records reach their segment file after at most so many milliseconds. 10,000: until then they are in memory and in
-   * the WAL.
+   * Maximum time before records are written to their segment file, in milliseconds. Until then they are in memory and
+   * in the WAL. Default: 10,000.
    */
   readonly flushIntervalMs?: number;
-  /** ... or as soon as so many bytes wait. 16 MiB. */
+  /** The unwritten bytes that trigger an earlier flush. Default: 16 MiB. */
   readonly flushBytes?: number;
-  /** Segment files are synced and the WAL released after so many WAL bytes. 128 MiB: bounds replay at start. */
+  /**
+   * The WAL bytes after which a checkpoint syncs the segment files and releases the WAL. Bounds replay at startup.
+   * Default: 128 MiB.
+   */
   readonly checkpointBytes?: number;
-  /** ... or after so many milliseconds with something to release. 30,000. */
+  /** Maximum time between checkpoints while the WAL has new data, in milliseconds. Default: 30,000. */
   readonly checkpointIntervalMs?: number;
-  /** Size of one WAL file, in bytes. 64 MiB. */
+  /** The size of one WAL file, in bytes. Default: 64 MiB. */
   readonly walFileBytes?: number;
 
-  /** How often retention and compaction look at the shards, in milliseconds. 60,000. */
+  /** Interval between retention and compaction checks, in milliseconds. Default: 60,000. */
   readonly retentionIntervalMs?: number;
-  /** Consumer offsets go to meta at most once per so many milliseconds, in one transaction. 100. */
+  /**
+   * Minimum interval between transactions that commit consumer offsets to the metadata, in milliseconds. Default: 100.
+   */
   readonly offsetCommitIntervalMs?: number;
 
   /**
-   * With less free space than this, in bytes, appends are refused with DISK_FULL. 256 MiB: room for WAL and segments.
+   * The free space below which appends fail with DISK_FULL, in bytes. Leaves space for the WAL and segments. Default:
+   * 256 MiB.
    */
   readonly diskReserveBytes?: number;
-  /** How often free space is asked for, in milliseconds. 1,000; every two seconds while there is plenty. */
+  /**
+   * Interval between free-space checks, in milliseconds. Checks slow down to every two seconds while space is
+   * plentiful. Default: 1,000.
+   */
   readonly diskCheckIntervalMs?: number;
   /**
-   * A disk hangs when one write to its WAL takes so long, in milliseconds: other nodes write in its place. 5,000: on a
-   * busy cloud volume a sync takes up to 2 s.
+   * The duration of a WAL write after which the disk counts as hung and other nodes take over, in milliseconds.
+   * Default: 5,000, because a sync can take 2 s on a busy cloud volume.
    */
   readonly diskHangMs?: number;
 
-  /** Segment files kept open. 512: half of the usual 1,024 descriptors. */
+  /** Maximum open segment files. Default: 512, half of the usual descriptor limit. */
   readonly openFilesMax?: number;
   /**
-   * Disks that hold every new shard, on as many nodes. 1: one node. 3 lets one node be gone, 5 two. An even number
-   * costs a copy and gains nothing. Legal: 1 to 7.
+   * The number of replicas of each new shard, on distinct nodes. 3 tolerates one failed node, and 5 tolerates two. An
+   * even number adds no fault tolerance. Default: 1. Range: 1 to 7.
    */
   readonly replicationFactor?: number;
   /**
-   * Decides how the journal goes on when one of its only two nodes is gone. `waits`: appends wait until that node is
-   * back, so that two disks have each record. `goes on`: the other node acknowledges alone, and copies are made when
-   * both are there. `waits`.
+   * The behavior when one node of a two-node cluster is down. With `waits` (the default), appends wait for that node,
+   * so every record is on two disks. With `goes on`, the remaining node acknowledges alone and re-replicates later.
    */
   readonly leftAlone?: 'waits' | 'goes on';
   /**
-   * A follower that has acknowledged nothing for so long gets nothing more of that segment, in milliseconds. 5,000, and
-   * half a second for each MiB of the largest record it has to write.
+   * The time without an acknowledgement after which a follower is dropped from a segment, in milliseconds. Half a
+   * second is added per MiB of its largest pending record. Default: 5,000.
    */
   readonly followerSilenceMs?: number;
   /**
-   * ... or that owes so many bytes. 96 MiB: the largest record, and a second of a slow disk; they are kept in memory
-   * until it has them.
+   * The unacknowledged bytes at which a follower is dropped. They are held in memory. Default: 96 MiB, enough for a
+   * maximum-size record and a second of writes to a slow disk.
    */
   readonly followerBytesMax?: number;
   /**
-   * A segment goes on with a follower missing for so long at most, in milliseconds, if there is a better place. 30,000.
+   * How long a segment continues without a dropped follower if a better replica set is available, in milliseconds.
+   * Default: 30,000.
    */
   readonly degradedMs?: number;
-  /** How often followers are looked after, in milliseconds. 250. */
+  /** Interval between follower checks, in milliseconds. Default: 250. */
   readonly tendIntervalMs?: number;
-  /** A segment that is closed waits so long for followers to catch up, in milliseconds: it spares a repair. 200. */
+  /**
+   * How long a closing segment waits for followers to catch up, which avoids a repair, in milliseconds. Default: 200.
+   */
   readonly closeGraceMs?: number;
-  /** Bytes of other nodes' shards that wait for this disk; beyond it they are refused. 192 MiB: as inflightBytesMax. */
+  /** Maximum bytes from other writers that may wait for this disk. Further batches are rejected. Default: 192 MiB. */
   readonly replicaBytesMax?: number;
   /**
-   * A node that does not renew its lease for so long is gone, in milliseconds: its shards get another writer. 3,000.
+   * The TTL of a node's lease, in milliseconds. When it expires, the node's shards get a new writer. Default: 3,000.
    */
   readonly livenessMs?: number;
-  /** Time limit of a request to another node, in milliseconds. 3,000: a sync of a slow disk under load. */
+  /**
+   * Timeout for a request to another node, in milliseconds. Default: 3,000, enough for a sync on a slow disk under
+   * load.
+   */
   readonly requestTimeoutMs?: number;
-  /** A take-over that lacks votes asks again after so many milliseconds. 200. */
+  /** Retry delay for a takeover that lacks votes, in milliseconds. Default: 200. */
   readonly takeOverRetryMs?: number;
-  /** How often all segments are looked over for missing copies, in milliseconds. 10,000. */
+  /** Interval between scans for under-replicated segments, in milliseconds. Default: 10,000. */
   readonly auditIntervalMs?: number;
   /**
-   * A node may be gone for so long before its copies are made elsewhere, in milliseconds. 600,000: a restart is no
-   * loss.
+   * How long a node may be down before its replicas are re-created elsewhere, in milliseconds. Default: 600,000, so
+   * that a restart causes no copying.
    */
   readonly repairGraceMs?: number;
   /**
-   * Shards move to nodes that write fewer once the set of nodes has not changed for this long, in milliseconds. 10,000:
-   * then no node restarts.
+   * How long the set of nodes must be stable before writers are rebalanced, in milliseconds. Default: 10,000, which
+   * outlasts a restart.
    */
   readonly spreadAfterMs?: number;
-  /** Copies are made no faster than this, in bytes per second. 50 MiB: producers have the rest of the disk. */
+  /** The rate limit for re-replication, in bytes per second. Default: 50 MiB. */
   readonly repairBytesPerSecond?: number;
   /**
-   * With an object store, the age of a closed segment's newest record at which the segment is uploaded, in
-   * milliseconds. 3,600,000: records that a short retention removes are not uploaded first.
+   * With an object store, a closed segment is uploaded when its newest record reaches this age, in milliseconds.
+   * Default: 3,600,000, so that records with a short retention are never uploaded.
    */
   readonly tierAfterMs?: number;
   /**
-   * Bytes of segments that stay on this disk, the newest; older ones go once they are uploaded. 10 GiB: few reads leave
-   * the machine.
+   * Bytes of the newest segments that stay on local disk. Older segments are deleted locally after their upload.
+   * Default: 10 GiB.
    */
   readonly tierKeepLocalBytes?: number;
-  /** How often segments to upload are looked for, in milliseconds. 60,000. */
+  /** Interval between checks for segments to upload, in milliseconds. Default: 60,000. */
   readonly tierIntervalMs?: number;
-  /** Memory for what was fetched from the object store, in bytes. 32 MiB: 64 readers at one block each. */
+  /** Cache size for data fetched from the object store, in bytes. Default: 32 MiB, one block each for 64 readers. */
   readonly tierCacheBytes?: number;
-  /** An uploaded segment is cut into objects of this size, in bytes. 8 MiB: what an upload has in memory. */
-  readonly tierPartBytes?: number;
   /**
-   * The time in which all closed segments on this disk are read and checked once, in milliseconds. 1,209,600,000: 14
-   * days.
+   * The size of the objects into which an uploaded segment is split, in bytes. Bounds the memory of an upload. Default:
+   * 8 MiB.
    */
+  readonly tierPartBytes?: number;
+  /** The period in which the scrubber verifies all local closed segments once, in milliseconds. Default: 14 days. */
   readonly scrubIntervalMs?: number;
-  /** ... no faster than this, in bytes per second. 5 MiB: a disk hardly notices. */
+  /** The scrubber's rate limit, in bytes per second. Default: 5 MiB. */
   readonly scrubBytesPerSecond?: number;
-  /** Producers remembered per shard; the least recently seen is forgotten beyond it. 10,000. */
+  /** Maximum producers tracked per shard. The least recently seen producer is evicted first. Default: 10,000. */
   readonly producersMax?: number;
 }
 
 export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory'>> & {
-  /** One directory at least, none twice. */
+  /** At least one directory, without duplicates. */
   readonly directories: readonly string[];
   readonly missingDirectories: 'created' | 'refused';
 };
@@ -223,7 +244,7 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   producersMax: { standard: 10_000, low: 1, high: 10_000_000 },
 };
 
-// Checks that the defaults fit together.
+// The defaults must be consistent with each other.
 const R = RANGES;
 assert(R.batchBytes.standard < R.compactSegmentBytes.standard, 'a segment holds many batches');
 assert(R.compactSegmentBytes.standard < R.segmentBytes.standard, 'what is rewritten again and again is smaller');
@@ -238,7 +259,7 @@ assert(R.tendIntervalMs.standard < R.followerSilenceMs.standard, 'a follower tha
 assert(R.followerSilenceMs.standard < R.degradedMs.standard, 'a segment does without a follower before it moves');
 assert(R.livenessMs.standard < R.repairGraceMs.standard, 'a shard has another writer before its copies are made anew');
 
-/** Fills in defaults and refuses what is out of range (INVALID_OPTION). */
+/** Applies the defaults. Throws INVALID_OPTION for a value that is out of range. */
 export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOptions {
   const { lostDisks = [], clusterName = 'robustmq', nodeId = 1, leftAlone = 'waits' } = given;
   const directories = [given.directory].flat().map((directory) => (directory === '' ? '' : resolve(directory)));

@@ -1,54 +1,53 @@
-// Chooses the disks of a new segment. Pure: one view always gives one answer.
+// Selects the disks for new segments and replicas. Pure and deterministic.
 //
 // Invariants:
-//   - Never two replicas on one node, however many disks it has.
-//   - A new replica is on a node that is alive. With too few of them a set is smaller, and grows with the next segment:
-//     who is gone may be gone for good. Nodes that are nearly full come last; those that are to be emptied, or take no
-//     records because they are full, get one only when nothing could be acknowledged without it.
-//   - Never a set that cannot acknowledge.
+//   - A node never holds two replicas of a segment, even if it has several disks.
+//   - New replicas go to live nodes only. With too few live nodes the replica set is smaller, and it grows with the
+//     next segment.
+//   - Nearly full nodes are chosen last. Draining and full nodes are chosen only if a quorum needs them.
+//   - A replica set is always large enough to form a quorum.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ackQuorum } from './quorum.js';
 import type { NodeMode, Replica } from './records.js';
 
-/** How much may still come to a disk, and how much comes. */
+/** The free space and load of a disk. */
 export interface DiskRoom {
   readonly freeBytes: number;
-  /** Segments that grow there. */
+  /** The number of open segments on the disk. */
   readonly open: number;
 }
 
-/** A disk that may hold replicas, and its node, as far as they are known. */
+/** The known state of a disk and its node. */
 export interface NodeView extends DiskRoom {
   readonly replica: Replica;
   readonly standing: 'live' | 'gone';
   readonly mode: NodeMode;
-  /** The node goes on when it is left alone of two. */
+  /** Set if the node continues alone when its only peer is down. */
   readonly leftAlone?: 'goes on' | undefined;
-  /** Shards the node writes. */
+  /** The number of shards that the node writes. */
   readonly leads: number;
-  /** The disk takes no records for now: there is no space, or it hangs. */
+  /** Set if the disk currently accepts no records, because it is full or hung. */
   readonly full?: true | undefined;
   readonly hangs?: 'now' | 'before' | undefined;
-  /** A client of the journal has no connection to it. */
+  /** Set if a journal client cannot reach this node. */
   readonly isUnreached?: true;
-  /** The client of the journal on this node has no connection to some other node. */
+  /** Set if the journal client on this node cannot reach another node. */
   readonly missesOthers?: true;
-  /** The node is gone, and the others are not to wait for it (JournalNodeRecord.isAway). */
+  /** Set if the node is down and peers should not wait for it (JournalNodeRecord.isAway). */
   readonly isAway?: true | undefined;
 }
 
-/**
- * Differences in free space below this do not count, so that a few bytes do not decide before the number of shards
- * does.
- */
+/** Free space is compared in steps of this size, so that small differences do not outweigh the shard count. */
 const SPACE_STEP_BYTES = 4 * 1024 ** 3;
-/** With less than this a disk takes no new segments while another can: room for its WAL and what it has begun. */
+/**
+ * A disk with less free space gets new segments only as a last resort. It needs the rest for its WAL and open segments.
+ */
 const NEARLY_FULL_BYTES = 2 * 1024 ** 3;
 
 /**
- * The writer's own disk first, then the best of the others: `count`, or as many as there are. Undefined when that is
- * too few to acknowledge anything.
+ * Returns up to `count` disks: the writer's disk first, then the best of the others. Returns undefined if they cannot
+ * form a quorum.
  */
 export function placeSegment(
   writer: Replica,
@@ -60,13 +59,13 @@ export function placeSegment(
   const others = onePerNode(nodes.filter(isOther)).sort(byFitness); // never two replicas on one node
   const needed = ackQuorum(count) - 1;
   const chosen = others.slice(0, count - 1).filter(({ mode, full }, at) => (mode === 'serves' && !full) || at < needed);
-  if (chosen.length < needed) return undefined; // such a set could not acknowledge
+  if (chosen.length < needed) return undefined; // too few for a quorum
   const set = [writer, ...chosen.map(({ replica }) => replica)];
   assert(countNodes(set) === set.length, 'no node has two disks of a set');
   return set;
 }
 
-/** How many of these disks are there, on nodes that stay. */
+/** Counts the replicas on live nodes that are not draining. */
 export function countReliable(replicas: readonly Replica[], nodes: readonly NodeView[]): number {
   return countLive(
     replicas,
@@ -74,19 +73,22 @@ export function countReliable(replicas: readonly Replica[], nodes: readonly Node
   );
 }
 
-/** How many of these disks are there. */
+/** Counts the replicas on live disks. */
 export function countLive(replicas: readonly Replica[], nodes: readonly NodeView[]): number {
   const isThere = (replica: Replica) =>
     nodes.some((view) => view.standing === 'live' && isSameDisk(view.replica, replica));
   return replicas.filter(isThere).length;
 }
 
-/** How many of these disks their nodes still have, whether they are there now or not. */
+/** Counts the replicas whose disks are still registered, whether live or not. */
 export function countRegistered(replicas: readonly Replica[], nodes: readonly NodeView[]): number {
   return replicas.filter((replica) => isRegistered(replica, nodes)).length;
 }
 
-/** Whether the disk is not expected back: its node was forgotten, is away on purpose, or was drained and is gone. */
+/**
+ * Returns whether the disk is not expected to return: it is unregistered, or its node is marked as away, or its node
+ * was drained and is down.
+ */
 export function hasLeft(replica: Replica, nodes: readonly NodeView[]): boolean {
   const view = nodes.find((one) => isSameDisk(one.replica, replica));
   return view === undefined || view.isAway === true || (view.standing === 'gone' && view.mode === 'drains');
@@ -96,8 +98,8 @@ const isRegistered = (replica: Replica, nodes: readonly NodeView[]) =>
   nodes.some((view) => isSameDisk(view.replica, replica));
 
 /**
- * The disks among `chosen`, those of the next segment, that a smaller set lacks, until it has `count`. Nodes without a
- * disk in the set come first. If a disk of the set failed or was replaced, its node may give another one.
+ * Returns the disks from `chosen` that extend a replica set to `count`. Prefers nodes without a disk in the set. A node
+ * whose disk in the set has failed or was replaced may contribute another disk.
  */
 export function placeAdded(
   set: readonly Replica[],
@@ -114,7 +116,7 @@ export function placeAdded(
   return [...fit.filter(isNew), ...fit.filter((replica) => !isNew(replica))].slice(0, count - set.length);
 }
 
-/** A disk for a replica that is missing: not on a node that has one, alive and with space. */
+/** Selects a disk for a missing replica, on a live, non-draining node that holds no replica yet. */
 export function placeReplacement(holders: readonly Replica[], nodes: readonly NodeView[]): Replica | undefined {
   const taken = new Set(holders.map(({ node }) => node));
   const fit = nodes.filter(
@@ -123,10 +125,7 @@ export function placeReplacement(holders: readonly Replica[], nodes: readonly No
   return onePerNode(fit).sort(byFitness)[0]?.replica;
 }
 
-/**
- * Chooses the next writer of a shard whose writer is gone: of the live holders of its newest segment, the one with the
- * fewest shards.
- */
+/** Selects a new writer: the live holder of the shard's newest segment that writes the fewest shards. */
 export function placeWriter(holders: readonly Replica[], nodes: readonly NodeView[]): Replica | undefined {
   const fit = nodes.filter(
     ({ replica, standing }) => standing === 'live' && holders.some((holder) => isSameDisk(holder, replica)),
@@ -134,10 +133,7 @@ export function placeWriter(holders: readonly Replica[], nodes: readonly NodeVie
   return fit.sort((a, b) => a.leads - b.leads || a.replica.node - b.replica.node)[0]?.replica;
 }
 
-/**
- * How many nodes keep records, if each of them goes on when it is left alone of two. Undefined where a node waits for
- * the others. Nodes that drain do not count.
- */
+/** Returns the number of non-draining nodes if all of them have `leftAlone: 'goes on'`, otherwise undefined. */
 export function countGoingOnAlone(
   nodes: readonly { readonly node: number; readonly mode?: NodeMode; readonly leftAlone?: 'goes on' | undefined }[],
 ): number | undefined {
@@ -147,8 +143,8 @@ export function countGoingOnAlone(
 }
 
 /**
- * How many copies each record is to have in the end, for the number that its shard was created with. Nodes that go on
- * alone need no more copies than there are such nodes, and two at least.
+ * Returns the target replica count for a shard with replication factor `wanted`. If the nodes continue alone, the
+ * target is capped at their number, but not below two.
  */
 export function plannedCopies(wanted: number, goingOnAlone: number | undefined): number {
   return goingOnAlone === undefined ? wanted : Math.min(wanted, Math.max(goingOnAlone, 2));
@@ -162,12 +158,12 @@ export function isSameDisk(a: Replica, b: Replica): boolean {
   return a.node === b.node && a.incarnation === b.incarnation;
 }
 
-/** What one more segment would have on a disk, in bytes. */
+/** Returns the share of the free space that one more segment would get, in bytes. */
 export function roomFor({ freeBytes, open }: DiskRoom): number {
   return freeBytes / (open + 1);
 }
 
-/** Returns the disk of a node that gets its next segment. */
+/** Returns the disk with the most space per open segment. */
 export function roomiest<Disk extends DiskRoom>(disks: readonly Disk[]): Disk | undefined {
   return disks.reduce<Disk | undefined>(
     (best, disk) => (best && roomFor(best) >= roomFor(disk) ? best : disk),
@@ -184,9 +180,7 @@ function onePerNode(disks: readonly NodeView[]): NodeView[] {
   });
 }
 
-/**
- * Nodes that serve and have space before others, then space, then work, then the number, so that the order is total.
- */
+/** Orders disks by rank, then free space, then shard count, and finally node id, which makes the order total. */
 function byFitness(a: NodeView, b: NodeView): number {
   return (
     rank(a) - rank(b) ||

@@ -1,16 +1,16 @@
-// The arithmetic of a replica set. R replicas, Qa of them acknowledge, R - Qa + 1 of them are fenced: any fenced set
-// meets any acknowledging set in one replica at least, so what was acknowledged is in the votes.
+// Quorum arithmetic. Of R replicas, Qa must acknowledge an append and R - Qa + 1 must be fenced in a takeover. The two
+// sets always overlap, so the votes include every acknowledged append.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 
-/** How many durable copies make an append acknowledged (Qa). */
+/** Returns the number of durable replicas required to acknowledge an append (Qa). */
 export function ackQuorum(replicas: number): number {
   assert(replicas > 0, 'a set has a disk');
   return Math.floor(replicas / 2) + 1;
 }
 
-/** How many fenced replicas are needed to know the end of a segment (R - Qa + 1). */
+/** Returns the number of fenced replicas required to determine a segment's end (R - Qa + 1). */
 export function fenceQuorum(replicas: number): number {
   const fenced = replicas - ackQuorum(replicas) + 1;
   assert(fenced + ackQuorum(replicas) > replicas, 'what is fenced meets every set that acknowledges');
@@ -18,13 +18,13 @@ export function fenceQuorum(replicas: number): number {
 }
 
 /**
- * The bytes that Qa replicas have durable: the Qa-th largest of what each has. A set that is smaller than it should be
- * needs as many acknowledgements: `quorum` is that of the full set.
+ * Returns the committed bytes: the Qa-th largest of the replicas' durable sizes. For an undersized replica set, pass
+ * the `quorum` of the full set.
  */
 export function committedOf(durable: readonly number[], quorum = ackQuorum(durable.length)): number {
   assert(durable.length >= quorum, 'a segment has as many replicas as acknowledge');
-  // Two and three replicas are common; sorting would make a list for every acknowledgement.
-  const [a, b, c] = durable as readonly [number, number, number]; // read only as far as length says
+  // Fast paths for the common sizes. Sorting would allocate an array for every acknowledgement.
+  const [a, b, c] = durable as readonly [number, number, number]; // only the elements within its length are read
   switch (durable.length) {
     case 1:
       return a;

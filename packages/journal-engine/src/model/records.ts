@@ -1,38 +1,39 @@
-// The records of the journal in meta. JSON, so that any client of the store can read it.
+// The journal's keys and records in the metadata store. Records are JSON, so that any client of the store can read
+// them.
 //
 //   journal/nodes/<nodeId>                     JournalNodeRecord
-//   journal/next-uid                           the shard uid given out next, in decimal
+//   journal/next-uid                           the next shard uid to allocate, in decimal
 //   journal/shards/<name>                      ShardRecord
-//   journal/segments/<uid>/<epoch>             SegmentRecord; both numbers with ten digits, so that keys sort
-//   journal/tombstones/<nodeId>/<fileName>     a segment file this node still has to remove; with epoch 0, which no
-//                                              segment has, all files of a deleted shard
-//   journal/live/<nodeId>                      LiveRecord, with a lease: the node is alive while it stands
-//   journal/auditor                            the id of the node that looks after the others, with its lease
-//   journal/take-overs/<nodeId>/<shard>        a shard this node is to write, because its writer is gone
-//   journal/offsets/<group>/<shard>            where a group of consumers is; the group percent-encoded, or, where
-//                                              this key has no room for that, `%` and its SHA-256 in hexadecimal digits
-//   journal/generations/<group>                the highest generation the group has seen, in decimal; the group as above
-//   journal/claimed-epoch                      the highest epoch a user of the journal has claimed as its one writer, in decimal
-//   journal/claims                             by writer, the highest epoch claimed under that name: those that write side by side
-//   journal/newest-offsets                     changed with every commit of group offsets by the one writer, or by who never claimed
-//   journal/newest-offsets/<writer>            the same for one of several writers; the lowest epoch that may commit, in decimal
-//   journal/given-up/<incarnation>             GivenUpDisk: it never counts again, also when it comes back
-//   journal/lost/<uid>/<offset>                LostRange: what only disks that were given up had
-//   journal/recovered                          RecoveryRecord: while there are few nodes, so many copies will do
+//   journal/segments/<uid>/<epoch>             SegmentRecord; both numbers have ten digits, so that keys sort
+//   journal/tombstones/<nodeId>/<fileName>     a segment file that the node must delete; epoch 0, which no
+//                                              segment has, means all files of a deleted shard
+//   journal/live/<nodeId>                      LiveRecord, attached to the node's lease
+//   journal/auditor                            the node id of the auditor, attached to its lease
+//   journal/take-overs/<nodeId>/<shard>        a request for the node to take over the shard
+//   journal/offsets/<group>/<shard>            a consumer group's committed offset; the group is percent-encoded
+//                                              or, if that is too long, `%` and its SHA-256 in hexadecimal
+//   journal/generations/<group>                the group's highest generation, in decimal; the group as above
+//   journal/claimed-epoch                      the highest epoch claimed by an exclusive writer, in decimal
+//   journal/claims                             the highest epoch claimed by each named, concurrent writer
+//   journal/newest-offsets                     rewritten by each offset commit of an exclusive or unclaimed writer
+//   journal/newest-offsets/<writer>            the same for a named writer; holds the lowest epoch that may commit
+//   journal/given-up/<incarnation>             GivenUpDisk: a disk declared lost, never accepted again
+//   journal/lost/<uid>/<offset>                LostRange: offsets that only lost disks held
+//   journal/recovered                          RecoveryRecord: permits fewer replicas while there are few nodes
 
 import { createHash } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import type { ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { JournalError } from './errors.js';
 
-/** The longest key in meta, in bytes; the keys here are ASCII. */
+/** The metadata store's key limit, in bytes. These keys are ASCII. */
 const KEY_LENGTH_MAX = 4_096;
 const SHARD_LENGTH_MAX = 255;
 const OFFSETS = 'journal/offsets/';
 const GENERATIONS = 'journal/generations/';
-/** The room that the key of a generation has for the name of a group. */
+/** The longest group name that fits into a generation key. */
 const GROUP_LENGTH_MAX = KEY_LENGTH_MAX - GENERATIONS.length;
-/** The room that the key of an offset has for the name of a group, whatever the shard. */
+/** The longest group name that fits into an offset key with any shard name. */
 const GROUP_LENGTH_SAFE = KEY_LENGTH_MAX - OFFSETS.length - '/'.length - SHARD_LENGTH_MAX;
 
 const hashOfGroup = (group: string): string => `%${createHash('sha256').update(group).digest('hex')}`;
@@ -46,7 +47,7 @@ export const JOURNAL_KEYS = {
   nextUid: 'journal/next-uid',
   claimedEpoch: 'journal/claimed-epoch',
   claims: 'journal/claims',
-  /** The common beginning of the two keys before. */
+  /** The common prefix of the two previous keys. */
   allClaims: 'journal/claim',
   nodes: 'journal/nodes/',
   node: (nodeId: number) => `journal/nodes/${nodeId}`,
@@ -57,10 +58,7 @@ export const JOURNAL_KEYS = {
   segment: (uid: number, epoch: number) => `journal/segments/${tenDigits(uid)}/${tenDigits(epoch)}`,
   live: 'journal/live/',
   liveNode: (nodeId: number) => `journal/live/${nodeId}`,
-  /**
-   * Nodes that a client of the journal does not reach: a key for each node and client, with the id of the node that the
-   * client runs on, if any.
-   */
+  /** Reports of unreachable nodes, one key per node and client. The value is the client's node id, if it has one. */
   unreached: 'journal/unreached/',
   unreachedBy: (nodeId: number, client: string) => `journal/unreached/${nodeId}/${client}`,
   auditor: 'journal/auditor',
@@ -82,7 +80,7 @@ function offsetKey(group: string, shard: ShardId): string {
   return key.length <= KEY_LENGTH_MAX ? key : `${OFFSETS}${hashOfGroup(group)}/${shard}`;
 }
 
-/** The beginnings of the keys of a group's offsets: two where its name has room before some shards only. */
+/** Returns the key prefixes of a group's offsets. There are two if the group name fits only with short shard names. */
 export function offsetPrefixesOf(group: string): readonly string[] {
   const name = nameOfGroup(group);
   const names = name.length <= GROUP_LENGTH_SAFE ? [name] : [name, hashOfGroup(group)];
@@ -90,33 +88,33 @@ export function offsetPrefixesOf(group: string): readonly string[] {
 }
 
 /**
- * A disk of a node. A disk that was replaced or emptied counts as another one, and never votes for what the old one
- * held.
+ * Identifies a disk of a node. A replaced or wiped disk has a new incarnation, and never votes on the old disk's
+ * segments.
  */
 export interface Replica {
   readonly node: number;
   readonly incarnation: string;
 }
 
-/** `drains`: no new segments, and those it has move away. */
+/** `drains`: the node gets no new segments, and its existing ones move to other nodes. */
 export type NodeMode = 'serves' | 'drains';
 
 export interface JournalNodeRecord {
-  /** Identifies the first disk of the node. */
+  /** The incarnation of the node's first disk. */
   readonly incarnation: string;
-  /** All of its disks, those it waits for included. Absent in records of versions that knew only one. */
+  /** All disks of the node, including missing ones. Absent in records from single-disk versions. */
   readonly disks?: readonly KnownDisk[];
-  /** Absent: serves. */
+  /** Defaults to `serves`. */
   readonly mode?: NodeMode;
-  /** The node has stopped in order, or was taken out of the cluster: the others may go on without it. */
+  /** Set if the node shut down gracefully or was removed from the cluster, so that peers may continue without it. */
   readonly isAway?: true;
-  /** How the node goes on when the other one of two nodes is gone (JournalOptions.leftAlone). Absent: waits. */
+  /** See JournalOptions.leftAlone. Defaults to `waits`. */
   readonly leftAlone?: 'goes on';
 }
 
 export interface KnownDisk {
   readonly incarnation: string;
-  /** The directory of the disk when it was last seen, for people. */
+  /** The disk's last known directory, for messages. */
   readonly directory: string;
 }
 
@@ -126,7 +124,8 @@ export interface ShardWriter {
 }
 
 /**
- * The state that a node reports while it lives: of its first disk that works, and of all that do when there are more.
+ * The state that a live node reports. The top-level fields describe its first healthy disk, and `disks` lists all
+ * healthy disks if there are several.
  */
 export interface LiveRecord extends LiveDisk {
   readonly disks?: readonly LiveDisk[];
@@ -135,15 +134,15 @@ export interface LiveRecord extends LiveDisk {
 export interface LiveDisk {
   readonly incarnation: string;
   readonly freeBytes: number;
-  /** Shards it writes there. */
+  /** The number of shards that the node writes to this disk. */
   readonly leads: number;
   /**
-   * Segments that grow there, copies for other nodes included. Absent in records of versions that knew only one disk.
+   * The number of open segments on this disk, including follower replicas. Absent in records from single-disk versions.
    */
   readonly open?: number;
-  /** The disk takes no records for now: there is no space, or it hangs. */
+  /** Set if the disk currently accepts no records, because it is full or hung. */
   readonly full?: true;
-  /** The reason is not its space: a write does not return, or one did not a short while ago, and may not again. */
+  /** Set if the cause is a current or recent hang rather than a lack of space. */
   readonly hangs?: 'now' | 'before';
 }
 
@@ -151,84 +150,88 @@ export interface ShardRecord {
   readonly name: string;
   readonly uid: number;
   readonly config: ShardConfig;
-  /** The highest epoch ever given to a writer of this shard. */
+  /** The highest epoch ever assigned to a writer of this shard. */
   readonly epoch: number;
-  /** How many disks hold each of its open segments; 1 when absent. */
+  /** The replication factor. Defaults to 1. */
   readonly replication?: number;
-  /** Which node gave the epoch, in which life and attempt: so no node takes another's change for its own. */
-  readonly writer?: ShardWriter;
   /**
-   * The highest epoch with which a user of the journal has claimed the shard (storage-claims.ts); absent when none has.
+   * The node that assigned the epoch, with a token unique to its instance and attempt, so that no node mistakes
+   * another's change for its own.
    */
+  readonly writer?: ShardWriter;
+  /** The highest epoch with which an exclusive writer has claimed the shard (storage-claims.ts), if any. */
   readonly claimedEpoch?: number;
-  /** The highest epochs claimed by writers that write side by side, by writer. */
+  /** The highest epoch claimed by each named, concurrent writer. */
   readonly claims?: Readonly<Record<string, number>>;
   readonly logStart: number;
 }
 
-/** A disk that an operator gave up, because it is gone for good. */
+/** A disk that an operator has declared permanently lost. */
 export interface GivenUpDisk {
   readonly node: number;
-  /** The directory of the disk when it was last seen, for people. */
+  /** The disk's last known directory, for messages. */
   readonly directory: string;
   readonly atMs: number;
 }
 
-/** Offsets of a shard that no disk has any more: readers pass over them. */
+/** An offset range of a shard that no disk has any more. Readers skip it. */
 export interface LostRange {
   readonly shard: string;
   readonly from: number;
   /** The next offset that may have a record. */
   readonly to: number;
-  /** `unknown`: the range ends somewhere at or before `to`. */
+  /** `unknown`: the lost records end at or before `to`. */
   readonly end: 'known' | 'unknown';
   readonly atMs: number;
 }
 
-/** The cluster goes on from what was left of it. */
+/** Marks a cluster that was recovered from its surviving nodes. */
 export interface RecoveryRecord {
   readonly atMs: number;
 }
 
 /**
- * The place of a closed segment's objects (segment/tier-keys.ts). It is written to a record once the objects were read
- * back whole.
+ * The location of a closed segment in the object store (segment/tier-keys.ts). Recorded only after the objects have
+ * been read back and verified.
  */
 export interface TierPlace {
-  /** The beginning of the objects' keys. */
+  /** The key prefix of the objects. */
   readonly objects: string;
-  /** How much of the segment file each of them has, in bytes; the last one has the rest. */
+  /** The size of each object in bytes. The last object holds the remainder. */
   readonly partBytes: number;
 }
 
 export interface SegmentRecord {
   readonly epoch: number;
   /**
-   *   prepared  registered so that the writer can go on in it without asking; base is not yet known
-   *   open      takes batches of the writer of this epoch
+   *   prepared  registered in advance, so that the writer can roll without waiting; base is not yet known
+   *   open      accepts batches from the writer of this epoch
    *   closed    end, bytes and digest are final
    */
   readonly state: 'prepared' | 'open' | 'closed';
   readonly base: number;
   readonly generation: number;
-  /** Open: the fixed set, its writer first. Closed: the disks known to hold all of it; none when only `tier` has it. */
+  /**
+   * For an open segment, the fixed replica set with the writer first. For a closed segment, the disks that hold all of
+   * it; empty if it is only in `tier`.
+   */
   readonly replicas: readonly Replica[];
-  /** Open only. `all`: some of its disks were given up, so each of those that are left has to say how far it is. */
+  /** Open segments only. `all`: some replicas were declared lost, so every remaining replica must vote on the end. */
   readonly votes?: 'all';
   readonly end?: number;
   readonly bytes?: number;
   readonly digest?: number;
   readonly firstTimestampMs?: number;
   readonly lastTimestampMs?: number;
-  /** Closed only. */
+  /** Closed segments only. */
   readonly tier?: TierPlace;
-  /** The highest generation anybody began to make of it; `generation` when absent. */
+  /** The highest generation that a compaction has started. Defaults to `generation`. */
   readonly begun?: number;
-  /** When the oldest tombstone was appended that compaction left in the segment; absent when there is none. */
+  /** The append time of the oldest tombstone that compaction left in the segment, if any. */
   readonly oldestTombstoneMs?: number;
 }
 
-/** A record as it stands in meta; `revision` is what a change compares. */
+/** A metadata record with the revision that a transaction compares. */
 export interface Registered<Kept> {
   readonly record: Kept;
   readonly revision: number;
@@ -247,21 +250,21 @@ export function encodeRecord(record: KeptRecord): Buffer {
   return Buffer.from(JSON.stringify(record));
 }
 
-/** Whether two records are equal: both were made, or decoded, in one way. */
+/** Compares two records by their JSON. Both must have been built or decoded with the same field order. */
 export function isSameRecord<Kept extends ShardRecord | SegmentRecord>(a: Kept, b: Kept): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
 export function decodeShard(key: string, value: Buffer): ShardRecord {
-  const record = parse(key, value) as Partial<ShardRecord>; // checked next
+  const record = parse(key, value) as Partial<ShardRecord>; // validated below
   if (typeof record.name !== 'string' || !isCount(record.uid) || !isCount(record.epoch) || !isCount(record.logStart))
     throw unreadable(key);
   if (typeof record.config?.cleanup !== 'string') throw unreadable(key);
-  return record as ShardRecord; // its fields were checked
+  return record as ShardRecord; // validated above
 }
 
 export function decodeSegment(key: string, value: Buffer): SegmentRecord {
-  const record = parse(key, value) as Partial<SegmentRecord>; // checked next
+  const record = parse(key, value) as Partial<SegmentRecord>; // validated below
   if (!isCount(record.epoch) || !isCount(record.base) || !isCount(record.generation)) throw unreadable(key);
   const { state } = record;
   if (state !== 'prepared' && state !== 'open' && state !== 'closed') throw unreadable(key);
@@ -270,11 +273,11 @@ export function decodeSegment(key: string, value: Buffer): SegmentRecord {
   const { tier } = record;
   if (tier && (typeof tier.objects !== 'string' || !isCount(tier.partBytes) || tier.partBytes === 0))
     throw unreadable(key);
-  return record as SegmentRecord; // its fields were checked
+  return record as SegmentRecord; // validated above
 }
 
 export function decodeNode(key: string, value: Buffer): JournalNodeRecord {
-  const record = parse(key, value) as Partial<JournalNodeRecord>; // checked next
+  const record = parse(key, value) as Partial<JournalNodeRecord>; // validated below
   if (typeof record.incarnation !== 'string') throw unreadable(key);
   const { incarnation, disks, leftAlone } = record;
   if (disks && !(Array.isArray(disks) && disks.every((disk) => typeof disk?.incarnation === 'string')))
@@ -292,23 +295,23 @@ export function disksOf({ incarnation, disks }: JournalNodeRecord): readonly Kno
 }
 
 export function decodeLive(key: string, value: Buffer): LiveRecord {
-  const record = parse(key, value) as Partial<LiveRecord>; // checked next
+  const record = parse(key, value) as Partial<LiveRecord>; // validated below
   for (const disk of [record, ...(Array.isArray(record.disks) ? record.disks : [])])
     if (typeof disk?.incarnation !== 'string' || !isCount(disk.freeBytes) || !isCount(disk.leads))
       throw unreadable(key);
-  return record as LiveRecord; // its fields were checked
+  return record as LiveRecord; // validated above
 }
 
 export function decodeGivenUp(key: string, value: Buffer): GivenUpDisk {
-  const record = parse(key, value) as Partial<GivenUpDisk>; // checked next
+  const record = parse(key, value) as Partial<GivenUpDisk>; // validated below
   if (!isCount(record.node) || typeof record.directory !== 'string') throw unreadable(key);
-  return record as GivenUpDisk; // what is relied on was checked
+  return record as GivenUpDisk; // the required fields are validated above
 }
 
 export function decodeLost(key: string, value: Buffer): LostRange {
-  const record = parse(key, value) as Partial<LostRange>; // checked next
+  const record = parse(key, value) as Partial<LostRange>; // validated below
   if (typeof record.shard !== 'string' || !isCount(record.from) || !isCount(record.to)) throw unreadable(key);
-  return record as LostRange; // what is relied on was checked
+  return record as LostRange; // the required fields are validated above
 }
 
 function parse(key: string, value: Buffer): object {
@@ -321,7 +324,7 @@ function parse(key: string, value: Buffer): object {
   throw unreadable(key);
 }
 
-// Safe integers are numbers.
+// isSafeInteger() does not narrow the type.
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
 const unreadable = (key: string, cause?: unknown) =>

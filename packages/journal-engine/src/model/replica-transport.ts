@@ -1,61 +1,60 @@
-// The seam between journal nodes: what a writer, a recovering node and the auditor ask of another node's replicas.
-// A transport carries bytes; it decides nothing, keeps nothing, and never retries. Two implementations: the simulated
-// network (testing/), and gRPC (service/ and client/).
+// The interface through which a writer, a recovering node and the auditor access replicas on other nodes. A transport
+// only carries bytes: it has no replication logic or state, and never retries. The implementations are gRPC
+// (transport/) and the simulated network (testing/).
 //
-// Two paths:
+// There are two kinds of traffic:
 //
-//   push   one stream per (this node, that disk). Batches one way, cumulative answers the other. One message
-//          carries frames of many segments, as many as the sender has gathered (PUSH_MESSAGE_BYTES_MAX); the
-//          transport only carries. Payloads are raw bytes: batches go
-//          over the wire as they lie in the WAL, with no encoding of their records.
-//   call   one request, one answer: fence, copy, read, close, fetch. Rare; never on the way of an append.
+//   push   One stream per pair of sending node and target disk. Batches go one way and cumulative acknowledgements
+//          the other. A message carries frames of many segments, up to PUSH_MESSAGE_BYTES_MAX. Batches are sent
+//          as raw bytes, exactly as they are stored in the WAL.
+//   call   One request and one response: fence, copy, read, close, fetch, verify. Never on the append path.
 //
-// What an implementation promises:
-//   - A message arrives whole or not at all; its bytes are checked again by whoever stores them.
-//   - On one push stream messages arrive in order, each at most once, and answers likewise. When that cannot be kept
-//     the stream ends: receiver.ended() is called once, and nothing comes after it.
-//   - call() settles: with the answer, or with UNAVAILABLE once timeoutMs have passed or the connection is known to be
-//     lost. Then it may have been done or not. It is never sent twice by the transport.
-//   - What is sent to a disk by its incarnation and reaches a node that has another disk now is answered `unknown` by
-//     the service there (ReplicaService does that); the transport passes `to` along unchanged.
-//   - `PushStream.bufferedBytes` counts what was accepted and has not left the process, so that the writer can keep its
-//     budget per follower. A transport must not drop what it accepted except by ending the stream.
+// An implementation guarantees:
+//   - A message arrives completely or not at all. The receiver verifies the checksums again before storing it.
+//   - On a push stream, messages and responses arrive in order and at most once. If that is impossible, the stream
+//     ends: receiver.ended() is called once, and nothing follows it.
+//   - call() always settles: with the response, or with UNAVAILABLE after timeoutMs or a lost connection. The outcome
+//     is then unknown. The transport never sends a request twice.
+//   - The transport passes `to` on unchanged. If the node no longer has that disk, its ReplicaService responds
+//     `unknown`.
+//   - `PushStream.bufferedBytes` counts accepted bytes that have not left the process, so that the writer can enforce
+//     its per-follower budget. Accepted data is dropped only by ending the stream.
 
 import type { Replica, SegmentRecord } from './records.js';
 
 /**
- * No message has more of batches than this, in bytes, unless it is a single one. A receiver must take a batch of 64 MiB
- * and its header.
+ * Maximum bytes of batches per message, unless a single batch is larger. A receiver must accept a batch of 64 MiB plus
+ * its header.
  */
 export const PUSH_MESSAGE_BYTES_MAX = 1024 * 1024;
 
-/** One segment of one shard, as all nodes name it. `generation` is 0 unless compaction rewrote it. */
+/** Identifies a segment across all nodes. */
 export interface SegmentKey {
   readonly shardUid: number;
   readonly epoch: number;
 }
 
-/** Batches of one segment, in order of position, without a gap between them. */
+/** Consecutive batches of one segment. */
 export interface PushFrame extends SegmentKey {
-  /** The epoch of the sender: the segment's own epoch for its writer, a higher one for a recovering node. */
+  /** The sender's epoch. It equals the segment's epoch for its writer, and is higher for a recovering node. */
   readonly writerEpoch: number;
-  /** How many bytes of the segment the writer knows to be committed. */
+  /** The bytes of the segment that the writer knows to be committed. */
   readonly committedBytes: number;
-  /** Whole batches in the bytes of batch/batch-format.ts; empty: only `committedBytes` is news. */
+  /** Complete batches (batch/batch-format.ts). Empty if the frame only updates `committedBytes`. */
   readonly batches: readonly Buffer[];
 }
 
 export type PushAnswer = SegmentKey &
   (
     | {
-        /** All bytes of the segment below `bytes` are durable on that disk. Cumulative. */
+        /** A cumulative acknowledgement: the first `bytes` bytes of the segment are durable on the disk. */
         readonly kind: 'durable';
         readonly bytes: number;
       }
     | {
         /**
-         * The frame was not taken. `fenced` is final for this writer; after the others it may send again from `bytes`
-         * on.
+         * The frame was rejected. `fenced` is final for this writer. For other reasons, the writer may resend from
+         * `bytes`.
          */
         readonly kind: 'refused';
         readonly reason: RefusalReason;
@@ -64,80 +63,86 @@ export type PushAnswer = SegmentKey &
   );
 
 /**
- *   fenced   a higher epoch has fenced this segment: the sender is no longer its writer
- *   gap      the batch does not begin where this replica ends (`bytes`): something was lost on the way
- *   busy     a budget is used up or the disk is full; nothing was stored
- *   unknown  not the disk that was meant, or the segment was removed: this replica is none
- *   invalid  a checksum does not hold; nothing was stored
+ *   fenced   a higher epoch has fenced the segment, so the sender is no longer its writer
+ *   gap      the batch does not start at the replica's end (`bytes`), so earlier batches were lost
+ *   busy     a budget is exhausted or the disk is full; nothing was stored
+ *   unknown  the disk is not the addressed one, or the segment was removed
+ *   invalid  a checksum does not match; nothing was stored
  */
 export type RefusalReason = 'fenced' | 'gap' | 'busy' | 'unknown' | 'invalid';
 
-/** The end of a push stream at the node that sends. */
+/** The sending side of a push stream. */
 export interface PushStream {
   /**
-   * Takes one message. Never throws; after ended() it does nothing. The frames and their bytes must not change
-   * afterwards.
+   * Sends one message. Never throws, and does nothing after the stream has ended. The caller must not modify the frames
+   * or their buffers afterwards.
    */
   send(frames: readonly PushFrame[]): void;
-  /** Accepted but not yet handed to the network, in bytes. */
+  /** Bytes accepted but not yet passed to the network. */
   readonly bufferedBytes: number;
-  /** Ends the stream; receiver.ended() is not called for it. */
+  /** Ends the stream without calling receiver.ended(). */
   close(): void;
 }
 
-/** Takes the answers on a push stream. Called in a turn of its own, never from within send(). */
+/** Receives the responses on a push stream. Never called synchronously from send(). */
 export interface PushReceiver {
   answered(answers: readonly PushAnswer[]): void;
-  /** The stream is gone. What was under way may have arrived or not; the writer connects anew and goes on. */
+  /** Called when the stream has ended. In-flight messages may or may not have arrived, and the writer reconnects. */
   ended(reason: unknown): void;
 }
 
-/** The end of a push stream at the node that receives. */
+/** The receiving side of a push stream. */
 export interface PushSink {
   receive(frames: readonly PushFrame[]): void;
-  /** The peer closed, or the connection broke. Answers given afterwards are thrown away. */
+  /** Called when the peer has closed the stream or the connection broke. Later responses are discarded. */
   ended(): void;
 }
 
 export type ReplicaRequest =
   /**
-   * Fences a segment: from now on no writer with an epoch below `writerEpoch` appends to it. A disk that never saw the
-   * segment makes an empty, fenced one of it. The answer comes when that is durable.
+   * Fences a segment against writers with an epoch below `writerEpoch`. A disk without the segment creates an empty,
+   * fenced replica. The response is sent once the fence is durable.
    */
   | ({ readonly kind: 'fence'; readonly writerEpoch: number; readonly baseOffset: number } & SegmentKey)
-  /** Appends batches as a push does, for the node that recovers the segment; answered when durable. */
+  /** Appends batches on behalf of a recovering node, like a push. The response is sent once they are durable. */
   | ({ readonly kind: 'copy'; readonly writerEpoch: number; readonly batches: readonly Buffer[] } & SegmentKey)
-  /** Durable batches of a segment from a place on. */
+  /** Reads durable batches of a segment. */
   | ({
       readonly kind: 'read';
       readonly generation: number;
       readonly from: ReadPlace;
-      /** The largest answer, in bytes; but one batch is returned whatever its size. */
+      /** Maximum response size in bytes. At least one batch is returned, whatever its size. */
       readonly maxBytes: number;
     } & SegmentKey)
-  /** Meta has the segment as closed: `record` is final. A hint; losing it costs nothing but memory there. */
+  /**
+   * A hint that the segment is closed in the metadata and `record` is final. A lost hint only costs the replica some
+   * memory.
+   */
   | { readonly kind: 'close'; readonly shardUid: number; readonly record: SegmentRecord }
-  /** Copies a closed segment from another disk, checks it against the record, and answers when it is durable. */
+  /**
+   * Copies a closed segment from another disk and verifies it against the record. The response is sent once it is
+   * durable.
+   */
   | { readonly kind: 'fetch'; readonly shardUid: number; readonly record: SegmentRecord; readonly source: Replica }
-  /** Whether a closed segment is complete and intact there: every byte is read and compared with the record. */
+  /** Reads a closed segment completely and verifies it against the record. */
   | { readonly kind: 'verify'; readonly shardUid: number; readonly record: SegmentRecord };
 
 export type ReadPlace =
-  /** The batch that begins at this position of the segment. */
+  /** Starts at the batch at this byte position. */
   | { readonly position: number }
-  /** The batch that holds this offset, or the first behind it. */
+  /** Starts at the batch that contains this offset, or at the next batch. */
   | { readonly offset: number }
-  /** Begins at the first batch appended at or after this time. */
+  /** Starts at the first batch appended at or after this time. */
   | { readonly timestampMs: number };
 
-/** The answer of a replica that is fenced. Everything in it is durable. */
+/** The response of a fenced replica. All fields describe durable state. */
 export interface Vote {
   readonly kind: 'vote';
   readonly bytes: number;
   readonly endOffset: number;
-  /** The digest over the headers of all batches: extendDigest(). */
+  /** The digest of all batch headers; see extendDigest(). */
   readonly digest: number;
-  /** The bytes that are committed, as far as the writer has said. */
+  /** The committed bytes as last reported by the writer. */
   readonly committedBytes: number;
   readonly firstTimestampMs?: number;
   readonly lastTimestampMs: number;
@@ -145,54 +150,58 @@ export interface Vote {
 
 export type ReplicaAnswer =
   | Vote
-  /** Fenced by a higher epoch already: the asker was overtaken. */
+  /** The replica is already fenced by a higher epoch, so the requester has been superseded. */
   | { readonly kind: 'higher-epoch'; readonly fencedEpoch: number }
-  /** The disk is not the one that was meant, or knows nothing of the segment. Never a vote. */
+  /** The disk is not the addressed one, or does not have the segment. Never counts as a vote. */
   | { readonly kind: 'unknown' }
-  /** Bytes that were durable cannot be read any more. Never a vote for a shorter end. */
+  /** Previously durable bytes are unreadable. Never counts as a vote for a shorter end. */
   | { readonly kind: 'corrupt' }
-  /** copy: everything below is durable, with the digest over it. */
+  /** copy: the first `bytes` bytes are durable. */
   | { readonly kind: 'durable'; readonly bytes: number }
   | { readonly kind: 'refused'; readonly reason: RefusalReason; readonly bytes: number }
-  /**
-   * read: whole batches one after the other; `position` is the place of the first, `bytes` how much the replica has.
-   */
+  /** read: consecutive complete batches starting at `position`. `bytes` is the replica's size. */
   | { readonly kind: 'batches'; readonly batches: Buffer; readonly position: number; readonly bytes: number }
-  /** read: the place lies behind what this replica has durable (`bytes`). Not the end of the log: ask another. */
+  /**
+   * read: the start is beyond the replica's durable size (`bytes`). This is not the log end, so try another replica.
+   */
   | { readonly kind: 'not-yet'; readonly bytes: number }
-  /** close, fetch, verify: done. */
+  /** close, fetch, verify: success. */
   | { readonly kind: 'done' }
-  /** The request could not be carried out there and nothing was promised; `reason` is for people. */
+  /** The request failed and guarantees nothing. `reason` is a human-readable message. */
   | { readonly kind: 'failed'; readonly reason: string };
 
-/** Serves the requests of other nodes; the transport calls it for everything that arrives. */
+/** Serves requests and pushes from other nodes. Called by the transport. */
 export interface ReplicaService {
-  /** Never rejects. `to` is the disk the asker meant. */
+  /** Handles a request for the disk `to`. Never rejects. */
   handle(to: Replica, request: ReplicaRequest): Promise<ReplicaAnswer>;
-  /** A peer opened a push stream to this node's disk; `answer` sends back, and may be called at any time. */
+  /** Accepts a push stream from a peer. `answer` sends responses and may be called at any time. */
   accept(to: Replica, answer: (answers: readonly PushAnswer[]) => void): PushSink;
 }
 
 export interface ReplicaTransport {
-  /** Replaces PUSH_MESSAGE_BYTES_MAX for streams that take less. */
+  /** Overrides PUSH_MESSAGE_BYTES_MAX for a transport with a lower limit. */
   readonly messageBytes?: number;
-  /** Offers this node's replicas. Called once, before anything is sent; undefined takes the offer back. */
+  /**
+   * Registers the service for this node's replicas. Called once before anything is sent, and with undefined to
+   * unregister.
+   */
   serve(service: ReplicaService | undefined): void;
-  /** Sends one request. JournalError UNAVAILABLE when no answer came. */
+  /** Sends one request. Throws JournalError UNAVAILABLE if there is no response. */
   call(to: Replica, request: ReplicaRequest, options: { readonly timeoutMs: number }): Promise<ReplicaAnswer>;
   /**
-   * Opens the stream to one disk. Returns at once; what is sent before the connection stands waits in
-   * `bufferedBytes`. A connection that cannot be made ends the stream.
+   * Opens a stream to one disk and returns immediately. Messages are buffered until it is connected. A failed
+   * connection attempt ends the stream.
    */
   connect(to: Replica, receiver: PushReceiver): PushStream;
   /**
-   * Whether the port is closed at which the node is registered: then its process is gone. False when that is not known.
+   * Returns whether the node's registered port is closed, which means that its process has exited. Returns false if
+   * unknown.
    */
   isDown?(node: number): Promise<boolean>;
   close(): Promise<void>;
 }
 
-/** The transport of a journal of one node: there are no others to reach. */
+/** The transport of a standalone journal, which has no peers. */
 export const noPeers: ReplicaTransport = {
   serve: () => {},
   call: async () => ({ kind: 'unknown' }),

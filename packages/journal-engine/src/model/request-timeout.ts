@@ -1,18 +1,15 @@
-// How long other nodes are waited for, by how much they have to write or to send. Pure.
+// Scales the timeouts for other nodes with the amount of data they must write or send. Pure.
 
 import { assert } from '@robustmq/stdx/assert';
 import { STORAGE_LIMITS } from '@robustmq/storage-adapter';
 
 /**
- * The lowest speed of a disk or a connection that is waited for, in bytes per millisecond: 2 MiB a second. The largest
- * record takes half a minute then, and appends wait no longer.
+ * The lowest tolerated disk or network throughput, 2 MiB/s. At this rate the largest record takes about 30 s, which is
+ * the append timeout.
  */
 const SLOWEST_BYTES_PER_MS = 2_097;
 
-/**
- * `ms` for an answer that is short, and longer where so many bytes go with it: those of the largest record at most, for
- * none has more.
- */
+/** Returns the base timeout `ms` plus the transfer time for `bytes`, which is capped at the maximum record size. */
 export function timeoutFor(ms: number, bytes: number): number {
   assert(ms >= 0 && bytes >= 0, 'a timeout is for an answer to come');
   return ms + Math.min(bytes, STORAGE_LIMITS.recordBytesMax) / SLOWEST_BYTES_PER_MS;

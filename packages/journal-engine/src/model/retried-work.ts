@@ -1,6 +1,6 @@
-// How work that is tried again until it gets on tells the log why it does not.
+// Log rate limits for background work that is retried until it succeeds.
 
 import type { LimitedLogOptions } from '@robustmq/stdx/limited-log';
 
-/** A cause that lasts is told when it begins; from then on, every ten minutes, how often it came. */
+/** A persistent error is logged when it first occurs, and then as a count every ten minutes. */
 export const RETRIED_WORK = { level: 'warn', linesMax: 3, windowMs: 600_000 } as const satisfies LimitedLogOptions;

@@ -1,5 +1,4 @@
-// Makes a shard that takes appends from the records in meta and the segments on this disk, after the shard was taken
-// over.
+// Builds a writable shard from its metadata records and the local segments after a takeover.
 
 import { assert } from '@robustmq/stdx/assert';
 import { parseShardId } from '@robustmq/storage-adapter';
@@ -27,14 +26,14 @@ export interface AssemblyDeps {
 export async function assembleShard(taken: TakenShard, deps: AssemblyDeps): Promise<ShardLogState> {
   const { record } = taken.registered;
   const closed = taken.segments.slice(0, -1).map((segment) => closedSegment(record.uid, segment, deps));
-  // The shard's tail has nothing of copies that were made for another writer: they are read from their files.
+  // Batches received as a follower are not in the tail cache, so they must be flushed to be readable.
   if (closed.some(({ isLocal, writtenBytes, bytes }) => isLocal && writtenBytes < bytes)) await deps.disks.flush();
   assert(taken.open.epoch === record.epoch, 'the open segment has the epoch of its writer');
   const open = new Segment({ shardUid: record.uid, epoch: taken.open.epoch, generation: 0 }, taken.open.base);
   const producers = new StoredProducers(deps.producersMax);
   const last = closed.at(-1);
   assert(last === undefined || last.endOffset <= open.baseOffset, 'no offset lies in two segments');
-  // Behind a hole the producers are unknown: the next batch of each counts as its first.
+  // After a hole the producer table is unknown, so each producer's next batch is treated as its first.
   if (last && !isHole(last)) await loadProducers(last, producers, deps);
   return {
     id: parseShardId(record.name),
@@ -46,7 +45,7 @@ export async function assembleShard(taken: TakenShard, deps: AssemblyDeps): Prom
   };
 }
 
-/** The copy of one of our disks when it is whole and intact, otherwise a segment that is read elsewhere. */
+/** Returns the local replica if it is complete and intact, otherwise a segment that is read remotely. */
 export function closedSegment(
   shardUid: number,
   record: SegmentRecord,
@@ -68,10 +67,10 @@ function remoteSegment(shardUid: number, record: SegmentRecord, indexIntervalByt
   return segment;
 }
 
-/** Whether the segment stands for records of disks that were given up: there is nothing to read, here or elsewhere. */
+/** Returns whether the segment is a hole: it covers offsets that were lost, and has no data anywhere. */
 const isHole = ({ bytes, baseOffset, endOffset }: Segment) => bytes === 0 && endOffset > baseOffset;
 
-/** The table as of the segment's end: its opening batch and what came after. */
+/** Loads the producer table as of the end of the segment. */
 async function loadProducers(segment: Segment, producers: StoredProducers, deps: AssemblyDeps): Promise<void> {
   if (segment.isLocal && segment.producersAtEnd) return producers.restore(segment.producersAtEnd);
   if (segment.isLocal) {
@@ -82,10 +81,10 @@ async function loadProducers(segment: Segment, producers: StoredProducers, deps:
   try {
     for await (const { header, batch } of wholeSegment(segment, deps)) {
       producers.take(header, batch);
-      if (segment.generation > 0) return; // its opening batch has them all
+      if (segment.generation > 0) return; // the opening batch of a compacted segment has the final table
     }
   } catch (error) {
     if (!segment.isLocal) throw error;
-    // Damaged here and to be had nowhere: appends go on without what the table misses.
+    // The segment is corrupt here and intact nowhere. Appends continue with an incomplete table.
   }
 }

@@ -1,11 +1,12 @@
-// Chooses the disk on which each shard of this node goes on after a start. Every start begins a new segment of every
-// shard anyway, so moving costs nothing: older segments stay where they are and are read there.
+// Selects the disk on which each shard continues after a restart. Startup opens a new segment for every shard anyway,
+// so moving is free: older segments stay where they are.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type DiskRoom, roomFor, roomiest } from '../model/placement.js';
 
 /**
- * A shard stays where it is unless another disk has so many times the space for it: a start is no reason to shuffle.
+ * A shard moves only if another disk offers more than this multiple of the space, so that a restart does not shuffle
+ * shards needlessly.
  */
 const WORTH_MOVING = 2;
 
@@ -15,7 +16,10 @@ export interface NextDisk {
   readonly copies: readonly { readonly isClosed: boolean }[];
 }
 
-/** `homes`: where the newest segment of each shard lies; undefined when that disk is no more. */
+/**
+ * Returns the next disk for each shard. `homes` lists the disk of each shard's newest segment, or undefined if that
+ * disk is gone.
+ */
 export function nextDisks<Disk extends NextDisk>(disks: readonly Disk[], homes: readonly (Disk | undefined)[]): Disk[] {
   const open = new Map(disks.map((disk) => [disk, disk.copies.filter(({ isClosed }) => !isClosed).length]));
   const grow = (disk: Disk, by: 1 | -1) => open.set(disk, (open.get(disk) ?? 0) + by);

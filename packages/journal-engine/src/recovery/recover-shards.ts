@@ -1,11 +1,11 @@
-// Makes shards that take appends from the records in meta, the WAL and the segment files.
+// Recovers unreplicated shards at startup from the metadata, the WAL and the segment files.
 //
 // Invariants:
-//   - A restart never goes on in a segment of an earlier life: what was open is closed at its recovered end and a new
-//     one with the next epoch begins there. An empty one is dropped; its epoch is not used again.
-//   - Recovered bytes are synced before meta hears of an end, and the WAL is released only after that.
-//   - Files meta knows nothing of are left alone and reported; files with a tombstone are removed.
-//   - What lay on a disk that was given up stays a hole: its offsets are not given again, and readers pass over it.
+//   - A restart never appends to an existing segment. An open segment is closed at its recovered end, and a new segment
+//     with the next epoch starts there. An empty segment is dropped, and its epoch is not reused.
+//   - Recovered data is synced before its end is recorded in the metadata. Only then is the WAL released.
+//   - Files unknown to the metadata are reported and left in place. Files with a tombstone are deleted.
+//   - Data on a lost disk becomes a hole. Its offsets are not reused, and readers skip them.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -31,16 +31,16 @@ import { decodeSidecar, describesAll } from '../segment/sidecar.js';
 import type { ShardLogState } from '../shard/shard-log-state.js';
 import { nextDisks } from './next-disks.js';
 
-/** Shards recovered at the same time: enough to keep a disk busy, few enough for the thread pool. */
+/** Shards recovered concurrently: enough to keep a disk busy without exhausting the thread pool. */
 const CONCURRENCY = 8;
 
 export interface RecoveryContext {
   readonly nodeId: number;
-  /** The disks that work. */
+  /** The healthy disks. */
   readonly disks: readonly OpenDisk[];
-  /** Whether no disk of this node is waited for. */
+  /** Whether all registered disks of this node are present. */
   readonly isComplete: boolean;
-  /** Disks that an operator of this node gave up. */
+  /** This node's disks that an operator has declared lost. */
   readonly lostDisks: readonly string[];
   /** The segment files on all disks. */
   readonly files: SegmentFiles;
@@ -56,18 +56,18 @@ export interface RecoveryContext {
 export interface RecoveredShard {
   readonly state: ShardLogState;
   readonly registered: RegisteredShard;
-  /** The disk on which the shard goes on. */
+  /** The disk on which the shard continues. */
   readonly disk: OpenDisk;
 }
 
 interface Chain {
   readonly registered: RegisteredShard;
-  /** The disk with the shard's newest segment; undefined when that disk was given up. */
+  /** The disk with the shard's newest segment, or undefined if that disk is lost. */
   readonly disk: OpenDisk | undefined;
   readonly closed: Segment[];
-  /** Segments that meta has as open or prepared, with the records to be replaced. */
+  /** The segments that are open or prepared in the metadata. `dropped` holds their records, which are replaced. */
   readonly reopened: Segment[];
-  /** Segments on disks that were given up: readers pass over them. */
+  /** The segments on lost disks, which readers skip. */
   readonly holes: SegmentRecord[];
   readonly dropped: SegmentRecord[];
   readonly producers: StoredProducers;
@@ -86,7 +86,7 @@ export async function recoverShards(context: RecoveryContext, loaded: LoadedRegi
     context.onProgress(`the messages on this disk are recovered, ${++done} of ${owned.length} shards so far`);
     return chain;
   });
-  await context.files.syncAll(); // before meta hears of an end
+  await context.files.syncAll(); // before the ends are recorded in the metadata
   const homes = nextDisks(
     context.disks,
     chains.map(({ disk }) => disk),
@@ -101,7 +101,7 @@ export async function recoverShards(context: RecoveryContext, loaded: LoadedRegi
   }));
 }
 
-/** Whether this node has to recover the shard: the newest segment says which node writes it. */
+/** Returns whether this node must recover the shard, because it wrote the newest segment. */
 function isOwn({ nodeId }: RecoveryContext, segments: readonly SegmentRecord[] | undefined): boolean {
   return segments?.at(-1)?.replicas[0]?.node === nodeId;
 }
@@ -156,12 +156,12 @@ function diskOf({ disks }: RecoveryContext, { replicas }: SegmentRecord): OpenDi
   return disks.find(({ replica }) => replicas.some((other) => isSameDisk(replica, other)));
 }
 
-/** Whether all disks of the segment were given up, now or by an earlier start. */
+/** Returns whether all replicas of the segment were declared lost, now or at an earlier startup. */
 function isGivenUp({ lostDisks }: RecoveryContext, { replicas, tier }: SegmentRecord): boolean {
   return tier === undefined && replicas.every(({ incarnation }) => lostDisks.includes(incarnation));
 }
 
-/** Leaves a hole: a closed segment without bytes, on no disk. Its offsets are not given again. */
+/** Replaces a segment with a hole: a closed segment with no data and no replicas, whose offsets are not reused. */
 function giveUp(
   { logger, indexIntervalBytes }: RecoveryContext,
   chain: Chain,
@@ -174,13 +174,13 @@ function giveUp(
   segment.noteElsewhere();
   segment.startIndex(indexIntervalBytes);
   chain.closed.push(segment);
-  if (record.replicas.length === 0) return segment; // it was given up before
+  if (record.replicas.length === 0) return segment; // already a hole
   chain.holes.push(hole);
   logger.error({ shard, from: base, to: end }, 'records are lost: the disk that had them was given up');
   return segment;
 }
 
-/** Brings a closed segment back. Usually its file is complete; after a crash its end may still be in the WAL only. */
+/** Recovers a closed segment. Its file is usually complete, but after a crash its tail may be only in the WAL. */
 async function recoverClosed(
   context: RecoveryContext,
   written: Segment,
@@ -189,10 +189,10 @@ async function recoverClosed(
   const { record, home, present } = input;
   const closed = Segment.closed(written.shardUid, record);
   const isGone = record.tier !== undefined && (record.replicas.length === 0 || !present.has(closed.fileName));
-  // A disk that failed may have taken more than it ever said.
+  // A failed disk may have stored more than it acknowledged.
   const batches = record.generation === 0 ? batchesBelow(home?.replayed.of(closed) ?? [], record.bytes ?? 0) : [];
   if (isGone || !home) {
-    closed.noteElsewhere(); // its objects are whole, whatever the WAL still has of it
+    closed.noteElsewhere(); // the object store has the complete segment, so ignore the WAL
   } else if (batches.length > 0) {
     const producers = new StoredProducers(context.producersMax);
     const floor = home.replayed.floorOf(written);
@@ -230,7 +230,7 @@ async function recoverOpen(
   if (segment.sidecarBytes < segment.bytes) await writeSidecar(files, segment, chain.producers.encode());
 }
 
-/** Loads the producers at the end of the last closed segment, because no open one names them. */
+/** Loads the producer table from the last closed segment. Used if no open segment has records. */
 async function loadProducers(context: RecoveryContext, chain: Chain): Promise<void> {
   const last = chain.closed.at(-1);
   if (!last?.isLocal || last.corrupt.length > 0) return;
@@ -248,7 +248,7 @@ async function loadProducers(context: RecoveryContext, chain: Chain): Promise<vo
   if (scanned.corrupt.length === 0) await writeSidecar(context.files, scanned, chain.producers.encode());
 }
 
-/** Closes what has records, drops what has none, opens the next epoch at the end. */
+/** Returns the change that closes non-empty segments, drops empty ones and opens the next epoch. */
 function changeOf({ registered, reopened, dropped, holes, end }: Chain, replica: Replica): ShardChange {
   const { record } = registered;
   assert(dropped.length === reopened.length, 'each segment that was open has a record, which is replaced');
@@ -284,7 +284,7 @@ function stateOf(
 }
 
 /**
- * Removes from each disk the files that meta does not list it for, and those that another disk of this node has instead
+ * Deletes from each disk the unlisted files that have a tombstone, are obsolete, or belong on another disk of this node
  * (disk/node-files.ts).
  */
 async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry): Promise<void> {
@@ -303,22 +303,25 @@ async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry
     });
     const candidates = [...tombstones.flatMap(filesOfSegment), ...ofDeleted, ...doubles];
     const gone = candidates.filter((name) => !isListed(replica, loaded, name));
-    // A compaction was interrupted, or a segment was removed without a tombstone.
+    // Left over from an interrupted compaction, or from a segment removed without a tombstone.
     const passed = passedFiles(present, loaded).map(segmentFileName);
-    const drafts = present.filter((name) => name.endsWith('.tmp')); // nobody is at work on them
+    const drafts = present.filter((name) => name.endsWith('.tmp')); // nothing writes them at startup
     await files.remove([...passed.flatMap(filesOfSegment), ...gone, ...drafts]);
   }
   if (tombstones.length > 0 && isComplete) await registry.clearTombstones(tombstones);
 }
 
-/** A copy that was given up and made again since: meta counts it, whatever the tombstone says. */
+/**
+ * Returns whether the metadata lists the disk for the file. A replica that was re-created after its removal is valid
+ * despite its tombstone.
+ */
 function isListed(disk: Replica, { segments }: LoadedRegistry, name: string): boolean {
   const key = parseSegmentFileName(name);
   const record = key && segments.get(key.shardUid)?.find(({ epoch }) => epoch === key.epoch);
   return record?.generation === key?.generation && record?.replicas.some((one) => isSameDisk(one, disk)) === true;
 }
 
-/** An empty segment may have left an opening batch in a file; nothing refers to it any more. */
+/** Deletes the files of dropped empty segments, which may contain an opening batch. */
 async function removeDropped({ files }: RecoveryContext, chains: readonly Chain[]): Promise<void> {
   const empty = chains.flatMap(({ reopened }) => reopened.filter((segment) => segment.isEmpty && segment.bytes > 0));
   await files.remove(empty.flatMap(({ fileName }) => filesOfSegment(fileName)));

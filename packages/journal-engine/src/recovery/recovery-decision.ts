@@ -1,29 +1,30 @@
-// Decides from the votes of a segment's replicas how a node that takes the shard over goes on. Pure.
+// Determines a segment's end from its replicas' votes during a takeover. Pure.
 //
 // Invariants:
-//   - Fewer than R - Qa + 1 votes decide nothing. `unknown`, `corrupt` and silence are no votes.
-//   - The end is the largest vote: whatever was acknowledged is below it.
-//   - A replica that was told of more committed bytes than the end contradicts that: something that was durable is
-//     gone. Nothing is closed then; a person decides.
-//   - The segment is closed on as many disks as acknowledged it, so a disk that is late is waited for: closed on the
-//     others alone, what was acknowledged could be lost with those while that disk still has it.
+//   - A decision needs at least R - Qa + 1 votes. `unknown`, `corrupt` and a missing response are not votes.
+//   - The end is the largest vote, so it includes every acknowledged append.
+//   - If a replica reports more committed bytes than that end, durable data has been lost. The segment then stays open
+//     until an operator intervenes.
+//   - The segment is closed on at least an acknowledgement quorum of disks, so the takeover waits for a slow disk if
+//     necessary. With fewer replicas, acknowledged data could be lost although the slow disk still has it.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ackQuorum, fenceQuorum } from '../model/quorum.js';
 import type { Vote } from '../model/replica-transport.js';
 
-/** The votes by position in the replica set; undefined: none. */
+/** The votes, indexed like the replica set. Undefined means no vote. */
 export type Votes = readonly (Vote | undefined)[];
 
 export type RecoveryDecision =
   | { readonly kind: 'wait'; readonly votes: number; readonly needed: number }
   | {
       readonly kind: 'end';
-      /** The replica whose bytes are copied. */
+      /** The index of the replica to copy from. */
       readonly source: number;
       readonly vote: Vote;
       /**
-       * Nodes that get the tail, the most complete first; `copies` of them must have it before the segment is closed.
+       * The replicas that receive the tail, most complete first. `copies` of them must have it before the segment is
+       * closed.
        */
       readonly targets: readonly number[];
       readonly copies: number;
@@ -32,11 +33,14 @@ export type RecoveryDecision =
 
 export interface ClosingRules {
   /**
-   * `all`: disks that had a vote were given up, so everyone that is left must vote: what was acknowledged may be on a
-   * single one of them.
+   * `all`: some replicas were declared lost, so every remaining replica must vote. An acknowledged record may be on
+   * only one of them.
    */
   readonly votes?: 'all' | undefined;
-  /** How many disks must have the whole segment before it is closed; left out: as many as acknowledge. */
+  /**
+   * The number of disks that must have the complete segment before it is closed. Defaults to the acknowledgement
+   * quorum.
+   */
   readonly disks?: number;
 }
 
@@ -56,9 +60,8 @@ export function decideEnd(votes: Votes, rules: ClosingRules = {}): RecoveryDecis
 }
 
 /**
- * How many disks must have a segment before it is closed: as many as acknowledge an append in a cluster where a new
- * segment gets `wanted` disks, but no more than the `present` ones of its own set, those that are gone for good left
- * out.
+ * Returns how many disks must have a segment before it is closed: the acknowledgement quorum for `wanted` replicas, but
+ * at most `present`, the number of its replicas that are not permanently lost.
  */
 export function disksToClose(present: number, wanted: number): number {
   assert(wanted > 0, 'a segment lies on a disk');

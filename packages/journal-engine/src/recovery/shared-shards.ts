@@ -1,9 +1,9 @@
-// Shards that only this node has, and that are to have copies on others since its last start.
+// Converts a node's unreplicated shards to replicated shards at startup, after the replication factor was raised.
 //
 // Invariants:
-//   - They are shared after they were recovered: all of their records lie in closed segments, and nothing is in the open
-//     one yet. So taking them over, which follows, finds a whole copy here, as after a restore.
-//   - A start that ends in between leaves shards that are shared, and the next one takes them over.
+//   - Conversion follows recovery, so all records are in closed segments and the open segment is empty. The takeover
+//     that follows therefore finds a complete local replica, as after a restore.
+//   - If startup is interrupted after the conversion, the next startup takes the shards over.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -24,23 +24,23 @@ export interface Sharing {
     Pick<ResolvedJournalOptions, 'nodeId' | 'replicationFactor'>;
 }
 
-/** The shards and disks of a node that has started. */
+/** The shards and disks of a node after recovery. */
 export interface StartedShards {
-  /** Shards that only this node has. */
+  /** The unreplicated shards. */
   readonly alone: readonly RecoveredShard[];
   readonly disks: readonly OpenDisk[];
   readonly loaded: LoadedRegistry;
 }
 
 /**
- * Shares all but relaxed shards, whose promise is of one disk, and damaged ones, which only this node can go on with.
- * Returns what was given while too few other nodes live: a
- * shared shard takes no appends without them.
+ * Converts all shards except relaxed ones, whose durability is defined for one disk, and corrupt ones, which only this
+ * node can continue. Does nothing if too few peers are live, because a replicated shard needs a quorum to accept
+ * appends.
  */
 export async function shareShards(found: StartedShards, sharing: Sharing): Promise<StartedShards> {
   const { meta, registry, logger, options } = sharing;
   const shared = found.alone.filter(({ state: { config, segments } }) => {
-    const last = segments.at(-2); // before the one that is open now
+    const last = segments.at(-2); // the segment before the open one
     return config.durability?.kind !== 'relaxed' && (last === undefined || last.corrupt.length === 0);
   });
   if (shared.length === 0 || options.replicationFactor === 1) return found;
@@ -62,7 +62,7 @@ function changeOf(
   { registered: from, disk: { replica } }: RecoveredShard,
   { replicationFactor: replication }: Sharing['options'],
 ): ShardChange {
-  // No other start has this epoch.
+  // The epoch is unique to this startup.
   const writer = { node: replica.node, token: `${replica.incarnation}/shared/${from.record.epoch}` };
   return { from, to: { ...from.record, replication, writer }, put: [], drop: [], tombstones: [] };
 }

@@ -1,18 +1,18 @@
-// Makes this node the writer of a replicated shard: bump the epoch in meta, fence a quorum, find the end, bring the
-// tail to a quorum, close the segment and open the next one.
+// Makes this node the writer of a replicated shard: bump the epoch in the metadata, fence a quorum, determine the end,
+// copy the tail to a quorum, close the segment and open the next one.
 //
 // Invariants:
-//   - Fenced is who answered to an epoch that meta gave to this attempt and nobody else.
-//   - A segment is closed at an end that Qa disks have durable. Until then nothing is changed in meta but the epoch.
-//   - Overtaken (another epoch in meta or at a replica) ends the attempt; what it copied was there before.
-//   - What contradicts what was committed stops the shard: nothing is closed, a person decides.
-//   - A set that was opened smaller than it should be gets other disks before its segment is closed, as soon as there
-//     are any: it is closed on as many as acknowledged it, and one of those may never come back. Any fenced part of the
-//     larger set still meets those that acknowledged, if they were as many as of a full one; a set of fewer stays as it
-//     is.
-//   - Nobody waits for a replica that says nothing once enough others have voted.
-//   - Where disks with a vote were given up, they may have acknowledged more than is left. Those offsets are a hole and
-//     not given again, because sessions remember offsets.
+//   - Replicas are fenced with an epoch that the metadata assigned to this attempt only.
+//   - A segment is closed at an end that is durable on Qa disks. Until then only the epoch changes in the metadata.
+//   - A higher epoch in the metadata or at a replica ends the attempt. This is safe, because the attempt only copied
+//     existing data.
+//   - If the votes contradict the committed end, the shard stops. Nothing is closed until an operator intervenes.
+//   - An undersized replica set is extended before its segment is closed, as soon as disks are available, because one
+//     of its disks may never return. A fence quorum of the extended set still overlaps every acknowledgement quorum,
+//     provided that the original set was at least a full-size quorum. A smaller set is not extended.
+//   - Once enough replicas have voted, the takeover does not wait for unresponsive ones.
+//   - Lost disks may have acknowledged more than the survivors hold. Those offsets become a hole and are never reused,
+//     because sessions store offsets.
 
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
@@ -34,7 +34,7 @@ import { closedRecordAt } from '../segment/closed-record.js';
 import { type ClosingRules, decideEnd, disksToClose, type RecoveryDecision, type Votes } from './recovery-decision.js';
 
 const COPY_BYTES = 1024 * 1024;
-/** An attempt that has paused so often waits for something that may take long. */
+/** After this many retries, an attempt yields to other shards, because it may be blocked for a long time. */
 const PAUSES_MAX = 5;
 
 export interface TakeOverDeps {
@@ -43,17 +43,17 @@ export interface TakeOverDeps {
   readonly registry: JournalRegistry;
   readonly directory: NodeDirectory;
   readonly access: ReplicaAccess;
-  /** The disk of this node that gets the next segment; undefined when none works. */
+  /** Returns this node's disk for the next segment, or undefined if all disks have failed. */
   readonly ownDisk: () => Replica | undefined;
   readonly retryMs: number;
-  /** A name for one attempt that no other attempt of any node or life has. */
+  /** Returns a token that is unique across attempts, nodes and restarts. */
   readonly newToken: () => string;
   readonly isStopped: () => boolean;
-  /** Whether other shards wait for the end of this attempt. */
+  /** Returns whether other shards are queued behind this attempt. */
   readonly isInTheWay: () => boolean;
 }
 
-/** A shard this node may write now, with its last segment open and empty. */
+/** A shard that this node may now write. Its last segment is open and empty. */
 export interface TakenShard {
   readonly registered: RegisteredShard;
   /** All segments in order; the last one is open. */
@@ -63,17 +63,17 @@ export interface TakenShard {
 
 export type TakeOverOutcome =
   | { readonly kind: 'taken'; readonly shard: TakenShard }
-  /** Gone, not replicated, or another's. */
+  /** The shard is deleted, unreplicated or owned by another node. */
   | { readonly kind: 'not ours' }
   | { readonly kind: 'data-loss'; readonly why: string };
 
-/** A segment that is being closed, and its shard, as they are in meta. */
+/** The metadata records of the segment being closed and of its shard. */
 interface Closing {
   readonly bumped: RegisteredShard;
   /** All segments in order; `last` is the open one. */
   readonly segments: readonly SegmentRecord[];
   readonly last: SegmentRecord;
-  /** How many disks of the set are not gone for good. */
+  /** The number of replicas that are not permanently lost. */
   readonly present: number;
 }
 
@@ -92,32 +92,35 @@ export class TakeOver {
     this.#writer = { node: deps.access.node, token: deps.newToken() };
   }
 
-  /** The token under which the epoch was bumped, if it was. */
+  /** The writer token of this attempt. */
   get token(): string {
     return this.#writer.token;
   }
 
-  /** `from`: only if one of these is still its writer. JournalError UNAVAILABLE: try again. FENCED: look again. */
+  /**
+   * Runs the takeover. With `from`, proceeds only if the current writer has one of these tokens. Throws JournalError
+   * UNAVAILABLE (retry) or FENCED (the shard changed; check again).
+   */
   async run(from?: ReadonlySet<string>): Promise<TakeOverOutcome> {
     const { registry } = this.#deps;
     const found = await registry.findShard(this.#name);
     if (!found || (found.record.replication ?? 1) === 1) return { kind: 'not ours' };
     if (from !== undefined && !from.has(found.record.writer?.token ?? '')) return { kind: 'not ours' };
-    this.#ownDisk(); // before anything is changed
+    this.#ownDisk(); // fail before changing anything
     await registry.change({
       from: found,
       to: { ...found.record, epoch: found.record.epoch + 1, writer: this.#writer },
       put: [],
       drop: [],
       tombstones: [],
-    }); // no other attempt has this epoch
+    }); // the new epoch is unique to this attempt
     const ended = await this.#close();
     return ended.kind === 'closed' ? { kind: 'taken', shard: await this.#open(ended) } : ended;
   }
 
   /**
-   * Reads the shard as it is in meta now: nodes may have been given up, and their disks with them, while others were
-   * waited for. Undefined: the shard has another writer.
+   * Rereads the shard from the metadata, because nodes may have been declared lost while this attempt waited. Returns
+   * undefined if the shard has another writer.
    */
   async #look(): Promise<Closing | undefined> {
     const { registry } = this.#deps;
@@ -131,8 +134,8 @@ export class TakeOver {
   }
 
   /**
-   * Gives other disks to a set that was opened smaller than it should be. JournalError UNAVAILABLE: there are too few
-   * nodes for the next segment, and nodes that join may take a copy.
+   * Extends an undersized replica set. Throws JournalError UNAVAILABLE if there are too few nodes for the next segment,
+   * because nodes that join later can take a replica.
    */
   async #widen(closing: Closing): Promise<Closing> {
     const { directory, registry } = this.#deps;
@@ -152,7 +155,7 @@ export class TakeOver {
     return { ...closing, bumped: await registry.change(change), last: wide, present };
   }
 
-  /** The segment's end, on a quorum. */
+  /** Determines the segment's end and makes it durable on a quorum. */
   async #close(): Promise<Ended> {
     const { directory } = this.#deps;
     let set: readonly Replica[] = [];
@@ -167,10 +170,10 @@ export class TakeOver {
       const wanted = directory.copiesFor(bumped.record.replication ?? 1);
       const rules = { votes: last.votes, disks: disksToClose(present, wanted) };
       const answers = await this.#fence(closing, votes, rules);
-      // another node was faster
+      // Another node has superseded this attempt.
       if (answers.some((answer) => answer?.kind === 'higher-epoch')) return { kind: 'not ours' };
       const decision = decideEnd(votes, rules);
-      // a person decides
+      // An operator must intervene.
       if (decision.kind === 'data-loss') return { kind: 'data-loss', why: lossOf(this.#name, decision) };
       if (decision.kind === 'end') {
         const replicas = await this.#copy(closing, votes, decision);
@@ -180,13 +183,13 @@ export class TakeOver {
             closing,
             record: closedRecordAt({ ...last, baseOffset: last.base }, decision.vote, replicas),
           };
-        votes.fill(undefined); // somebody went away meanwhile: ask everybody again
+        votes.fill(undefined); // a replica became unavailable, so collect all votes again
       }
       await this.#pause();
     }
   }
 
-  /** The answers so far when all have come, or when enough have voted and the others had their while. */
+  /** Sends fence requests. Returns when all replicas have responded, or a grace period after enough have voted. */
   async #fence(
     { bumped: { record }, last }: Closing,
     votes: (Vote | undefined)[],
@@ -207,7 +210,7 @@ export class TakeOver {
       };
       const ask = async (replica: Replica, at: number) => {
         const answer = votes[at] ? undefined : await access.ask(replica, request);
-        if (isOver) return; // its vote is asked for again if it is needed
+        if (isOver) return; // the vote is requested again if needed
         answers.push(answer);
         if (answer?.kind === 'vote') votes[at] = answer;
         left--;
@@ -220,7 +223,7 @@ export class TakeOver {
     return answers;
   }
 
-  /** Brings the tail to Qa disks of different nodes. Undefined when that did not work. */
+  /** Copies the tail to Qa disks on distinct nodes. Returns them, or undefined on failure. */
   async #copy(
     { bumped, last }: Closing,
     votes: Votes,
@@ -230,7 +233,8 @@ export class TakeOver {
     const whole: Replica[] = [source];
     for (const voter of decision.targets) {
       const target = at(last.replicas, voter);
-      if (whole.some(({ node }) => node === target.node)) continue; // a disk that failed, and the one in its place
+      // a failed disk and its replacement on the same node
+      if (whole.some(({ node }) => node === target.node)) continue;
       const from = votes[voter]?.bytes ?? 0;
       const range = {
         shardUid: bumped.record.uid,
@@ -254,7 +258,7 @@ export class TakeOver {
     for (let position = range.from; position < to; ) {
       const from = { position };
       const read = { kind: 'read', shardUid, epoch, generation: 0, from, maxBytes: COPY_BYTES } as const;
-      const answer = await access.ask(source, read, to - position); // in one batch perhaps
+      const answer = await access.ask(source, read, to - position); // the range may be a single batch
       const batches = answer?.kind === 'batches' ? splitBatches(answer.batches) : undefined;
       if (!batches || answer?.kind !== 'batches' || answer.position !== position) return false;
       const copied = await access.ask(
@@ -277,7 +281,7 @@ export class TakeOver {
     const isEmpty = end === closed.base;
     const ended = isEmpty ? [] : [closed];
     const holeEpoch = closed.epoch + 1;
-    // withoutNodes() leaves a number for it; that of an earlier version did not.
+    // withoutNodes() reserves an epoch for the hole. Earlier versions did not.
     if (last.votes === 'all' && holeEpoch < record.epoch)
       ended.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: end, end: end + OFFSETS_OF_SEGMENT_MAX }));
     const base = ended.at(-1)?.end ?? end;
@@ -305,8 +309,8 @@ export class TakeOver {
   }
 
   /**
-   * Returns the disk for the next segment. Its error is not UNAVAILABLE: this attempt ends, and the next one asks first
-   * whether the shard is still this node's.
+   * Returns the disk for the next segment. Throws FAILED rather than UNAVAILABLE, so that this attempt ends and the
+   * next one first checks whether the shard is still assigned to this node.
    */
   #ownDisk(): Replica {
     const disk = this.#deps.ownDisk();
@@ -314,7 +318,9 @@ export class TakeOver {
     return disk;
   }
 
-  /** Repeats a step while meta is away or too few nodes are there: the votes hold meanwhile, and so does the epoch. */
+  /**
+   * Retries a step while the metadata service or too many nodes are unavailable. The votes and the epoch stay valid.
+   */
   async #repeated<T>(act: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
@@ -327,7 +333,7 @@ export class TakeOver {
     }
   }
 
-  /** JournalError UNAVAILABLE: it is the turn of others. */
+  /** Waits before a retry. Throws JournalError UNAVAILABLE to yield to other shards. */
   async #pause(): Promise<void> {
     await pause(this.#deps.clock, this.#deps.retryMs);
     if (++this.#pauses < PAUSES_MAX || !this.#deps.isInTheWay()) return;

@@ -1,5 +1,5 @@
-// Keeps claims in the metadata: shards that are created after a claim belong to it. Offsets of groups have a fence of
-// their own where they are kept, which may be other metadata.
+// Stores claims in the metadata, so that shards created later inherit them. Group offsets have their own fence, because
+// they may be in a different metadata store.
 
 import { type Compare, type MetaClient, MetaError, raiseFence, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -8,7 +8,7 @@ import { JOURNAL_KEYS } from '../model/records.js';
 
 interface ClaimsInMeta {
   readonly claimed: ClaimedEpochs;
-  /** Holds as long as nothing else is claimed. */
+  /** Conditions that hold until another claim is made. */
   readonly unchanged: readonly Compare[];
 }
 
@@ -18,14 +18,14 @@ export async function readClaims(meta: MetaClient): Promise<ClaimsInMeta> {
   return {
     claimed: {
       ...(one ? { claimedEpoch: Number(one.value.toString()) } : {}),
-      // as raiseClaim() wrote it
+      // written by raiseClaim()
       ...(many ? { claims: JSON.parse(many.value.toString()) as Record<string, number> } : {}),
     },
     unchanged: [unchanged(JOURNAL_KEYS.claimedEpoch, one), unchanged(JOURNAL_KEYS.claims, many)],
   };
 }
 
-/** Adds a claim on behalf of `by`. Does nothing when a higher claim is there already. CLAIM_FENCED. */
+/** Adds a claim on behalf of `by`, unless an equal or higher claim exists. Throws CLAIM_FENCED if `by` is fenced. */
 export async function raiseClaim(meta: MetaClient, claim: Claim, by: Claim | undefined): Promise<void> {
   for (;;) {
     const { claimed, unchanged } = await readClaims(meta);
@@ -43,23 +43,24 @@ export async function raiseClaim(meta: MetaClient, claim: Claim, by: Claim | und
         { put: { key: JOURNAL_KEYS.claims, value: Buffer.from(JSON.stringify(claims)) } },
       ],
     });
-    if (succeeded) return; // otherwise another one claimed: epochs only rise, so this ends
+    if (succeeded) return; // otherwise retry; epochs only increase, so the loop terminates
   }
 }
 
-/** Whether a claim changes nothing any more: it stands, or a higher one. */
+/** Returns whether the claim or a higher one is already in effect. */
 export function isClaimed(claimed: ClaimedEpochs, claim: Claim): boolean {
   const { writer, epoch } = claim;
   const standing = writer === undefined ? claimed.claimedEpoch : claimed.claims?.[writer];
   return standing === epoch || claimRefusal(claimed, claim) !== undefined;
 }
 
-/** Has the offsets of groups refuse lower epochs. CLAIM_FENCED, MetaError. */
+/** Fences group offsets against lower epochs. Throws CLAIM_FENCED or MetaError. */
 export async function fenceOffsets(offsets: MetaClient, claim: Claim): Promise<void> {
   const { writer, epoch } = claim;
   if (writer !== undefined) {
     await raiseFence(offsets, { key: JOURNAL_KEYS.newestOffsetsOf(writer), epoch });
-    // read behind the change: the one writer looks in the other order
+    // Read after raising the fence. An exclusive writer does the same with the keys swapped, so one of the two sees the
+    // other.
     const one = await offsets.get(JOURNAL_KEYS.claimedEpoch);
     const refusal = one && claimRefusal({ claimedEpoch: Number(one.value.toString()) }, claim);
     if (refusal) throw refusal;
@@ -71,7 +72,7 @@ export async function fenceOffsets(offsets: MetaClient, claim: Claim): Promise<v
     if (Number(value.toString()) < epoch) await raiseFence(offsets, { key, epoch }).catch(unlessOvertaken);
 }
 
-/** Ignores the refusal of a fence that another writer has raised further: that does what was asked for. */
+/** Rethrows an error unless another writer has already raised the fence further, which has the same effect. */
 export function unlessOvertaken(error: unknown): void {
   const isOvertaken = error instanceof MetaError && error.code === 'FENCED';
   if (!isOvertaken && !(error instanceof StorageError && error.code === 'CLAIM_FENCED')) throw error;

@@ -1,11 +1,11 @@
-// The highest generation that each group of consumers has seen, as this process last heard of it: a transaction
-// compares what it was built on, so what is forgotten or outdated here costs one more of them.
+// Caches the highest generation of each consumer group. Transactions compare the cached revision, so a stale or evicted
+// entry only costs a retry.
 
 import type { Compare, Operation, OperationResult } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { JOURNAL_KEYS } from '../model/records.js';
 
-/** Groups that are remembered; those without a generation are not. */
+/** Maximum cached groups. Groups without a generation are not cached. */
 const REMEMBERED_MAX = 10_000;
 
 interface Known {
@@ -16,14 +16,14 @@ interface Known {
 const NONE: Known = { generation: 0, revision: 0 };
 
 export class GroupGenerations {
-  /** Longest unchanged first. */
+  /** Least recently updated first. */
   readonly #known = new Map<string, Known>();
 
   newestOf(group: string): number {
     return (this.#known.get(group) ?? NONE).generation;
   }
 
-  /** Holds while no other generation has come. */
+  /** Returns a condition that holds while the group's generation is unchanged. */
   isStill(group: string): Compare {
     const { revision } = this.#known.get(group) ?? NONE;
     return { key: JOURNAL_KEYS.generationOf(group), target: 'modRevision', is: 'equal', than: revision };
@@ -33,7 +33,7 @@ export class GroupGenerations {
     return { get: { key: JOURNAL_KEYS.generationOf(group) } };
   }
 
-  /** Remembers the result of look(). */
+  /** Caches the result of the read operation for the group's generation. */
   heard(group: string, result: OperationResult | undefined): void {
     const kv = result && 'get' in result ? result.get.kvs[0] : undefined;
     this.remember(group, kv && { generation: Number(kv.value.toString()), revision: kv.modRevision });

@@ -1,19 +1,19 @@
-// Keeps the offsets of consumer groups in meta.
+// Stores consumer group offsets in the metadata.
 //
 // Invariants:
-//   - A commit resolves only when meta has it. While meta is away commits are refused, never cached.
-//   - However many commits and deletions come, meta sees at most one round of transactions per interval: the first of a
-//     quiet time goes at once, those behind it are gathered and the last offset of a shard wins.
-//   - What was acknowledged is changed by later calls only. Every change compares the newest one before it, by whoever
-//     uses the same key, and takes its place: one that hung on its way to meta and arrives behind others changes
-//     nothing. So nobody may repeat a commit for somebody else: it has to come from the process that knows which of its
-//     commits is the last.
-//   - Of writers side by side each has a key of its own, so that they do not repeat each other's changes. One that hung
-//     is void for a group that another has taken over with a later generation: they commit with generations.
-//   - Offsets are put while no generation above that of their commit is in meta, or not at all. What waits here when a
-//     later generation comes is refused with it.
-//   - What is asked for one group is done in that order: a stage of a round deletes groups after its commits, and a
-//     commit for a group that is to be deleted begins another stage.
+//   - A commit resolves only after the metadata service has stored it. While the service is unavailable, commits are
+//     rejected, never cached.
+//   - At most one round of transactions is sent per interval. The first commit after an idle period is sent
+//     immediately. Later commits are batched, and the last offset for a shard wins.
+//   - Only later calls can overwrite an acknowledged commit. Every transaction compares and rewrites a marker key, so a
+//     delayed transaction that arrives after newer ones has no effect. For the same reason, only the committing process
+//     may retry a commit, because only it knows which commit is its latest.
+//   - Each concurrent writer has its own marker key, so writers do not force each other to retry. They commit with
+//     generations, so a hung writer's commit has no effect on a group that another writer has taken over.
+//   - Offsets are stored only if the metadata has no higher generation for the group. A later generation also rejects
+//     the commits that are still pending here.
+//   - Operations on a group apply in call order. Each stage of a round runs its commits before its deletions, so a
+//     commit that follows a deletion starts a new stage.
 
 import {
   type Compare,
@@ -39,12 +39,12 @@ import { JOURNAL_KEYS, offsetPrefixesOf } from '../model/records.js';
 import { GroupGenerations } from './group-generations.js';
 import { metaRefusal } from './meta-refusal.js';
 
-/** Operations of one transaction, besides the one of every change: etcd's default bound on each of its lists is 128. */
+/** Maximum operations per transaction, excluding the marker key. etcd's default limit is 128 per list. */
 const OPERATIONS_MAX = 120;
 const PENDING_MAX = 100_000;
-/** Offsets that one read brings. */
+/** Offsets per read. */
 const PAGE_KEYS = 1000;
-/** Every process changes them ten times a second at most: so many in a row is a fault. */
+/** Each process writes at most ten rounds a second, so this many consecutive conflicts indicate a fault. */
 const TRIES_MAX = 1_000;
 const NOTHING = Buffer.alloc(0);
 
@@ -53,7 +53,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** The offsets that one generation of a group commits. */
+/** The offsets committed by one generation of a group. */
 interface GroupCommit {
   readonly group: string;
   readonly generation: number;
@@ -61,10 +61,10 @@ interface GroupCommit {
   readonly waiters: Waiter[];
 }
 
-/** A part of a round. */
+/** A step of a round: commits followed by deletions. */
 interface Stage {
   readonly commits: Map<string, GroupCommit>;
-  /** By group, the callers that wait for its deletion. */
+  /** The callers waiting for each group's deletion. */
   readonly deletions: Map<string, Waiter[]>;
 }
 
@@ -80,13 +80,13 @@ interface Change {
   readonly look: readonly Operation[];
 }
 
-/** The newest change, which every change compares and replaces. */
+/** The marker key that every transaction compares and rewrites. */
 interface NewestChange {
   readonly key: string;
   readonly value: Buffer;
 }
 
-/** The group offsets for the holder of a claim, or for a user without one. */
+/** Returns the group offset store for a claim, or for a user without a claim. */
 export function groupOffsetsOf(
   claim: Claim | undefined,
   { meta, clock, intervalMs }: { readonly meta: MetaClient; readonly clock: Clock; readonly intervalMs: number },
@@ -100,21 +100,21 @@ export function groupOffsetsOf(
   return new GroupOffsets(new FencedMetaClient(meta, { key, epoch }), clock, intervalMs, newest);
 }
 
-/** Commits group offsets under one claim, or without any. */
+/** Commits group offsets under one claim, or without a claim. */
 export class GroupOffsets {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #intervalMs: number;
   readonly #newestChange: NewestChange;
   readonly #generations = new GroupGenerations();
-  /** The stages that wait, none of them empty; what comes now is for the last. */
+  /** The pending stages, all non-empty. New operations go into the last one. */
   #pending: Stage[] = [];
-  /** Offsets and deletions in them. */
+  /** The number of offsets and deletions in the pending stages. */
   #pendingChanges = 0;
   #state: 'quiet' | 'waiting' | 'writing' = 'quiet';
   #writtenAtMs = Number.NEGATIVE_INFINITY;
   #idle: (() => void)[] = [];
-  /** The revision of the newest change, as far as is known here. */
+  /** The last known revision of the marker key. */
   #newest = 0;
 
   constructor(
@@ -138,10 +138,10 @@ export class GroupOffsets {
     await this.#written(commit.waiters);
   }
 
-  /** The commits of a group that wait, for one generation: those of a lower one are refused with it. */
+  /** Returns the group's pending commit for a generation. Rejects a pending commit of a lower generation. */
   #pendingOf(group: string, generation: number): GroupCommit {
     const last = this.#lastStage();
-    // Commits for a group that is to be deleted come after that.
+    // A commit that follows a deletion of the group needs a new stage.
     const { commits } = last.deletions.has(group) ? this.#addStage() : last;
     const pending = commits.get(group);
     if (pending?.generation === generation) return pending;
@@ -169,13 +169,13 @@ export class GroupOffsets {
     return found;
   }
 
-  /** Does what `committed()` does for many groups, in their order. */
+  /** Returns `committed()` for each of the groups, in order. */
   async committedOf(groups: readonly string[]): Promise<GroupOffset[][]> {
     const found = new Map(groups.map((group): [string, GroupOffset[]] => [group, []]));
     const byPrefix = new Map<string, GroupOffset[]>();
     for (const [group, offsets] of found) for (const prefix of offsetPrefixesOf(group)) byPrefix.set(prefix, offsets);
     const prefixes = [...byPrefix.keys()].sort();
-    // Hashes come before all plain names: a read over both would bring every group between them.
+    // Hashed names sort before all plain names, so one range over both would read every group in between.
     const isHash = (prefix: string) => prefix[JOURNAL_KEYS.offsets.length] === '%';
     try {
       await this.#readInto(byPrefix, prefixes.filter(isHash));
@@ -189,7 +189,7 @@ export class GroupOffsets {
     return groups.map((group) => found.get(group) ?? []);
   }
 
-  /** Reads page by page what lies between the first and the last of the prefixes, which are in order. */
+  /** Reads the keys from the first to the last of the sorted prefixes, page by page. */
   async #readInto(byPrefix: ReadonlyMap<string, GroupOffset[]>, prefixes: readonly string[]): Promise<void> {
     const last = prefixes.at(-1) ?? '';
     const prefix = commonBeginning(prefixes[0] ?? '', last);
@@ -213,7 +213,7 @@ export class GroupOffsets {
     await this.#written(waiters);
   }
 
-  /** Resolves when nothing waits for meta any more. */
+  /** Resolves when no operation is pending. */
   async drain(): Promise<void> {
     if (this.#state === 'quiet') return;
     if (this.#state === 'waiting') void this.#write();
@@ -235,7 +235,7 @@ export class GroupOffsets {
     return stage;
   }
 
-  /** Settles with the stage that the waiters are in. */
+  /** Adds a waiter and settles when its stage has been written. */
   async #written(waiters: Waiter[]): Promise<void> {
     const written = new Promise<void>((resolve, reject) => {
       waiters.push({ resolve, reject });
@@ -281,23 +281,23 @@ export class GroupOffsets {
     ];
     try {
       for (const parts of partsOf([...commits.values()])) await this.#putApart(parts);
-      await this.#delete([...deletions.keys()]); // commits for a group that is to be deleted come after that
-      for (const { resolve } of waiters()) resolve(); // meta has it
+      await this.#delete([...deletions.keys()]); // later commits for these groups are in the next stage
+      for (const { resolve } of waiters()) resolve();
     } catch (error) {
       const refused = metaRefusal(error);
       for (const { reject } of waiters()) reject(refused);
     }
   }
 
-  /** Deletes groups with their generations. */
+  /** Deletes the groups' offsets and generations. */
   async #delete(groups: readonly string[]): Promise<void> {
     for (const then of deletionsOf(groups)) await this.#change(() => ({ when: [], then, look: [] }));
     for (const group of groups) this.#generations.remember(group, undefined);
   }
 
   /**
-   * Writes commits in one transaction, or each in its own when meta never takes them together: only what is wrong is
-   * refused.
+   * Writes the commits in one transaction. If it is invalid, writes each commit separately, so that only the invalid
+   * ones are rejected.
    */
   async #putApart(parts: readonly CommitPart[]): Promise<void> {
     try {
@@ -311,9 +311,7 @@ export class GroupOffsets {
     }
   }
 
-  /**
-   * Writes one transaction. When generations were replaced it is tried again without their commits, which are refused.
-   */
+  /** Writes one transaction. If generations were superseded, rejects their commits and retries without them. */
   async #put(parts: readonly CommitPart[]): Promise<void> {
     const generations = this.#generations;
     let open = parts;
@@ -334,7 +332,7 @@ export class GroupOffsets {
         generations.remember(commit.group, { generation: commit.generation, revision });
   }
 
-  /** Whether no later generation was committed meanwhile; a commit that is late is refused. */
+  /** Returns whether the commit's generation is current. Otherwise rejects the commit. */
   #isLatest(commit: GroupCommit): boolean {
     const newest = this.#generations.newestOf(commit.group);
     if (commit.generation >= newest) return true;
@@ -343,8 +341,8 @@ export class GroupOffsets {
   }
 
   /**
-   * Compares the newest change, and takes its place. Tries again for every change that others make meanwhile, and once
-   * to learn of the newest. Gives the revision.
+   * Runs a transaction that compares and rewrites the marker key, and returns its revision. Retries after each
+   * conflict, including the first one, which reveals the marker's revision.
    */
   async #change(
     propose: () => Change,
@@ -354,7 +352,7 @@ export class GroupOffsets {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const { when, then, look } = propose();
       assert(then.length <= OPERATIONS_MAX, 'a transaction has no more operations than etcd takes', then.length);
-      if (then.length + when.length === 0) return this.#newest; // all of it was refused
+      if (then.length + when.length === 0) return this.#newest; // all commits were rejected
       const { succeeded, revision, results } = await this.#meta.transact({
         when: [{ key, target: 'modRevision', is: 'equal', than: this.#newest }, ...when],
         then: [...then, { put: { key, value } }],
@@ -368,7 +366,7 @@ export class GroupOffsets {
   }
 }
 
-/** `prefix`: of all offsets of the group. */
+/** Decodes an offset. `prefix` is the key prefix of its group. */
 function offsetIn({ key, value }: KeyValue, prefix: string): GroupOffset {
   return { shard: parseShardId(key.slice(prefix.length)), offset: parseOffset(Number(value.toString())) };
 }
@@ -387,7 +385,7 @@ function* partsOf(commits: readonly GroupCommit[]): Generator<readonly CommitPar
     const puts = [...commit.offsets].map(([shard, offset]) => ({
       put: { key: JOURNAL_KEYS.offset(commit.group, shard), value: Buffer.from(String(offset)) },
     }));
-    const own = commit.generation > 0 ? 1 : 0; // for the generation itself
+    const own = commit.generation > 0 ? 1 : 0; // one operation for the generation
     do {
       if (room < own + 1) {
         yield parts;
@@ -403,7 +401,7 @@ function* partsOf(commits: readonly GroupCommit[]): Generator<readonly CommitPar
   if (parts.length > 0) yield parts;
 }
 
-/** The operations that delete groups, in parts that each fit into one transaction. */
+/** Yields the operations that delete groups, in chunks that each fit into one transaction. */
 function* deletionsOf(groups: readonly string[]): Generator<readonly Operation[]> {
   let operations: Operation[] = [];
   for (const group of groups) {
@@ -422,7 +420,7 @@ function raise({ group, generation }: GroupCommit): Operation {
   return { put: { key: JOURNAL_KEYS.generationOf(group), value: Buffer.from(String(generation)) } };
 }
 
-/** Tells those who wait for it. */
+/** Rejects the commit's waiters. */
 function refuse(commit: GroupCommit, refusal: StorageError): void {
   for (const { reject } of commit.waiters.splice(0)) reject(refusal);
 }

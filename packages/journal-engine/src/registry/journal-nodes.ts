@@ -1,4 +1,4 @@
-// The journal's nodes as who looks after them sees them: what each has, and whether it is to give that away.
+// Administration of journal nodes: lists what each node holds, drains nodes and unregisters them.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { fenceQuorum } from '../model/quorum.js';
@@ -9,32 +9,32 @@ import { translated } from './meta-operations.js';
 export interface JournalNodeHoldings {
   readonly node: number;
   readonly mode: NodeMode;
-  /** Whether the node takes part now. */
+  /** Whether the node is currently running. */
   readonly standing: 'live' | 'gone';
-  /** Copies of segments, those that grow included. */
+  /** The number of segment replicas on the node, including open ones. */
   readonly segments: number;
-  /** Shards it writes. */
+  /** The number of shards that the node writes. */
   readonly shards: number;
-  /** Whether the nodes that stay have all of its segments: they can do without it, though fewer copies are left. */
+  /** Whether the remaining nodes hold all of its segments, so that it can be removed at the cost of fewer replicas. */
   readonly isSpare: boolean;
-  /** Shards that have one copy, on this node. */
+  /** The number of unreplicated shards on the node. */
   readonly alone: number;
-  /** Files on the node that are not needed any more: it removes them while it is live, and all of its disks work. */
+  /** The number of obsolete files on the node. It deletes them while it is live and all its disks are healthy. */
   readonly filesToRemove: number;
-  /** Directories of a live node whose disks do not work. */
+  /** The directories of a live node's failed disks. */
   readonly deadDisks: readonly string[];
 }
 
-/** Returns the journal's nodes by id. JournalError UNAVAILABLE when the metadata does not answer. */
+/** Returns the journal nodes sorted by id. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
 export async function listJournalNodes(meta: MetaClient): Promise<readonly JournalNodeHoldings[]> {
   const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
   const live = await translated(() => meta.range({ prefix: JOURNAL_KEYS.live }));
   const alive = new Map(
     live.kvs.map(({ key, value }) => [Number(key.slice(JOURNAL_KEYS.live.length)), decodeLive(key, value)]),
   );
-  const isAlone = kvs.length === 1 && alive.size === 0; // the only node has nobody to tell that it lives
+  const isAlone = kvs.length === 1 && alive.size === 0; // a standalone node has no liveness record
   const { shards, segments } = await new JournalRegistry(meta, 0).load();
-  // A shard without replicas names no writer: the node that has it.
+  // An unreplicated shard has no writer field, so use the node that holds it.
   const writers = shards.map(({ record: { uid, writer } }) => (writer ?? segments.get(uid)?.at(-1)?.replicas[0])?.node);
   const copies = [...segments.values()].flat().flatMap(({ replicas }) => replicas);
   const staying = kvs.flatMap(({ key, value }) => {
@@ -68,33 +68,36 @@ export async function listJournalNodes(meta: MetaClient): Promise<readonly Journ
   return (await Promise.all(listed)).sort((a, b) => a.node - b.node);
 }
 
-/** Whether the nodes that stay have the segment, on as many disks as it can have there. */
+/** Returns whether the remaining nodes hold enough replicas of the segment to do without `node`. */
 function isSpareIn(
   { state, replicas }: SegmentRecord,
   { node, staying, copies }: { readonly node: number; readonly staying: readonly number[]; readonly copies: number },
 ): boolean {
   if (!replicas.some((replica) => replica.node === node)) return true;
   const others = replicas.filter((replica) => replica.node !== node && staying.includes(replica.node)).length;
-  // The end of an open segment is known from these disks alone.
+  // The other replicas must be able to determine the end of an open segment.
   if (state !== 'closed') return others >= fenceQuorum(replicas.length);
   return others >= Math.min(copies, staying.filter((one) => one !== node).length) && others > 0;
 }
 
-/** The most copies that a shard of the cluster is to have; 1 without shards. JournalError UNAVAILABLE. */
+/**
+ * Returns the highest replication factor of any shard, or 1 if there are no shards. Throws JournalError UNAVAILABLE.
+ */
 export async function mostCopiesOfShards(meta: MetaClient): Promise<number> {
   return await new JournalRegistry(meta, 0).mostCopies();
 }
 
 /**
- * `drains`: the other nodes take over what it writes and has, as far as there are enough of them. `unknown`: no such
- * node has ever carried the journal. JournalError UNAVAILABLE.
+ * Sets a node's mode. With `drains`, its shards and replicas move to other nodes, as far as there are enough. Returns
+ * `unknown` if the node never ran the journal. Throws JournalError UNAVAILABLE.
  */
 export async function setJournalNodeMode(meta: MetaClient, node: number, mode: NodeMode): Promise<'set' | 'unknown'> {
   return await new JournalRegistry(meta, node).setMode(mode);
 }
 
 /**
- * Has the others go on without a node that was taken out of the cluster, once it is gone. JournalError UNAVAILABLE.
+ * Marks a removed node as away, so that peers continue without it. The node must be down. Throws JournalError
+ * UNAVAILABLE.
  */
 export async function leaveJournalNodeOut(meta: MetaClient, node: number): Promise<'left out' | 'is live'> {
   if (await translated(() => meta.get(JOURNAL_KEYS.liveNode(node)))) return 'is live';
@@ -103,8 +106,8 @@ export async function leaveJournalNodeOut(meta: MetaClient, node: number): Promi
 }
 
 /**
- * Takes a node off the list that is gone and has nothing any more. Should it come back with its disk, it is refused
- * until that is emptied, unless it has nothing either. JournalError UNAVAILABLE.
+ * Unregisters a node that is down and holds no data. If it restarts with segment files on its disk, it is rejected
+ * until the disk is wiped. Throws JournalError UNAVAILABLE.
  */
 export async function forgetJournalNode(
   meta: MetaClient,

@@ -1,12 +1,12 @@
-// The journal's records in meta, as transactions.
+// Reads and transactionally updates the journal's records in the metadata.
 //
 // Invariants:
-//   - Every change of a shard compares the shard record it was made from. Of two writers one wins; the other is told
-//     FENCED and stops.
-//   - logStart moves in meta before a file goes, and a file that must go has a tombstone until it is gone.
-//   - A call whose outcome is unknown may be repeated: it finds its own change and says so. It knows it by the shard
-//     record, and by the newest segment it writes when it leaves the shard's record as it was: others may have written
-//     the same.
+//   - Every change to a shard compares the revision of the shard record that it is based on. Of two concurrent writers,
+//     one succeeds and the other gets FENCED and stops.
+//   - logStart advances in the metadata before a file is deleted, and the file has a tombstone until then.
+//   - A call with an unknown outcome can be retried, because the retry recognizes its own change by the shard record.
+//     If the change leaves the shard record as it was, the retry also compares the newest segment record that it
+//     writes.
 
 import { type Compare, type KeyValue, type MetaClient, type Operation, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -31,10 +31,7 @@ import { buried, copiesOf, nameForAll, OPERATIONS_MAX, type Tombstone, translate
 import { SegmentCopies } from './segment-copies.js';
 
 const PAGE_KEYS = 1_000;
-/**
- * Uids that a node reserves at one time. A restart leaves the rest unused: 2^32 uids are enough for 67 million
- * restarts.
- */
+/** Uids that a node reserves at a time. A restart wastes the rest, but 2^32 uids last for 67 million restarts. */
 const UIDS_RESERVED = 64;
 
 export type RegisteredShard = Registered<ShardRecord>;
@@ -45,9 +42,9 @@ export interface ShardChange {
   readonly to: ShardRecord;
   readonly put: readonly SegmentRecord[];
   readonly drop: readonly SegmentRecord[];
-  /** Files this node has to remove after the change. */
+  /** The files that this node must delete after the change. */
   readonly tombstones: readonly string[];
-  /** Files other nodes have to remove. */
+  /** The files that other nodes must delete. */
   readonly tombstonesElsewhere?: readonly Tombstone[];
 }
 
@@ -61,13 +58,13 @@ export interface SegmentChange {
 export interface LoadedRegistry {
   readonly node: JournalNodeRecord | undefined;
   readonly shards: readonly RegisteredShard[];
-  /** The segments by shard uid, in order of epoch. */
+  /** The segments by shard uid, in epoch order. */
   readonly segments: ReadonlyMap<number, readonly SegmentRecord[]>;
   readonly tombstones: readonly string[];
 }
 
 export class JournalRegistry {
-  /** Which disks hold closed segments. */
+  /** The replica sets of closed segments. */
   readonly copies: SegmentCopies;
   readonly #meta: MetaClient;
   readonly #nodeId: number;
@@ -96,15 +93,15 @@ export class JournalRegistry {
     });
   }
 
-  /** The most copies that a shard is to have; 1 without shards. */
+  /** Returns the highest replication factor of any shard, or 1 if there are no shards. */
   async mostCopies(): Promise<number> {
     const shards = await translated(() => this.#page(JOURNAL_KEYS.shards));
     return shards.reduce((most, { key, value }) => Math.max(most, decodeShard(key, value).replication ?? 1), 1);
   }
 
   /**
-   * Makes void what this node said of its copies until now (segment-copies.ts). To be called before load(). Another
-   * change of the node's record at the same moment does that as well.
+   * Rewrites the node record, which invalidates this node's earlier replica confirmations (segment-copies.ts). Call it
+   * before load(). A concurrent change to the record has the same effect.
    */
   async beginLife(): Promise<void> {
     const key = JOURNAL_KEYS.node(this.#nodeId);
@@ -123,8 +120,8 @@ export class JournalRegistry {
   }
 
   /**
-   * `drains`: the auditor moves away what the node has. Repeated by who asks when the node registers itself at the same
-   * moment.
+   * Sets the node's mode. With `drains`, the auditor moves its data to other nodes. Throws UNAVAILABLE if the node
+   * re-registers concurrently, and the caller retries.
    */
   async setMode(mode: NodeMode): Promise<'set' | 'unknown'> {
     const key = JOURNAL_KEYS.node(this.#nodeId);
@@ -141,7 +138,7 @@ export class JournalRegistry {
   }
 
   /**
-   * Says that the others are not to wait for a node that is gone or about to stop. Its next start takes that back.
+   * Marks a node that is down or stopping as away, so that peers do not wait for it. Its next startup clears the mark.
    */
   async setAway(node = this.#nodeId): Promise<void> {
     const key = JOURNAL_KEYS.node(node);
@@ -157,8 +154,8 @@ export class JournalRegistry {
   }
 
   /**
-   * Creates a shard and its first segment in one step; present claims hold for the shard too. Undefined when the name
-   * is taken. StorageError CLAIM_FENCED: the caller has claimed an older epoch.
+   * Atomically creates a shard and its first segment. The shard inherits the current claims. Returns undefined if the
+   * name exists. Throws StorageError CLAIM_FENCED if the caller's claim is outdated.
    */
   async createShard(
     record: Omit<ShardRecord, 'uid'>,
@@ -184,12 +181,12 @@ export class JournalRegistry {
         if (succeeded) return { record: created, revision };
         const [found] = results;
         if (found && 'get' in found && found.get.kvs.length > 0) return undefined;
-        // Another writer claimed meanwhile: epochs only rise, so this ends.
+        // Another writer claimed concurrently, so retry. Epochs only increase, so the loop terminates.
       }
     });
   }
 
-  /** Uids come from meta in blocks, so that shards created at the same time do not contend for one counter. */
+  /** Returns the next uid. Uids are reserved in blocks, so that concurrent creations do not contend for one counter. */
   async #nextUid(): Promise<number> {
     while (this.#uids.length === 0) {
       this.#reserving ??= this.#reserveUids().finally(() => {
@@ -211,7 +208,7 @@ export class JournalRegistry {
         when: [unchanged(key, counter)],
         then: [{ put: { key, value: Buffer.from(String(first + UIDS_RESERVED)) } }],
       });
-      if (!succeeded) continue; // another node took the block: once per block, so this ends
+      if (!succeeded) continue; // another node reserved this block, so try the next
       assert(Number.isSafeInteger(first) && first > 0, 'the next uid is a whole number');
       this.#uids.push(...Array.from({ length: UIDS_RESERVED }, (_, i) => first + i));
       return;
@@ -225,7 +222,7 @@ export class JournalRegistry {
     });
   }
 
-  /** Returns the segments of one shard in order of epoch, with the revisions they stand at. */
+  /** Returns a shard's segments in epoch order, with their revisions. */
   async segmentsOf(uid: number): Promise<readonly RegisteredSegment[]> {
     return await translated(async () => {
       const kvs = await this.#page(JOURNAL_KEYS.segmentsOf(uid));
@@ -233,7 +230,6 @@ export class JournalRegistry {
     });
   }
 
-  /** Returns one segment as it stands now. */
   async findSegment(uid: number, epoch: number): Promise<RegisteredSegment | undefined> {
     return await translated(async () => {
       const found = await this.#meta.get(JOURNAL_KEYS.segment(uid, epoch));
@@ -241,7 +237,10 @@ export class JournalRegistry {
     });
   }
 
-  /** Changes a closed segment; false when it, or the shard, changed meanwhile. Files that must go get tombstones. */
+  /**
+   * Updates a closed segment and adds tombstones. Returns false if the segment or the shard has changed in the
+   * meantime.
+   */
   async changeSegment(change: SegmentChange): Promise<boolean> {
     const { shard, from, to, tombstones } = change;
     assert(from.record.state === 'closed' && to.state === 'closed', 'a closed segment stays closed');
@@ -256,18 +255,19 @@ export class JournalRegistry {
     return await translated(async () => (await this.#meta.transact({ when, then })).succeeded);
   }
 
-  /** Removes a shard with its segments; FENCED when it changed meanwhile. */
+  /** Deletes a shard and its segments. Throws FENCED if the shard has changed in the meantime. */
   async deleteShard(shard: RegisteredShard): Promise<void> {
     const { name, uid, replication = 1 } = shard.record;
     const key = JOURNAL_KEYS.shard(name);
     await translated(async () => {
-      // The tombstones come first: a crash in between leaves a shard, not a file nobody knows. A node that was away
-      // while a segment was closed has a copy that the segment does not list.
+      // Write the tombstones first, so that a crash leaves a shard rather than orphaned files. Address all nodes,
+      // because a node that was down when a segment was closed has an unlisted replica.
       const replicas = await this.#nodes();
       const segments = await this.segmentsOf(uid);
       await this.bury(segments.flatMap(({ record }) => copiesOf(uid, { ...record, replicas })));
-      // A reader that finds a tombstone before the shard is gone sees that its copies count. A node that was away may
-      // have copies of segments that are gone already. Copies that only one node ever had are removed by that node.
+      // A node that sees those tombstones while the shard still exists keeps its listed replicas, and a node that was
+      // down may hold segments that are already gone. So add a whole-shard tombstone for each node. The node of an
+      // unreplicated shard deletes the files itself.
       const all = replication === 1 ? [] : replicas.map(({ node }) => buried({ node, file: nameForAll(uid) }));
       const then = [{ delete: { key } }, { delete: { prefix: JOURNAL_KEYS.segmentsOf(uid) } }, ...all];
       const { succeeded } = await this.#meta.transact({
@@ -275,7 +275,7 @@ export class JournalRegistry {
         then: then.slice(0, OPERATIONS_MAX),
       });
       if (!succeeded && (await this.#meta.get(key))) throw fenced(name);
-      await this.#inChunks(then.slice(OPERATIONS_MAX)); // of more nodes than a transaction has room for
+      await this.#inChunks(then.slice(OPERATIONS_MAX)); // the tombstones that did not fit into the transaction
     });
   }
 
@@ -287,10 +287,10 @@ export class JournalRegistry {
   /** Changes one shard in one transaction. */
   async change(change: ShardChange): Promise<RegisteredShard> {
     const [changed] = await this.changeAll([change]);
-    return changed as RegisteredShard; // one in, one out
+    return changed as RegisteredShard; // one result per change
   }
 
-  /** Changes of different shards, few transactions. All of them are tried; FENCED when one shard was taken over. */
+  /** Changes several shards in as few transactions as possible. Throws FENCED if a shard was taken over. */
   async changeAll(changes: readonly ShardChange[]): Promise<RegisteredShard[]> {
     const done: RegisteredShard[] = [];
     assert(new Set(changes.map(({ to }) => to.uid)).size === changes.length, 'a shard is changed once at a time');
@@ -316,24 +316,24 @@ export class JournalRegistry {
     }
   }
 
-  /** The files are gone. */
+  /** Removes the tombstones of deleted files. */
   async clearTombstones(names: readonly string[]): Promise<void> {
     const keys = names.map((name) => JOURNAL_KEYS.tombstones(this.#nodeId) + name);
     await this.#inChunks(keys.map((key) => ({ delete: { key } })));
   }
 
-  /** The files this node still has to remove. */
+  /** Returns the files that this node must still delete. */
   async tombstones(): Promise<readonly string[]> {
     const prefix = JOURNAL_KEYS.tombstones(this.#nodeId);
     return await translated(async () => (await this.#page(prefix)).map(({ key }) => key.slice(prefix.length)));
   }
 
-  /** Files that nodes have to remove. */
+  /** Adds tombstones for files on any node. */
   async bury(tombstones: readonly Tombstone[]): Promise<void> {
     await this.#inChunks(tombstones.map(buried));
   }
 
-  /** Files that this node has to remove. */
+  /** Adds tombstones for files on this node. */
   async buryHere(files: readonly string[]): Promise<void> {
     await this.bury(files.map((file) => ({ node: this.#nodeId, file })));
   }
@@ -365,7 +365,7 @@ export class JournalRegistry {
     });
   }
 
-  /** Whether a change was made, when the shard record is what it would have made of it. */
+  /** Returns whether a change was already applied, given that the shard record matches its result. */
   async #isDone({ from, to, put }: ShardChange): Promise<boolean> {
     const newest = put.at(-1);
     if (!newest || !isSameRecord(from.record, to)) return true;
@@ -400,7 +400,7 @@ export class JournalRegistry {
   }
 }
 
-/** Asserts rules that hold for every change of a shard. */
+/** Asserts the invariants of a shard change. */
 function assertPossible({ from: { record }, to, put, drop }: ShardChange): void {
   const isKept = ({ epoch }: SegmentRecord) => put.some((kept) => kept.epoch === epoch);
   assert(!drop.some(isKept), 'no segment is written and removed in one change');

@@ -1,4 +1,4 @@
-// Conditions and operations for the journal's transactions with meta.
+// Conditions and operations for the journal's metadata transactions.
 
 import { MetaError, type Operation } from '@robustmq/meta-raft/client';
 import { type CodedError, errorMessage } from '@robustmq/stdx/coded-error';
@@ -8,16 +8,16 @@ import { JOURNAL_KEYS, type Replica, type SegmentRecord } from '../model/records
 import { parseSegmentFileName, segmentFileName } from '../segment/segment.js';
 import { metaRefusal } from './meta-refusal.js';
 
-/** etcd refuses more operations in one transaction by default; ours must run on it too. */
+/** Stays below etcd's default limit per transaction, because the journal must also run on etcd. */
 export const OPERATIONS_MAX = 120;
 
-/** A file that a node has to remove. */
+/** A file that a node must delete. */
 export interface Tombstone {
   readonly node: number;
   readonly file: string;
 }
 
-/** The files of a segment on the nodes that are given as its replicas. */
+/** Returns a tombstone for each replica of a segment. */
 export function copiesOf(
   shardUid: number,
   {
@@ -31,14 +31,14 @@ export function copiesOf(
 }
 
 /**
- * The name in a tombstone for all files of a deleted shard, also of segments that it had let go. No segment has the
- * epoch 0, so an earlier version finds no such file and clears the tombstone.
+ * Returns the tombstone name that covers all files of a deleted shard, including segments trimmed earlier. No segment
+ * has epoch 0, so an older version finds no such file and clears the tombstone.
  */
 export function nameForAll(shardUid: number): string {
   return segmentFileName({ shardUid, epoch: 0, generation: 0 });
 }
 
-/** The shards all of whose files have to go, by their uids. */
+/** Returns the uids of the shards that have a whole-shard tombstone. */
 export function shardsIn(tombstones: readonly string[]): ReadonlySet<number> {
   const keys = tombstones.flatMap((name) => parseSegmentFileName(name) ?? []);
   return new Set(keys.filter(({ epoch }) => epoch === 0).map(({ shardUid }) => shardUid));
@@ -48,9 +48,9 @@ export const buried = ({ node, file }: Tombstone): Operation => ({
   put: { key: JOURNAL_KEYS.tombstones(node) + file, value: Buffer.alloc(0) },
 });
 
-/** How many segments, from the first on, one transaction can let go with the files of all their copies. */
+/** Returns how many leading segments one transaction can remove, given each segment's replica count. */
 export function countAtOnce(copies: readonly number[]): number {
-  let operations = 1; // the shard, or the segment that takes their place
+  let operations = 1; // the shard record, or the replacement segment
   const tooMany = copies.findIndex((count) => {
     operations += 1 + count;
     return operations > OPERATIONS_MAX;
@@ -58,14 +58,17 @@ export function countAtOnce(copies: readonly number[]): number {
   return tooMany < 0 ? copies.length : tooMany;
 }
 
-/** Errors of the meta client become UNAVAILABLE, whatever they were: the journal's state is unchanged or repeatable. */
+/**
+ * Converts metadata client errors to UNAVAILABLE. A retry is safe, because the change either was not applied or is
+ * idempotent.
+ */
 export async function translated<T>(act: () => Promise<T>): Promise<T> {
   try {
     return await act();
   } catch (error) {
     if (error instanceof JournalError || error instanceof StorageError) throw error;
     if (error instanceof MetaError && error.code === 'FENCED') throw metaRefusal(error);
-    const code = (error as Partial<CodedError>).code ?? 'no code'; // whatever the client threw
+    const code = (error as Partial<CodedError>).code ?? 'no code'; // any thrown value
     throw new JournalError('UNAVAILABLE', `meta did not answer (${code}): ${errorMessage(error)}`, { cause: error });
   }
 }

@@ -2,10 +2,7 @@ import { MetaError } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 
-/**
- * The storage error for a failed call of meta: another user has claimed the storage, the call is wrong, or the metadata
- * pauses.
- */
+/** Converts a metadata error to a StorageError: CLAIM_FENCED, INVALID_ARGUMENT or UNAVAILABLE. */
 export function metaRefusal(cause: unknown): StorageError {
   if (cause instanceof StorageError) return cause;
   if (cause instanceof MetaError && cause.code === 'FENCED')

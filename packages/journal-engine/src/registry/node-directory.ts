@@ -1,4 +1,4 @@
-// The disks of the journal nodes as meta has them: which node is registered with which, and which of them are alive.
+// A cached view of the journal nodes in the metadata: their registered disks and which of them are live.
 
 import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -29,11 +29,11 @@ export class NodeDirectory {
   #known: readonly NodeView[] = [];
   /** The result of countGoingOnAlone(). */
   #goingOnAlone: number | undefined;
-  /** Whether nodes were ever given up in this cluster. */
+  /** Whether nodes were ever declared lost in this cluster. */
   #isRecovered = false;
   /**
-   * How many segments were begun on a disk since its node said how many grow there: a node creates its shards all at
-   * once.
+   * The segments placed on each disk since its node last reported its open count. A node creates all its shards at
+   * once, faster than it reports.
    */
   readonly #begun = new Map<string, { readonly told: number; readonly segments: number }>();
 
@@ -41,12 +41,12 @@ export class NodeDirectory {
     this.#meta = meta;
   }
 
-  /** The disks at the last load(). */
+  /** The disks as of the last load(). */
   get known(): readonly NodeView[] {
     return this.#known;
   }
 
-  /** Returns the disks for a segment of a writer on this one, as placeSegment() does. Errors are those of load(). */
+  /** Reloads the view and selects the disks for a new segment with placeSegment(). Throws like load(). */
   async place(writer: Replica, count: number): Promise<readonly Replica[] | undefined> {
     const disks = (await this.load()).map((view) => ({ ...view, open: view.open + this.#begunOn(view) }));
     const placement = placeSegment(writer, disks, this.copiesFor(count));
@@ -58,10 +58,12 @@ export class NodeDirectory {
   }
 
   /**
-   * How many copies a segment gets that begins, for the number that its shard was created with: where nodes were given
-   * up, or are away on purpose and the others are too few to acknowledge, as many as there are other nodes; of two
-   * nodes that go on alone, as many as are there. Anywhere else the missing ones are waited for. As of the last load().
-   * `without`: a node that is about to stop.
+   * Returns the replica count of a new segment for replication factor `wanted`, as of the last load(). `without`
+   * excludes a node that is about to stop.
+   *   - In a two-node cluster whose nodes continue alone, the count is the number of live nodes.
+   *   - If nodes were declared lost, or nodes are marked as away and the rest cannot form a quorum, the count is capped
+   *     at the number of remaining nodes.
+   *   - Otherwise the count is the full target, and the writer waits for missing nodes.
    */
   copiesFor(wanted: number, without?: number): number {
     if (this.#goingOnAlone === 2) {
@@ -76,7 +78,7 @@ export class NodeDirectory {
     return (this.#isRecovered || isLeft) && nodes > 0 ? Math.min(nodes, wanted) : this.plannedFor(wanted);
   }
 
-  /** How many copies a closed segment is to have in the end, for the number that its shard was created with. */
+  /** Returns the target replica count of a closed segment for replication factor `wanted`. */
   plannedFor(wanted: number): number {
     return plannedCopies(wanted, this.#goingOnAlone);
   }
@@ -86,7 +88,7 @@ export class NodeDirectory {
     return begun?.told === open ? begun.segments : 0;
   }
 
-  /** JournalError UNAVAILABLE when meta does not answer. */
+  /** Reloads the view. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
   async load(options: Pick<RangeOptions, 'consistency'> = {}): Promise<readonly NodeView[]> {
     try {
       const [nodes, live, unreached, recovered] = await Promise.all([

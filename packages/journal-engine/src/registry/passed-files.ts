@@ -1,18 +1,20 @@
-// Finds the files that a disk need not hold any more. Pure.
+// Finds the files that a disk no longer needs. Pure.
 
 import { isSameDisk } from '../model/placement.js';
 import type { Replica, SegmentRecord, ShardRecord } from '../model/records.js';
 import { parseSegmentFileName, type SegmentName } from '../segment/segment.js';
 import type { LoadedRegistry } from './journal-registry.js';
 
-/** Returns the files of segments that meta can never list again: trimmed, merged with others, or rewritten since. */
+/**
+ * Returns the files of segments that the metadata can never list again, because they were trimmed, merged or rewritten.
+ */
 export function passedFiles(names: readonly string[], loaded: LoadedRegistry): SegmentName[] {
   return filesWhere(names, loaded, isPassed);
 }
 
 /**
- * Copies beyond those that meta lists, of segments that have all they should: what a disk had when it left the writer's
- * set. `keeps`: the copy may be about to count.
+ * Returns the unlisted replicas of fully replicated segments, which a disk retains after dropping out of a replica set.
+ * `keeps` protects replicas that may be about to be listed.
  */
 export function surplusFiles(
   names: readonly string[],
@@ -29,7 +31,8 @@ export function surplusFiles(
 }
 
 /**
- * Whether only the object store has the segment: then no disk is listed for it again, whatever a disk said of its copy.
+ * Returns whether the segment is only in the object store. No disk is ever listed for it again, even one that has
+ * confirmed a replica.
  */
 export function isOnlyStored({ tier, replicas }: SegmentRecord): boolean {
   return tier !== undefined && replicas.length === 0;
@@ -49,8 +52,8 @@ function filesWhere(
 }
 
 /**
- * Whether the segment was replaced or removed. If meta is older than the file, it was not: meta gives each epoch and
- * generation once, and has not given this one.
+ * Returns whether the segment was replaced or removed. Returns false for a file that is newer than the metadata, which
+ * has not assigned its epoch or generation yet.
  */
 function isPassed({ epoch, generation }: SegmentName, shard: ShardRecord, segments: readonly SegmentRecord[]): boolean {
   if (epoch > shard.epoch) return false;

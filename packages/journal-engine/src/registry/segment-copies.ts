@@ -1,11 +1,11 @@
-// Which disks hold the closed segments of a shard, as transactions on the segments' own records.
+// Transactions that change the replica sets of closed segments.
 //
 // Invariants:
-//   - A disk counts as a holder on the word of the present life of its node: every life writes the node's record before
-//     it looks at meta, and whoever puts the disk on a list compares that record as it was before the word was given. A
-//     node that writes it once more has taken its word back.
-//   - No two attempts to rewrite a segment ever make files of one name: a generation is given out once. So what comes
-//     late, from an attempt that was given up, meets nothing that counts.
+//   - A disk is listed only on a confirmation from the current instance of its node. Each instance rewrites the node
+//     record before it reads the metadata, and the transaction that lists the disk compares that record's revision from
+//     before the confirmation. A node can thus revoke its confirmations by rewriting the record.
+//   - Each generation is assigned only once, so two attempts to rewrite a segment never use the same file name. Late
+//     writes from an abandoned attempt cannot affect valid files.
 
 import type { Compare, MetaClient, Operation } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -21,19 +21,19 @@ import {
 import { segmentFileName } from '../segment/segment.js';
 import { buried, copiesOf, translated } from './meta-operations.js';
 
-/** A node between two starts. */
+/** One instance of a node, identified by the revision of its node record. */
 export interface NodeLife {
   readonly node: number;
   readonly revision: number;
 }
 
-/** The replacement of several closed segments by one. */
+/** Replaces several closed segments with one. */
 export interface SegmentMerge {
   readonly shard: Registered<ShardRecord>;
-  /** Side by side and in order; the last one has the epoch of `merged`. */
+  /** Consecutive segments in order. The last one has the epoch of `merged`. */
   readonly gone: readonly Registered<SegmentRecord>[];
   readonly merged: SegmentRecord;
-  /** The lives of the nodes that hold it. */
+  /** The instances of the nodes that hold the merged segment. */
   readonly lives: readonly NodeLife[];
 }
 
@@ -50,9 +50,9 @@ export class SegmentCopies {
   }
 
   /**
-   * Changes the disks that hold a closed segment; those that do not hold it any more get a tombstone for its file.
-   * False when the segment changed meanwhile, or the life of the node that is new among them (left out when none is),
-   * or when that node has yet to remove an older copy.
+   * Replaces the replica set of a closed segment, and adds tombstones for the removed replicas. `life` is the instance
+   * of the added node, if any. Returns false if the segment or that instance has changed, or if the added node still
+   * has to delete an older replica.
    */
   async swap(
     uid: number,
@@ -70,7 +70,7 @@ export class SegmentCopies {
       set.filter((replica) => !others.some((other) => isSameDisk(replica, other)));
     const nodesOf = (set: readonly Replica[]) => [...new Set(set.map(({ node }) => node))];
     const added = nodesOf(without(replicas, record.replicas));
-    const gone = nodesOf(without(record.replicas, replicas)); // the tombstone is for all disks that are not listed
+    const gone = nodesOf(without(record.replicas, replicas)); // a tombstone covers all unlisted disks of its node
     const when: Compare[] = [
       { key, target: 'modRevision', is: 'equal', than: revision },
       ...(life ? [isAlive(life)] : []),
@@ -83,7 +83,9 @@ export class SegmentCopies {
     return await translated(async () => (await this.#meta.transact({ when, then })).succeeded);
   }
 
-  /** The generation for a rewriting of a closed segment; undefined when it or the shard changed meanwhile. */
+  /**
+   * Allocates a generation for rewriting a closed segment. Returns undefined if the segment or the shard has changed.
+   */
   async beginGeneration(shard: Registered<ShardRecord>, from: Registered<SegmentRecord>): Promise<number | undefined> {
     const { epoch, generation, begun = generation } = from.record;
     assert(from.record.state === 'closed', 'a segment that is rewritten does not change any more');
@@ -97,7 +99,10 @@ export class SegmentCopies {
     return succeeded ? begun + 1 : undefined;
   }
 
-  /** Every disk that held one of those that go has its file to remove. False when anything changed meanwhile. */
+  /**
+   * Replaces the source segments with the merged one, and adds tombstones for their replicas. Returns false on a
+   * conflict.
+   */
   async merge({ shard, gone, merged, lives }: SegmentMerge): Promise<boolean> {
     const last = gone.at(-1)?.record;
     assert(last?.epoch === merged.epoch, 'what several became has the epoch of the last of them');

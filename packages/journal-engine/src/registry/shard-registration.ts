@@ -1,23 +1,22 @@
-// The shard record in meta as this node last saw it, and the queue of its changes.
+// Caches a shard's metadata record and serializes the changes to it.
 //
 // Invariants:
-//   - Changes of one shard happen one after the other, each made from the record the one before left, so that this node
-//     never fences itself.
-//   - What meta did without its answer arriving is still this node's doing: the next change finds it there and is made
-//     from it. Whoever repeats a change must see in the record whether it is done.
+//   - Each change is based on the result of the previous one, so this node never fences itself.
+//   - If a change was applied but its response was lost, the next change detects that and builds on it. A caller that
+//     retries a change must check in the record whether it was already applied.
 
 import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';
 import { isSameRecord, type ShardRecord } from '../model/records.js';
 import type { JournalRegistry, RegisteredShard, ShardChange } from './journal-registry.js';
 
-/** A change of the record; undefined: the record says that it was done before. */
+/** Computes a change from the current record. Returns undefined if the change was already applied. */
 export type ChangeOf = (record: ShardRecord) => Omit<ShardChange, 'from'> | undefined;
 
 export class ShardRegistration {
   readonly #registry: JournalRegistry;
   #current: RegisteredShard;
-  /** Records that unanswered changes may have made, none twice. */
+  /** The distinct records that changes with an unknown outcome may have written. */
   #unanswered: ShardRecord[] = [];
   #queue: Promise<unknown> = Promise.resolve();
 
@@ -30,23 +29,24 @@ export class ShardRegistration {
     return this.#current;
   }
 
-  /** Changes the shard in meta; `changeOf` is called when its turn has come. JournalError UNAVAILABLE or FENCED. */
+  /**
+   * Changes the shard in the metadata. Calls `changeOf` after all earlier changes. Throws JournalError UNAVAILABLE or
+   * FENCED.
+   */
   change(changeOf: ChangeOf): Promise<void> {
     return this.exclusively(async () => {
-      while (!(await this.#tryChange(changeOf))); // twice at most
+      while (!(await this.#tryChange(changeOf))); // at most two iterations
     });
   }
 
-  /** Runs alone among the changes of this shard. */
+  /** Runs `act` serialized with the other changes to this shard. */
   exclusively<T>(act: () => Promise<T>): Promise<T> {
     const turn = this.#queue.then(act);
     this.#queue = turn.catch(() => {});
     return turn;
   }
 
-  /**
-   * Tries a change. False when the record was an earlier one of this node's: then the change is to be made from that.
-   */
+  /** Attempts a change. Returns false if it conflicted with an earlier change of this node and must be recomputed. */
   async #tryChange(changeOf: ChangeOf): Promise<boolean> {
     const from = this.#current;
     const change = changeOf(from.record);
@@ -65,13 +65,13 @@ export class ShardRegistration {
     }
   }
 
-  /** Whether meta has a change of this node whose answer was lost: the next one is made from it. */
+  /** Returns whether the metadata holds a change of this node whose response was lost, and adopts that record. */
   async #findOwn({ record, revision }: RegisteredShard): Promise<boolean> {
     const found = await this.#registry.findShard(record.name);
     const own = this.#unanswered.findIndex((unanswered) => found && isSameRecord(unanswered, found.record));
     if (!found || own < 0 || found.revision === revision) return false;
     this.#current = found;
-    this.#unanswered = []; // the others were made from an older one, and cannot happen any more
+    this.#unanswered = []; // the others are based on an older revision and can no longer apply
     return true;
   }
 }

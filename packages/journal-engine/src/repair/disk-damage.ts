@@ -1,5 +1,5 @@
-// Finds what is damaged in a directory of the journal, and which records no disk has intact any more. It reads the
-// whole directory, and changes nothing.
+// Scans a journal directory for corruption and reports the lost records. Reads the whole directory and modifies
+// nothing.
 
 import type { Disk } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
@@ -13,15 +13,15 @@ import { segmentFileName } from '../segment/segment.js';
 import type { DurableSegment } from '../wal-frames/checkpoint-state.js';
 import { type DamagedFile, SalvagedLog } from './salvaged-log.js';
 
-/** Records of a shard that no place here has intact. */
+/** A range of a shard's records that is not intact in this directory. */
 export interface LostRecords {
   readonly shard: string;
   readonly from: number;
   /** The next offset that may have a record. */
   readonly to: number;
-  /** `most`: there may have been fewer records. */
+  /** `most`: the range is an upper bound, and there may have been fewer records. */
   readonly count: 'exact' | 'most';
-  /** When neighbouring records were written, in milliseconds since 1970; undefined when there are none. */
+  /** The timestamp of a neighboring record in Unix milliseconds, if there is one. */
   readonly nearMs: number | undefined;
 }
 
@@ -29,11 +29,11 @@ export interface DiskDamage {
   readonly directory: string;
   readonly files: readonly DamagedFile[];
   readonly lost: readonly LostRecords[];
-  /** Whether a start would refuse the directory; damage within segment files is read around. */
+  /** Whether startup would reject the directory. Corruption inside segment files does not prevent startup. */
   readonly isRefused: boolean;
-  /** Whether other disks have copies of these records: then those count, and this disk is to be filled from them. */
+  /** Whether other disks hold replicas of its segments. If so, this disk is refilled from them. */
   readonly isShared: boolean;
-  /** Records that no other disk has: they are lost when this disk is filled from others. */
+  /** The records that no other disk has. They are lost if this disk is refilled. */
   readonly onlyHere: readonly LostRecords[];
 }
 
@@ -42,18 +42,18 @@ export interface SurveyedDisk {
   readonly log: SalvagedLog;
   readonly replica: Replica;
   readonly isIdentityDamaged: boolean;
-  /** How far the segments go that a start would close. */
+  /** The ends of the open segments, which startup would close. */
   readonly open: readonly DurableSegment[];
 }
 
 export interface SurveyOptions extends Identity {
   readonly directory: string;
-  /** Disks that other directories of the node are. */
+  /** The incarnations of the node's other directories. */
   readonly others: readonly string[];
 }
 
 /**
- * Looks for damage. JournalError CORRUPT when the directory does not say which disk it is, FORMAT_UNSUPPORTED,
+ * Scans a directory. Throws JournalError: CORRUPT if the disk cannot be identified, FORMAT_UNSUPPORTED or
  * DIRECTORY_FOREIGN.
  */
 export async function surveyDisk(

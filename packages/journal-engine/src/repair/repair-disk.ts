@@ -1,11 +1,11 @@
-// Gives up what is damaged in the directories of a journal, so that the next start goes on with the rest.
+// Discards the corrupt data in a journal's directories, so that the node can start with the rest.
 //
-//   damaged files are copied aside  →  what the log has goes to its segment files  →  a new log says how far they go
+//   back up the corrupt files  →  write the WAL's batches to segment files  →  record their ends in a new WAL
 //
 // Invariants:
-//   - The log is replaced last and in one step: a repair that was cut short is begun again.
-//   - Of records that other disks have as well this one keeps nothing: it cannot say any more what it has acknowledged,
-//     and by which writer it was fenced. It becomes another disk, which never voted, and is filled from the others.
+//   - The WAL is replaced last and atomically, so an interrupted repair can be rerun.
+//   - A disk with replicated data is emptied, because it no longer knows what it acknowledged or which epoch fenced it.
+//     It becomes a new disk that has never voted, and is refilled from the other replicas.
 
 import { join } from 'node:path';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -27,13 +27,13 @@ export interface JournalRepairOptions extends Identity {
 
 export interface JournalRepairDeps {
   readonly disk: Disk;
-  /** The metadata with shards and segments; they are only read. */
+  /** The metadata store with the shard and segment records. It is only read. */
   readonly meta: MetaClient;
 }
 
 const FILES_MAX = 64;
 
-/** Says of each directory what is damaged; those that are missing are passed over. Errors as surveyDisk(). */
+/** Reports the corruption in each directory, skipping missing ones. Throws like surveyDisk(). */
 export async function lookAtJournal(
   options: JournalRepairOptions,
   deps: JournalRepairDeps,
@@ -43,8 +43,8 @@ export async function lookAtJournal(
 }
 
 /**
- * Repairs the directories that a start would refuse. What is changed is copied to `before-repair-<stamp>` there first.
- * WalError DIRECTORY_IN_USE; otherwise errors as surveyDisk().
+ * Repairs the directories that startup would reject. First backs up the affected files to `before-repair-<stamp>` in
+ * each directory. Throws WalError DIRECTORY_IN_USE or the errors of surveyDisk().
  */
 export async function repairJournal(
   options: JournalRepairOptions & { readonly stamp: string },
@@ -126,7 +126,10 @@ async function repairDisk(disk: Disk, { loaded, found, backup, identity }: DiskR
   await replaceLog(disk, wal, [state]);
 }
 
-/** The identity goes first: without it the directory is another disk, whatever else is still there. */
+/**
+ * Moves the disk's contents to `backup`. The identity file moves first, because without it the directory counts as a
+ * new disk.
+ */
 async function setAside(disk: Disk, directory: string, backup: string): Promise<void> {
   await disk.makeDirectory(backup);
   for (const name of [IDENTITY, 'wal', 'segments']) {

@@ -1,10 +1,9 @@
-// Reads what a damaged write-ahead log of a journal still has, and finds the ends of segments of which it lacks
-// something.
+// Salvages the readable batches of a corrupt journal WAL, and estimates the ends of the segments that lost batches.
 //
 // Invariants:
-//   - A batch is taken only when both of its checksums hold, also where the frame around it is damaged.
-//   - No offset is given again: where nobody can say how many records a damaged batch had, or of which segment it was,
-//     the end moves by as many as its bytes can hold.
+//   - A batch is accepted if both its checksums match, even if its frame is corrupt.
+//   - No offset is reused. If the record count or segment of a corrupt batch is unknown, the end advances by the most
+//     records that its bytes could hold.
 
 import { readU64 } from '@robustmq/stdx/u64';
 import { type Disk, FRAME_ALIGNMENT, FRAME_PAYLOAD_AT, frameBytes, type SalvageStep, salvageLog } from '@robustmq/wal';
@@ -21,11 +20,10 @@ import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 
 export interface DamagedFile {
   readonly path: string;
-  /** The damage, in words. */
+  /** A description of the corruption. */
   readonly why: string;
 }
 
-/** How far a segment went. */
 export interface SegmentEnd {
   readonly endOffset: number;
   readonly bytes: number;
@@ -39,11 +37,11 @@ const START: SegmentEnd = { endOffset: 0, bytes: 0 };
 export class SalvagedLog {
   readonly replayed = new ReplayedBatches();
   readonly damaged: DamagedFile[] = [];
-  /** The number of records that may have been in batches whose segment is unknown. */
+  /** The maximum number of records in batches whose segment is unknown. */
   #unplaced = 0;
   readonly #ends = new Map<string, SegmentPlace & SegmentEnd & { readonly unplacedBefore: number }>();
 
-  /** Reads the log of a directory, and changes nothing. WalError FORMAT_VERSION, JournalError FORMAT_UNSUPPORTED. */
+  /** Reads a WAL directory without modifying it. Throws WalError FORMAT_VERSION or JournalError FORMAT_UNSUPPORTED. */
   static async read(disk: Disk, directory: string): Promise<SalvagedLog> {
     const log = new SalvagedLog();
     for await (const step of salvageLog(disk, directory)) {
@@ -58,14 +56,14 @@ export class SalvagedLog {
     return log;
   }
 
-  /** How far a segment went, as far as the log knows: behind its last batch, also where that is damaged. */
+  /** Returns the end of the segment's last batch in the WAL, even if that batch is corrupt. */
   endOf(segment: SegmentPlace): SegmentEnd {
     const floor = this.replayed.floorOf(segment) ?? START;
     const end = this.#ends.get(keyOf(segment)) ?? START;
     return { endOffset: Math.max(floor.endOffset, end.endOffset), bytes: Math.max(floor.bytes, end.bytes) };
   }
 
-  /** The number of records that may have followed the last readable batch of a segment. */
+  /** Returns the maximum number of records that may have followed the segment's last readable batch. */
   unplacedBehind(segment: SegmentPlace): number {
     return this.#unplaced - (this.#ends.get(keyOf(segment))?.unplacedBefore ?? 0);
   }
@@ -82,7 +80,7 @@ export class SalvagedLog {
     this.#ends.set(keyOf(end), end);
   }
 
-  /** Goes from one damaged frame to the next, as far as something says how long each is. */
+  /** Walks the corrupt frames, as long as the length of each can be determined. */
   #salvage({ places, frames, goneBytesMax }: DamagedFrames, directory: string): void {
     let left = frames;
     let unreadable = goneBytesMax;
@@ -105,13 +103,13 @@ export class SalvagedLog {
     if (left > 0) this.#missed(unreadable);
   }
 
-  /** Counts bytes in which an unknown number of records lay. */
+  /** Accounts for unreadable bytes that held an unknown number of records. */
   #missed(bytes: number): void {
     this.#unplaced += Math.floor(bytes / RECORD_HEADER_BYTES);
   }
 
   #salvageFrame(payload: Buffer, kind: number): void {
-    if (payload.length < BATCH_HEADER_BYTES) return; // it says how far segments are, or who may write
+    if (payload.length < BATCH_HEADER_BYTES) return; // too short for a batch: a checkpoint or fence frame
     const header = readHeader(payload);
     if (header && payload.length === BATCH_HEADER_BYTES + header.bodyBytes && bodyIsIntact(payload)) {
       this.#take({ kind: WAL_KIND.batch, payload, sequence: 0 });
@@ -132,7 +130,10 @@ export class SalvagedLog {
     }
   }
 
-  /** The segment that the intact part of a damaged header speaks of: two of what it says fit no other so well. */
+  /**
+   * Guesses the segment of a corrupt header. At least two header fields must match, and no other segment may match as
+   * well.
+   */
   #mostLike(header: Buffer) {
     const said = [header.readUInt32BE(16), header.readUInt32BE(20), readU64(header, 24), readU64(header, 40)];
     const scored = [...this.#ends.values()]
@@ -147,8 +148,8 @@ export class SalvagedLog {
 }
 
 /**
- * Returns how long the payload of a damaged frame is that begins at `at`: its batch says so, or the header of the frame
- * where another frame, or the end of the damage, is where it leads.
+ * Returns the payload length of the corrupt frame at `at`. Uses the batch header if it is intact. Otherwise trusts the
+ * frame header if its length leads to another frame or to the end of the corrupt range.
  */
 function payloadLength(bytes: Buffer, at: number): number | undefined {
   const header = at + FRAME_PAYLOAD_AT < bytes.length ? readHeader(bytes, at + FRAME_PAYLOAD_AT) : undefined;

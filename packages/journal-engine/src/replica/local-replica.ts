@@ -1,9 +1,9 @@
-// This node's copy of one segment: how far it is durable, how far it was accepted, and by whom it is fenced.
+// This node's replica of one segment: its durable end, its accepted end and its fence.
 //
 // Invariants:
-//   - The copy is a prefix of what the segment's one writer wrote: a batch is taken only where the copy ends.
-//   - fencedEpoch and the durable end never go down.
-//   - A copy that was closed takes nothing more.
+//   - The replica is a prefix of what the segment's writer wrote, because a batch is accepted only at its end.
+//   - fencedEpoch and the durable end never decrease.
+//   - A closed replica accepts nothing.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { BatchHeader } from '../batch/batch-format.js';
@@ -11,10 +11,10 @@ import { StoredProducers } from '../batch/stored-producers.js';
 import type { SegmentKey, Vote } from '../model/replica-transport.js';
 import { Segment } from '../segment/segment.js';
 
-/** The writer of the segment on this node; told when another writer takes the segment over. */
+/** The segment's local writer, which is deposed when another writer takes over. */
 export interface SegmentWriter {
   depose(byEpoch: number): void;
-  /** The producers as of the durable end of the segment. */
+  /** Returns the producer table as of the segment's durable end. */
   producersAtDurableEnd(): Buffer;
 }
 
@@ -28,19 +28,18 @@ export interface LocalReplicaOptions {
   readonly producersMax: number;
 }
 
-/** The copy of one segment on this disk. */
 export class LocalReplica {
   readonly segment: Segment;
-  /** The producers at the durable end; not kept up to date while this node writes the segment. */
+  /** The producer table at the durable end. Not updated while this node writes the segment. */
   readonly producers: StoredProducers;
   writer: SegmentWriter | undefined;
-  /** Appends of lower epochs are refused; the segment's own until somebody fences it. */
+  /** Appends with a lower epoch are rejected. Initially the segment's own epoch. */
   fencedEpoch: number;
-  /** The highest fence that is durable. */
+  /** The highest durable fence. */
   durableFencedEpoch: number;
-  /** The bytes that are committed, as far as the writer has said. */
+  /** The committed bytes as last reported by the writer. */
   committedBytes = 0;
-  /** Where the next accepted batch begins: ahead of segment.bytes by the batches on their way to the WAL. */
+  /** The position of the next batch to accept. Exceeds segment.bytes by the batches in flight to the WAL. */
   nextPosition: number;
   nextOffset: number;
   #waiting: Waiting[] = [];
@@ -73,7 +72,7 @@ export class LocalReplica {
     return this.segment.corrupt.length > 0;
   }
 
-  /** The batch goes to the WAL: the next one begins behind it. */
+  /** Advances the accepted end past a batch that was submitted to the WAL. */
   accept(header: BatchHeader, bytes: number): void {
     assert(header.position === this.nextPosition, 'a batch is taken where the copy ends');
     assert(header.baseOffset === this.nextOffset, 'a copy leaves no offset out');
@@ -81,7 +80,7 @@ export class LocalReplica {
     this.nextOffset = header.baseOffset + header.offsetSpan;
   }
 
-  /** Forgets batches that were accepted and did not become durable. */
+  /** Rolls back the accepted batches that are not durable. */
   takeBack(): void {
     this.nextPosition = this.segment.bytes;
     this.nextOffset = this.segment.endOffset;
@@ -90,16 +89,14 @@ export class LocalReplica {
     for (const { settled } of waiting) settled('lost');
   }
 
-  /**
-   * Calls `settled` when the first `bytes` are durable, or when what was accepted up to there is lost; never at once.
-   */
+  /** Calls `settled` when the first `bytes` bytes are durable or are rolled back. Never calls it synchronously. */
   whenDurable(bytes: number, settled: Waiting['settled']): void {
     assert(bytes <= this.nextPosition, 'only what was accepted is waited for');
     assert(bytes > this.segment.bytes, 'what is durable is not waited for');
     this.#waiting.push({ bytes, settled });
   }
 
-  /** A batch is durable in the WAL. */
+  /** Applies a batch that has become durable in the WAL. */
   stored(header: BatchHeader, batch: Buffer): void {
     const { segment, producers } = this;
     assert(segment.bytes + batch.length <= this.nextPosition, 'what is durable was accepted');
@@ -109,7 +106,7 @@ export class LocalReplica {
     while (this.#waiting[0] && this.#waiting[0].bytes <= segment.bytes) this.#waiting.shift()?.settled('durable');
   }
 
-  /** Called when this node no longer writes the segment: from here on this is a copy like the others. */
+  /** Turns this into a follower replica after this node has stopped writing the segment. */
   becomeCopy(): void {
     if (!this.writer) return;
     this.producers.restore(this.writer.producersAtDurableEnd());

@@ -1,4 +1,4 @@
-// Batches of closed segments that this node does not hold, or holds damaged, from disks that do.
+// Reads closed segments from other disks when the local replica is missing or corrupt.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -15,8 +15,8 @@ import type { ReplicaAccess } from './replica-access.js';
 type Refusal = 'damaged' | 'absent';
 
 /**
- * The part of a holder's time limit after which the next holder is asked as well: long enough that most batches cross a
- * link once.
+ * The fraction of the timeout after which a hedged request goes to the next holder. Long enough that most batches are
+ * transferred only once.
  */
 const SILENCE = 0.1;
 
@@ -32,25 +32,25 @@ export class RemoteSegments {
   }
 
   /**
-   * Returns at least one batch, checked, or none when the segment ends there. StorageError FAILED when it is damaged on
-   * every disk that holds it, UNAVAILABLE while one of them may still have it.
+   * Returns at least one verified batch, or none at the end of the segment. Throws StorageError FAILED if the data is
+   * corrupt on every holder, or UNAVAILABLE if a holder may still have it.
    */
   async read(segment: Segment, from: ReadPlace, maxBytes: number): Promise<readonly Buffer[]> {
     const batches = await this.#ask(segment, from, maxBytes);
     if (typeof batches === 'object') return batches;
-    await this.refresh(segment); // copies were made elsewhere since
-    // The next batch may be as large as the segment, and takes longer than a node that hangs is waited for at first.
+    await this.refresh(segment); // the replicas may have moved
+    // Retry with a longer timeout, because the next batch may be as large as the segment.
     const again = await this.#ask(segment, from, maxBytes, segment.bytes);
     if (typeof again === 'object') return again;
     throw again === 'damaged' ? lost(segment, from) : unavailable(segment);
   }
 
-  /** Whom to ask for a segment: a disk of this node only when it is not read from its file. */
+  /** Returns the replicas to query for a segment. Excludes this node if the segment is read from a local file. */
   holdersOf({ isLocal }: Segment, replicas: readonly Replica[]): readonly Replica[] {
     return isLocal ? replicas.filter(({ node }) => node !== this.#access.node) : replicas;
   }
 
-  /** Learns from meta which other disks hold a segment. */
+  /** Reloads a segment's holders from the metadata. */
   async refresh(segment: Segment): Promise<void> {
     try {
       const found = (await this.#registry.segmentsOf(segment.shardUid)).find(
@@ -58,14 +58,13 @@ export class RemoteSegments {
       );
       if (found) segment.noteHolders(this.holdersOf(segment, found.record.replicas));
     } catch {
-      // Meta is away: the holders that were known are asked again.
+      // The metadata service is unavailable, so keep the known holders.
     }
   }
 
   /**
-   * Asks one holder after the other: the next one when one has refused or was silent for a while. The silent one may
-   * still answer, and the first holder that has the batches counts. `bytes`: the size of the answer, which takes its
-   * time.
+   * Queries the holders in order, moving on after a rejection or a short delay. The first successful response wins,
+   * even from a slow holder. `bytes` is the expected response size, which extends the timeout.
    */
   async #ask(segment: Segment, from: ReadPlace, maxBytes: number, bytes = 0): Promise<readonly Buffer[] | Refusal> {
     const { holders, shardUid, epoch, generation } = segment;
@@ -94,7 +93,7 @@ export class RemoteSegments {
           .then((answer) => {
             const outcome = outcomeOf(answer, segment);
             if (typeof outcome === 'object') {
-              segment.preferHolder(holder); // the next batches are read there first
+              segment.preferHolder(holder); // try this holder first next time
               return end(outcome);
             }
             refusals.push(outcome);
@@ -113,12 +112,11 @@ export class RemoteSegments {
   }
 }
 
-/** The batches of the segment in an answer. */
+/** Extracts the segment's batches from a response. */
 function outcomeOf(answer: ReplicaAnswer | undefined, { bytes }: Segment): readonly Buffer[] | Refusal {
   if (answer?.kind === 'batches') {
     const batches = splitBatches(answer.batches);
-    // A holder that does not know the end of the segment may have more batches: those behind the end belong to no
-    // segment.
+    // A holder that missed the close may have batches beyond the segment's end, which belong to no segment.
     if (batches) return batches.filter((batch) => (readHeader(batch)?.position ?? 0) < bytes);
   }
   if (answer?.kind === 'not-yet' && answer.bytes >= bytes) return [];
@@ -135,6 +133,6 @@ function unavailable({ fileName }: Segment): StorageError {
 function lost({ fileName }: Segment, from: ReadPlace): StorageError {
   const place = 'offset' in from ? `offset ${from.offset} in ${fileName}` : fileName;
   const message = `${place} is damaged on every disk that holds it; restore the file on one of them`;
-  const goOnAt = 'offset' in from ? from.offset + 1 : undefined; // what lies behind may be intact on one of them
+  const goOnAt = 'offset' in from ? from.offset + 1 : undefined; // later records may be intact on some replica
   return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), goOnAt });
 }

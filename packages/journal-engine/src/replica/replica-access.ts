@@ -1,4 +1,4 @@
-// Requests to replicas, on this node or on others, in one way.
+// Sends requests to local and remote replicas through one interface.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
@@ -26,21 +26,22 @@ export class ReplicaAccess {
     return this.#deps.node;
   }
 
-  /** How long another node has for an answer, with so many bytes of batches. */
+  /** Returns the timeout for a request that transfers `bytes` bytes of batches. */
   timeoutMs(bytes: number): number {
     return timeoutFor(this.#deps.timeoutMs, bytes);
   }
 
   /**
-   * Sends a request to a disk. Undefined: no answer came, and the request may have been served. `bytes`: of batches
-   * that are sent or come back, at most.
+   * Sends a request to a disk. Returns undefined if there was no response, in which case the outcome is unknown.
+   * `bytes` is the maximum size of the batches sent or returned.
    */
   async ask(to: Replica, request: ReplicaRequest, bytes = 0): Promise<ReplicaAnswer | undefined> {
     const { node, clock, server, transport } = this.#deps;
     const timeoutMs = this.timeoutMs(bytes);
     if (to.node === node) {
       const answered = server.handle(to, request);
-      return (await waitAtMost(clock, timeoutMs, answered)) === 'done' ? await answered : undefined; // its disk may hang
+      // the local disk may be hung
+      return (await waitAtMost(clock, timeoutMs, answered)) === 'done' ? await answered : undefined;
     }
     try {
       return await transport.call(to, request, { timeoutMs });
@@ -49,7 +50,7 @@ export class ReplicaAccess {
     }
   }
 
-  /** Sends a hint, and does not wait for the answer. */
+  /** Sends a request without waiting for the responses. */
   tell(to: readonly Replica[], request: ReplicaRequest): void {
     for (const replica of to) void this.ask(replica, request);
   }

@@ -1,9 +1,8 @@
-// Durable batches of the copies on this disk, for other nodes: recovery, repair, and readers of segments they do not
-// hold.
+// Serves reads of this disk's replicas to other nodes, for recovery, repair and remote reads.
 //
 // Invariants:
-//   - Only whole batches whose checksums hold leave this node.
-//   - What lies behind the copy's durable end is `not-yet`, never an empty answer.
+//   - Only complete batches with valid checksums are returned.
+//   - A read beyond the replica's durable end returns `not-yet`, never an empty result.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ReplicaAnswer, ReplicaRequest } from '../model/replica-transport.js';
@@ -13,16 +12,16 @@ import type { SegmentIndexes } from '../segment/segment-indexes.js';
 import { scanDurable } from '../segment/segment-scan.js';
 import type { ReplicaStore } from './replica-store.js';
 
-/** One answer carries no more than this, in bytes, or one batch. */
+/** Maximum response size, unless a single batch is larger. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
 
 export interface ReplicaReaderDeps {
   readonly store: ReplicaStore;
   readonly files: SegmentFiles;
   readonly indexes: SegmentIndexes;
-  /** Brings what is durable to the segment files. */
+  /** Writes all durable batches to the segment files. */
   readonly flush: () => Promise<void>;
-  /** The file of a segment does not have what was written. */
+  /** Called when a segment file is found to be corrupt. */
   readonly damaged: (segment: Segment) => void;
 }
 

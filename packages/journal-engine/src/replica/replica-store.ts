@@ -1,14 +1,15 @@
-// The copies of segments on this node's disk, for whoever writes, recovers or reads them. All of them share one WAL.
+// The segment replicas on one disk. Handles appends, fences and closes for them, all through the disk's WAL.
 //
 // Invariants:
-//   - `durable` is said of bytes a datasync covers, and of nothing else.
-//   - A fence is in the synced WAL before it is answered; from the moment it is asked for nothing below it is accepted.
-//   - Who never held a segment makes an empty, fenced one of it when asked to fence, so that no append that is still on
-//     its way can bring it to life later.
-//   - What a copy that is gone would have refused is refused: its segment was closed, so whoever still writes it was
-//     deposed, and must not find a disk that has forgotten that.
-//   - A damaged copy takes nothing more: its writer goes on without it, in another segment, and it is made anew.
-//   - Accepted bytes that are not durable are bounded; beyond the bound an append is refused, not queued.
+//   - Bytes are acknowledged as `durable` only after a datasync covers them.
+//   - A fence takes effect immediately, and is acknowledged only after it is synced to the WAL.
+//   - Fencing an unknown segment creates an empty, fenced replica, so that a delayed append cannot create the segment
+//     later.
+//   - A removed replica's fence stays in effect. Its segment was closed, so any remaining writer is deposed and must
+//     still be rejected.
+//   - A corrupt replica accepts nothing. The writer continues without it in a new segment, and the replica is
+//     re-created.
+//   - Accepted bytes that are not yet durable are bounded. Beyond the bound, appends are rejected rather than queued.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -31,19 +32,18 @@ export interface ReplicaStoreDeps {
   readonly wal: Wal;
   readonly state: DiskState;
   readonly logger: Logger;
-  /** Called with batches that are durable and wait for their segment file. */
+  /** Called when a batch is durable and ready to be written to its segment file. */
   readonly stored: (segment: Segment, bytes: number) => void;
 }
 
 type GenerationKey = SegmentKey & { readonly generation?: number };
 type Answer = (answer: PushAnswer) => void;
 
-/** The copies on one disk, whichever nodes write them. */
 export class ReplicaStore {
   readonly #options: ReplicaStoreOptions;
   readonly #deps: ReplicaStoreDeps;
   readonly #replicas = new Map<string, LocalReplica>();
-  /** The lowest epoch that may still write a shard: writers of lower ones were deposed. */
+  /** The lowest epoch that may still write each shard. */
   readonly #lowestEpochs = new Map<number, number>();
   #pendingBytes = 0;
 
@@ -60,7 +60,7 @@ export class ReplicaStore {
     return this.#pendingBytes;
   }
 
-  /** Finds a copy; without a generation the one as it was written, which may be open. */
+  /** Finds a replica. The generation defaults to 0, the only one that can be open. */
   find(key: GenerationKey): LocalReplica | undefined {
     return this.#replicas.get(nameOf(key));
   }
@@ -73,20 +73,20 @@ export class ReplicaStore {
     this.#replicas.set(nameOf(replica.segment), replica);
   }
 
-  /** Forgets the copy of a segment that meta has closed or dropped. */
+  /** Drops the replica of a segment that is closed or removed in the metadata. */
   forget(key: GenerationKey): void {
     this.#replicas.delete(nameOf(key));
     this.refuseBelow(key.shardUid, key.epoch + 1);
   }
 
-  /** No writer of a lower epoch is one any more. */
+  /** Rejects writers of the shard with a lower epoch from now on. */
   refuseBelow(shardUid: number, epoch: number): void {
     this.#lowestEpochs.set(shardUid, Math.max(epoch, this.#lowestEpochs.get(shardUid) ?? 0));
   }
 
   /**
-   * Begins a segment that this node writes itself: others may fence and read it here. Its `writer` is the caller's to
-   * set. Undefined: the segment was fenced before this node heard of it, so another node may write the shard.
+   * Creates the replica of a segment that this node writes, so that peers can fence and read it. The caller sets its
+   * `writer`. Returns undefined if the segment is already fenced, which means that another node may write the shard.
    */
   lead(segment: Segment): LocalReplica | undefined {
     assert(segment.bytes === 0, 'a writer has its segment from the beginning');
@@ -98,23 +98,23 @@ export class ReplicaStore {
     return led;
   }
 
-  /** Segments that meta does not know as closed, as far as this node can tell. */
+  /** Yields the replicas that this node does not know to be closed. */
   *unfinished(): Generator<LocalReplica> {
     for (const replica of this.#replicas.values()) if (!replica.isClosed) yield replica;
   }
 
-  /** The fences that a checkpoint has to keep. */
+  /** Returns the fences that a checkpoint must carry forward. */
   fences(): ReplicaFence[] {
     return [...this.unfinished()].filter(({ fencedEpoch, segment }) => fencedEpoch > segment.epoch).map(fenceOf);
   }
 
-  /** Takes the batches of one frame; `answer` is called once they are durable, or refused. */
+  /** Appends the batches of a frame. Calls `answer` when they are durable or rejected. */
   append(frame: PushFrame, answer: Answer): void {
     const { shardUid, epoch } = frame;
     const refuse = (reason: RefusalReason, bytes: number) =>
       answer({ kind: 'refused', shardUid, epoch, reason, bytes });
     if (frame.writerEpoch < (this.#lowestEpochs.get(shardUid) ?? 0)) {
-      refuse('fenced', 0); // whoever writes with that epoch was deposed
+      refuse('fenced', 0); // the writer with that epoch was deposed
       return;
     }
     const replica = this.find(frame) ?? this.#created(frame);
@@ -127,7 +127,7 @@ export class ReplicaStore {
       return;
     }
     if (replica.isCorrupt) {
-      refuse('unknown', 0); // it is made anew when its segment is closed
+      refuse('unknown', 0); // the replica is re-created after its segment is closed
       return;
     }
     for (const batch of frame.batches) {
@@ -140,7 +140,7 @@ export class ReplicaStore {
       replica.committedBytes = Math.min(frame.committedBytes, replica.nextPosition);
   }
 
-  /** Appends for a node that recovers the segment. Resolves when everything sent so far is durable. */
+  /** Appends batches for a recovering node. Resolves when they are durable. */
   copy(frame: Omit<PushFrame, 'committedBytes'>): Promise<ReplicaAnswer> {
     return new Promise((resolve) => {
       let left = frame.batches.length;
@@ -152,14 +152,14 @@ export class ReplicaStore {
     });
   }
 
-  /** Answers with a vote once the fence is durable. */
+  /** Fences a segment and returns a vote once the fence is durable. */
   fence(request: SegmentKey & { readonly writerEpoch: number; readonly baseOffset: number }): Promise<ReplicaAnswer> {
     const { writerEpoch, baseOffset } = request;
     const known = this.find(request);
-    // The asking node may have read the shard in meta before another node took it over, and its segments after that.
+    // The requester may have read the shard record before another node's takeover, and the segment records after it.
     const fencedEpoch = known?.fencedEpoch ?? request.epoch;
     if (fencedEpoch > writerEpoch) return Promise.resolve({ kind: 'higher-epoch', fencedEpoch });
-    // The copy is made so that an append on its way cannot create the segment later.
+    // Create the replica, so that a delayed append cannot create the segment later.
     const replica = known ?? LocalReplica.empty(request, baseOffset, this.#options);
     if (!known) this.add(replica);
     replica.fencedEpoch = writerEpoch;
@@ -168,8 +168,7 @@ export class ReplicaStore {
   }
 
   /**
-   * Closes a copy as meta has closed the segment: batches of the copy beyond the end belong to no segment, and missing
-   * ones are for repair.
+   * Closes a replica to match the metadata. Batches beyond the end are ignored, and missing batches are left to repair.
    */
   close(shardUid: number, record: SegmentRecord): void {
     const replica = this.find({ shardUid, epoch: record.epoch });
@@ -183,7 +182,7 @@ export class ReplicaStore {
         if (error) return resolve({ kind: 'failed', reason: 'the fence could not be written' });
         replica.durableFencedEpoch = Math.max(replica.durableFencedEpoch, writerEpoch);
         assert(replica.durableFencedEpoch <= replica.fencedEpoch, 'a fence holds before it is durable');
-        replica.becomeCopy(); // every batch this node had accepted before is durable, or never will be
+        replica.becomeCopy(); // all previously accepted batches are now durable or lost
         if (replica.fencedEpoch > writerEpoch)
           return resolve({ kind: 'higher-epoch', fencedEpoch: replica.fencedEpoch });
         resolve(replica.isCorrupt ? { kind: 'corrupt' } : replica.vote());
@@ -199,7 +198,7 @@ export class ReplicaStore {
     });
   }
 
-  /** Creates a copy with the first batch of its segment. */
+  /** Creates a replica if the frame starts with the segment's first batch. */
   #created({ shardUid, epoch, batches }: PushFrame): LocalReplica | undefined {
     const header = batches[0] && readHeader(batches[0]);
     if (header?.position !== 0) return undefined;
@@ -214,14 +213,15 @@ export class ReplicaStore {
     const header = readHeader(batch);
     if (!header || !bodyIsIntact(batch) || header.shardUid !== shardUid || header.epoch !== epoch) return 'invalid';
     const end = header.position + batch.length;
-    const durable = () => answer({ kind: 'durable', shardUid, epoch, bytes: segment.bytes }); // a datasync covers them
+    const durable = () => answer({ kind: 'durable', shardUid, epoch, bytes: segment.bytes }); // covered by a datasync
     const lost = () => answer({ kind: 'refused', shardUid, epoch, reason: 'busy', bytes: segment.bytes });
     if (end <= segment.bytes) {
-      durable(); // sent again
+      durable(); // duplicate
       return undefined;
     }
     if (end <= replica.nextPosition) {
-      replica.whenDurable(end, (outcome) => (outcome === 'durable' ? durable() : lost())); // sent again too early
+      // duplicate of an in-flight batch
+      replica.whenDurable(end, (outcome) => (outcome === 'durable' ? durable() : lost()));
       return undefined;
     }
     if (header.position !== replica.nextPosition || header.baseOffset !== replica.nextOffset) return 'gap';
@@ -237,7 +237,7 @@ export class ReplicaStore {
           replica.takeBack();
           return lost();
         }
-        if (replica.isClosed) return lost(); // behind the end that meta was told meanwhile
+        if (replica.isClosed) return lost(); // the segment was closed before this batch
         replica.stored(header, batch);
         this.#deps.stored(segment, batch.length);
         durable();
@@ -252,14 +252,14 @@ export class ReplicaStore {
   }
 }
 
-/** Makes a copy that is complete a closed segment; one that is not stays as it is until it is repaired. */
+/** Closes a complete replica. An incomplete replica stays open until it is repaired. */
 export function closeReplica(replica: LocalReplica, record: SegmentRecord): void {
   const { segment, producers } = replica;
   const { bytes = segment.bytes } = record;
   if (segment.bytes < bytes) return;
   segment.close(record, segment.bytes === bytes ? producers.encode() : undefined);
-  producers.load([]); // nothing comes to it any more, and there may be thousands of such copies
-  replica.takeBack(); // what is on its way to the WAL lies behind the end
+  producers.load([]); // frees memory, as there may be thousands of closed replicas
+  replica.takeBack(); // in-flight batches are beyond the end
 }
 
 export function fenceOf({ segment, fencedEpoch }: LocalReplica): ReplicaFence {

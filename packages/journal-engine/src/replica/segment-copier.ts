@@ -1,16 +1,16 @@
-// Brings a closed segment whole to this disk, and tells whether one is.
+// Copies closed segments to this disk and verifies local replicas.
 //
 // Invariants:
-//   - Only closed segments are copied: they never change.
-//   - A copy counts when its length, end and digest are those of the record and its bytes are synced.
-//   - A copy is not removed while, or after, somebody may have put it into meta on this disk's word.
-//   - What is copied goes straight to a file, not through the WAL: until it counts nobody relies on it.
-//   - That file takes the place of another only when it is whole: what this disk still has of a damaged segment may be
-//     what others lack. Of an attempt that failed nothing is left.
-//   - A disk that takes no records takes no copies: the space it keeps in reserve is for what was acknowledged. What
-//     compaction made is an exception, because it takes the place of more.
-//   - Of a damaged copy everything but the damage is as good as of any other: copies that are damaged in different
-//     places give a whole one, also with what this disk has itself. The digest decides.
+//   - Only closed segments are copied, because they are immutable.
+//   - A copy is valid once it is synced and its size, end offset and digest match the record.
+//   - A replica that this disk has confirmed is not deleted while another node may list it in the metadata.
+//   - Copied data bypasses the WAL, because nothing depends on it until it is valid.
+//   - The new file replaces an existing one only when complete, because a corrupt replica may hold data that the others
+//     lack. A failed attempt leaves no file.
+//   - A disk that rejects appends also rejects copies, because its reserve is for acknowledged data. Compacted segments
+//     are exempt, because they replace larger files.
+//   - The intact ranges of corrupt replicas, including the local one, can be combined into a complete file. The digest
+//     verifies the result.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -50,7 +50,7 @@ export interface SegmentCopierDeps extends LocalReplicaOptions {
 interface Fetch {
   readonly shardUid: number;
   readonly record: SegmentRecord;
-  /** The disks that have it, in the order in which they are asked. */
+  /** The disks that have the segment, in the order to try them. */
   readonly sources: readonly Replica[];
 }
 
@@ -58,8 +58,8 @@ export class SegmentCopier {
   readonly #deps: SegmentCopierDeps;
   readonly #running = new Map<string, Promise<ReplicaAnswer>>();
   /**
-   * By file, copies that this node has called whole to a node that may put them into meta. Each statement has a symbol
-   * of its own.
+   * The files that this node has confirmed as complete to a node that may list them in the metadata. Each confirmation
+   * has its own symbol.
    */
   readonly #vouched = new Map<string, symbol>();
   readonly #removing = new Set<string>();
@@ -69,12 +69,12 @@ export class SegmentCopier {
     this.#deps = deps;
   }
 
-  /** The segment files that copies are being made for. */
+  /** The segment files currently being copied. */
   get underWay(): readonly string[] {
     return [...this.#running.keys()];
   }
 
-  /** Joins a copy that is under way. */
+  /** Copies a segment to this disk, or joins the copy in progress. */
   fetch(request: Fetch): Promise<ReplicaAnswer> {
     const { shardUid, record } = request;
     const name = segmentFileName({ ...record, shardUid });
@@ -84,14 +84,14 @@ export class SegmentCopier {
     return running;
   }
 
-  /** Takes back that a copy is whole, because no node can put the segment into meta any more. */
+  /** Revokes the confirmation of a replica that no node can list in the metadata any more. */
   takeBack(name: SegmentName): void {
     this.#vouched.delete(segmentFileName(name));
   }
 
   /**
-   * Takes back what was said of copies so far, once `revoke` has made it void in meta. What is said of them meanwhile
-   * stands.
+   * Revokes the existing confirmations of these replicas after `revoke` has invalidated them in the metadata.
+   * Confirmations made in the meantime stay valid.
    */
   async takeBackAll(names: readonly SegmentName[], revoke: () => Promise<void>): Promise<void> {
     const files = new Set(names.map(segmentFileName));
@@ -101,15 +101,15 @@ export class SegmentCopier {
     for (const [file, word] of said) if (this.#vouched.get(file) === word) this.#vouched.delete(file);
   }
 
-  /** Whether a copy is being made, or was vouched for and that still stands. */
+  /** Returns whether a replica is being copied or has a valid confirmation. */
   keeps(name: SegmentName): boolean {
     const key = segmentFileName(name);
     return this.#running.has(key) || this.#vouched.has(key);
   }
 
   /**
-   * Runs a removal of this disk's copy, unless it is being made or was vouched for: then it may be about to count.
-   * False when it was not run.
+   * Runs `removal` and returns true, unless the replica is being copied or is confirmed and so may be about to be
+   * listed.
    */
   async remove(name: SegmentName, removal: () => Promise<void>): Promise<boolean> {
     const key = segmentFileName(name);
@@ -123,7 +123,7 @@ export class SegmentCopier {
     }
   }
 
-  /** Reads every byte. */
+  /** Verifies a local replica by reading all of it. */
   async verify({ shardUid, record }: Omit<Fetch, 'sources'>): Promise<ReplicaAnswer> {
     const replica = this.#deps.store.find({ ...record, shardUid });
     if (!replica) return { kind: 'unknown' };
@@ -143,7 +143,7 @@ export class SegmentCopier {
       try {
         await this.#copy(copy, record, sources);
       } catch (error) {
-        await files.remove([draftName(copy.segment.fileName)]).catch(() => {}); // the next start removes it
+        await files.remove([draftName(copy.segment.fileName)]).catch(() => {}); // otherwise deleted at the next startup
         if (error instanceof JournalError && error.code === 'CORRUPT') return { kind: 'corrupt' };
         return { kind: 'failed', reason: errorMessage(error) };
       }
@@ -155,8 +155,8 @@ export class SegmentCopier {
   }
 
   /**
-   * Writes a draft first, which takes the place of the segment file only when it is whole. JournalError CORRUPT: it is
-   * damaged.
+   * Copies the segment to a temporary file and renames it when complete. Throws JournalError CORRUPT if the data is
+   * corrupt.
    */
   async #copy({ segment, producers }: LocalReplica, record: SegmentRecord, sources: readonly Replica[]): Promise<void> {
     const { files, state } = this.#deps;
@@ -185,7 +185,7 @@ export class SegmentCopier {
   #replace(known: LocalReplica | undefined, copy: LocalReplica, record: SegmentRecord): void {
     if (known) this.#deps.indexes.forget(known.segment);
     if (known?.isClosed) {
-      known.segment.mend(); // whoever has it reads on in what is good again
+      known.segment.mend(); // existing readers keep using the repaired segment
       return;
     }
     known?.segment.discard();
@@ -196,9 +196,7 @@ export class SegmentCopier {
     this.#deps.store.add(replica);
   }
 
-  /**
-   * Reads the next bytes. The disk that has them is asked first for those behind them, so `sources` changes its order.
-   */
+  /** Reads the next chunk. Moves the source that had it to the front of `sources`. */
   async #read(
     { shardUid, epoch, generation, bytes, fileName }: Segment,
     sources: Replica[],
@@ -217,7 +215,7 @@ export class SegmentCopier {
       isDamaged &&= typeof answer === 'object' && answer.kind === 'corrupt';
       refusals.push(`node ${source.node}: ${typeof answer === 'object' ? answer.kind : answer}`);
     }
-    const code = isDamaged ? 'CORRUPT' : 'UNAVAILABLE'; // who did not answer may have it
+    const code = isDamaged ? 'CORRUPT' : 'UNAVAILABLE'; // a source that did not respond may have it
     throw new JournalError(code, `nobody has ${fileName} from byte ${bytes} on (${refusals.join(', ')})`);
   }
 
@@ -227,7 +225,7 @@ export class SegmentCopier {
     missingBytes: number,
   ): Promise<ReplicaAnswer> {
     const { replica, reader, transport, requestTimeoutMs } = this.#deps;
-    const timeoutMs = timeoutFor(requestTimeoutMs, missingBytes); // in one batch perhaps
+    const timeoutMs = timeoutFor(requestTimeoutMs, missingBytes); // the rest may be a single batch
     return isSameDisk(source, replica) ? reader.read(request) : transport.call(source, request, { timeoutMs });
   }
 }

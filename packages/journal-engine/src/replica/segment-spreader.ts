@@ -1,4 +1,4 @@
-// Has other nodes copy a closed segment that so far lies on one disk of this node only, before it is needed there.
+// Replicates a closed segment that exists only on a local disk to other nodes, before it is listed in the metadata.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -11,7 +11,7 @@ import type { NodeDirectory } from '../registry/node-directory.js';
 import type { NodeLife, SegmentCopies } from '../registry/segment-copies.js';
 import type { ReplicaAccess } from './replica-access.js';
 
-/** A disk that has all of a segment, on the word of the present life of its node. */
+/** A disk with a complete replica, as confirmed by the given instance of its node. */
 export interface Holder {
   readonly replica: Replica;
   readonly life: NodeLife;
@@ -29,7 +29,7 @@ export interface SegmentSpreaderDeps {
   readonly directory: NodeDirectory;
 }
 
-/** Requests for one copy, which may take longer than a request: the next request joins it. */
+/** Maximum requests for one copy. A copy can outlast a request, and the next request joins it. */
 const ASKS_MAX = 200;
 const PAUSE_MS = 100;
 
@@ -41,8 +41,8 @@ export class SegmentSpreader {
   }
 
   /**
-   * Has other disks copy the segment from `source`. Returns the disks that hold it then, `source` first, and no fewer
-   * than acknowledge an append. JournalError UNAVAILABLE.
+   * Requests other disks to copy the segment from `source`. Returns the holders, `source` first. Throws JournalError
+   * UNAVAILABLE if they are fewer than a quorum.
    */
   async spread(source: Replica, segment: ClosedSegment, replication: number): Promise<readonly Holder[]> {
     const { copies, directory } = this.#deps;

@@ -1,4 +1,5 @@
-// Reads all batches of a closed segment: from this disk, for missing ones from another disk, or from the object store.
+// Reads all batches of a closed segment from the local disk, falling back to other replicas and then to the object
+// store.
 
 import { type BatchHeader, extendDigest, readHeader } from '../batch/batch-format.js';
 import { JournalError } from '../model/errors.js';
@@ -12,7 +13,7 @@ const READ_BYTES = 1024 * 1024;
 export interface WholeSegmentDeps {
   readonly files: SegmentBytes;
   readonly remote: RemoteSegments;
-  /** Left out where segments are never in the object store: compacted shards stay on disks. */
+  /** Omitted for compacted shards, which are never in the object store. */
   readonly tier?: TieredSegments;
 }
 
@@ -22,8 +23,8 @@ export interface PlacedBatch {
 }
 
 /**
- * Ends only when every batch was given and all of them together are what the segment was closed with. JournalError
- * CORRUPT, or StorageError UNAVAILABLE, when that is on no disk that answers.
+ * Yields every batch, then verifies the segment's size and digest. Throws JournalError CORRUPT or StorageError
+ * UNAVAILABLE if no reachable disk has the intact data.
  */
 export async function* wholeSegment(segment: Segment, deps: WholeSegmentDeps): AsyncGenerator<PlacedBatch> {
   let [position, digest] = [0, 0];
@@ -55,7 +56,7 @@ async function* placedBatches(
       if (batches.length === 0) break;
       for (const batch of batches) {
         const header = readHeader(batch);
-        if (!header) return; // its checksums were just checked
+        if (!header) return; // unreachable: the checksums were just verified
         yield { header, batch };
         position += batch.length;
       }

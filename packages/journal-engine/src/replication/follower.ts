@@ -1,12 +1,11 @@
-// Sends the batches of a shard's open segment to one other disk, and follows how far that disk has come.
+// Replicates a shard's open segment to one follower disk and tracks its acknowledgements.
 //
 // Invariants:
-//   - It is sent every batch from what it acknowledged on, in order, as often as needed; a position is sent again only
-//     when the stream broke or the replica asked for it.
-//   - What is under way to it is bounded. Behind a message that is refused all others are refused too, and each of these
-//     answers asks for the same position again: only the first one is followed at once.
-//   - A replica that is busy may be full: it is sent less and less often what it does not take, and once a second in
-//     the end.
+//   - All unacknowledged batches are sent in order. A position is resent only after the stream broke or the replica
+//     requested it.
+//   - In-flight data is bounded. After one rejected message, the following messages are rejected too, each requesting
+//     the same position. Only the first request triggers an immediate resend.
+//   - Resends to a busy replica, whose disk may be full, back off to once a second.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -18,13 +17,15 @@ import type { FollowerState } from './roll-decision.js';
 
 const BUSY_PAUSE_MS = 50;
 const BUSY_PAUSE_MAX_MS = 1_000;
-/** Messages under way, beside the largest batch: 16 MiB are more than a disk takes between two syncs. */
+/**
+ * Maximum messages in flight, in addition to the largest batch. 16 MiB is more than a disk writes between two syncs.
+ */
 const MESSAGES_UNDER_WAY_MAX = 16;
 
 export interface FollowerOwner {
   readonly key: SegmentKey;
   readonly clock: Clock;
-  /** The segment's batches from a position on, as far as they are kept. */
+  /** Returns the segment's retained batches from a position on. */
   batchesFrom(position: number): Iterable<StoredBatch>;
   readonly sentBytes: number;
   readonly committedBytes: number;
@@ -32,17 +33,16 @@ export interface FollowerOwner {
   fenced(): void;
 }
 
-/** Sends a segment that is written here to one other disk. */
 export class Follower implements PushedSegment {
   readonly replica: Replica;
   readonly #push: PeerPush;
   readonly #owner: FollowerOwner;
-  /** Durable there. */
+  /** The bytes that are durable on the follower. */
   ackedBytes = 0;
   #sentTo = 0;
-  /** The position from which the follower had batches sent again last on this stream. */
+  /** The position of the last resend on this stream. */
   #resentFrom: number | undefined;
-  /** Bytes of the segment that the disk has not acknowledged; some of them may not have been sent yet. */
+  /** The segment's unacknowledged bytes, including unsent ones. */
   #owedBytes = 0;
   #owesSinceMs: number | undefined;
   #droppedSinceMs: number | undefined;
@@ -78,7 +78,7 @@ export class Follower implements PushedSegment {
     };
   }
 
-  /** The segment has one more batch. */
+  /** Sends a new batch of the segment. */
   add({ buffer }: StoredBatch): void {
     if (!this.isServed) return;
     this.#owe(buffer.length);
@@ -86,7 +86,7 @@ export class Follower implements PushedSegment {
     this.#send();
   }
 
-  /** Tells what is committed, when there is nothing else to say. */
+  /** Sends the committed size in an empty frame. */
   sendCommitted(): void {
     if (this.isServed) this.#sendFrame([]);
   }
@@ -115,12 +115,12 @@ export class Follower implements PushedSegment {
     this.#resendFrom(this.ackedBytes);
   }
 
-  /** Called after a standstill of this process, and perhaps that of the follower: its silence counts from now on. */
+  /** Restarts the follower's timeout after this process was paused, because the follower may have been paused too. */
   noteStandstill(): void {
     if (this.#owesSinceMs !== undefined) this.#owesSinceMs = this.#owner.clock.now();
   }
 
-  /** Sends the disk nothing more; what it has still counts. */
+  /** Stops replicating to the follower. Its earlier acknowledgements still count. */
   drop(): void {
     this.#droppedSinceMs ??= this.#owner.clock.now();
     this.end();
@@ -145,7 +145,7 @@ export class Follower implements PushedSegment {
     this.#owner.acknowledged();
   }
 
-  /** Sends what was not sent, as far as it may be under way. */
+  /** Sends unsent batches, up to the in-flight limit. */
   #send(): void {
     if (!this.isServed || this.#pause || this.#sentTo === this.#owner.sentBytes) return;
     assert(this.#sentTo >= this.ackedBytes, 'what a follower has was sent to it');
@@ -167,11 +167,11 @@ export class Follower implements PushedSegment {
     if (batches.length > 0) this.#sendFrame(batches);
   }
 
-  /** `end`: of what the replica has accepted. */
+  /** Schedules a resend. `end` is the replica's accepted end. */
   #resendLater(reason: RefusalReason, end: number): void {
     if (this.#pause) return;
     const place = () => Math.max(this.ackedBytes, Math.min(end, this.#sentTo));
-    // The answer to a message from before the last resend asks for these batches again.
+    // A rejection of a message sent before the last resend requests the same position again.
     const mayWait = reason === 'busy' || place() === this.#resentFrom;
     this.#pause = this.#owner.clock.setTimer(mayWait ? this.#busyPauseMs : 0, () => {
       this.#pause = undefined;
@@ -194,7 +194,7 @@ export class Follower implements PushedSegment {
 
   #sendFrame(batches: readonly Buffer[]): void {
     const { key, committedBytes } = this.#owner;
-    const { shardUid, epoch } = key; // a segment, of which nobody needs more
+    const { shardUid, epoch } = key; // the key is a Segment, so copy only these fields
     this.#push.send({ shardUid, epoch, writerEpoch: epoch, committedBytes, batches });
   }
 }

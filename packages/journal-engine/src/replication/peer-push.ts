@@ -1,9 +1,9 @@
-// The stream of batches to one disk of another node, shared by all segments that have a copy there.
+// The push stream to one disk of a peer, shared by all segments with a replica on that disk.
 //
 // Invariants:
-//   - Frames of one turn leave together, so that a loaded stream carries large messages. Frames of one segment leave in
-//     the order they were given.
-//   - After the stream broke it is opened again, and every segment is asked to send what is not acknowledged.
+//   - Frames from one event-loop iteration are sent together, so a busy stream uses large messages. The frames of a
+//     segment stay in order.
+//   - A broken stream is reopened, and every segment then resends its unacknowledged batches.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -18,11 +18,11 @@ import {
   type SegmentKey,
 } from '../model/replica-transport.js';
 
-/** A segment whose batches go over a stream. */
+/** A segment that is replicated over the stream. */
 export interface PushedSegment {
   readonly key: SegmentKey;
   answered(answer: PushAnswer): void;
-  /** The stream is new: nothing of what was sent before may be relied upon. */
+  /** Called after a reconnect. Earlier messages may have been lost. */
   reconnected(): void;
 }
 
@@ -30,11 +30,10 @@ export interface PeerPushDeps {
   readonly clock: Clock;
   readonly transport: ReplicaTransport;
   readonly backoff: Backoff;
-  /** The stream ended; it is opened again by itself. */
+  /** Called when the stream has ended. It reconnects automatically. */
   readonly ended: () => void;
 }
 
-/** The stream of batches to one disk of another node. */
 export class PeerPush {
   readonly to: Replica;
   readonly #deps: PeerPushDeps;
@@ -51,25 +50,22 @@ export class PeerPush {
     this.#deps = deps;
   }
 
-  /** A frame or message has no more of batches than this, in bytes, unless it is a single one. */
+  /** Maximum bytes of batches per frame or message, unless a single batch is larger. */
   get messageBytes(): number {
     return this.#deps.transport.messageBytes ?? PUSH_MESSAGE_BYTES_MAX;
   }
 
-  /** Written here and not acknowledged there, over all segments, in bytes. */
+  /** The unacknowledged bytes of all segments. */
   get owedBytes(): number {
     return this.#owedBytes;
   }
 
-  /** The largest batch since nothing was owed, in bytes. */
+  /** The size of the largest batch since the peer was last caught up. */
   get largestBytes(): number {
     return this.#largestBytes;
   }
 
-  /**
-   * Counts what the other disk owes. Segments call it with the size of each batch they get, and below zero with what
-   * was acknowledged or given up.
-   */
+  /** Adjusts the unacknowledged bytes: positive for a new batch, negative for acknowledged or abandoned bytes. */
   owe(bytes: number): void {
     this.#owedBytes += bytes;
     assert(this.#owedBytes >= 0, 'what a follower owes is counted');
@@ -91,7 +87,7 @@ export class PeerPush {
   }
 
   send(frame: PushFrame): void {
-    if (!this.#stream) return; // it is asked for again
+    if (!this.#stream) return; // resent after the reconnect
     if (this.#gathered.length === 0) this.#deps.clock.setImmediate(() => this.#flush());
     this.#gathered.push(frame);
   }

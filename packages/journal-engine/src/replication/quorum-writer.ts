@@ -1,14 +1,15 @@
-// Writes one shard to the disks of its open segment and says what a quorum of them has.
+// Writes a shard's open segment to its replicas and commits the batches that a quorum has stored.
 //
 // Invariants:
-//   - committedBytes is what Qa disks have durable (model/quorum.ts). This disk counts like any other and may be
-//     behind. Appends resolve in order as it passes them, and never before.
-//   - This disk's vote names committedBytes as it is: a take-over that finds less on the disks that answer must refuse.
-//   - One writer, one epoch, one set of disks per segment; any change of them is another segment.
-//   - frozen: nothing is committed and nothing sent any more, so that the end told to meta is the end. Only the answer
-//     of meta ends it.
-//   - deposed is final: what was sent has an outcome nobody here knows, and is reported as that.
-//   - A batch is kept until every follower that is served has it; a follower that costs too much is dropped.
+//   - committedBytes is the size that is durable on Qa disks (model/quorum.ts). The local disk counts like any other
+//     and may lag. Appends resolve in order, and only once committed.
+//   - The local replica's vote reports the exact committedBytes, so that a takeover that finds less data detects the
+//     loss.
+//   - A segment has one writer, one epoch and one replica set. Changing any of them starts a new segment.
+//   - While `frozen`, nothing is committed or sent, so the end recorded in the metadata is final. Only the metadata
+//     response ends the freeze.
+//   - `deposed` is permanent. In-flight appends fail with UNKNOWN_OUTCOME.
+//   - A batch is retained until every active follower has it. A follower that lags too far is dropped.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -34,16 +35,16 @@ export interface QuorumWriterDeps {
   readonly self: Replica;
   readonly limits: RollLimits;
   readonly pushTo: (replica: Replica) => PeerPush;
-  /** Called when this node does not write the shard any more. */
+  /** Called when this node no longer writes the shard. */
   readonly deposed: (log: ShardLog) => void;
 }
 
-/** The segment that is written, and the disks that get it. */
+/** The segment to write and its replica set. */
 export interface QuorumOf {
   readonly log: ShardLog;
   readonly local: LocalReplica;
   readonly replicas: readonly Replica[];
-  /** How many of them a segment should have. */
+  /** The target number of replicas. */
   readonly replication: number;
 }
 
@@ -51,10 +52,9 @@ interface Uncommitted extends WaitingAppends {
   readonly batch: StoredBatch;
 }
 
-/** `frozen`: its segment is being closed; `deposed`: another node may write the shard. */
+/** `frozen`: the segment is being closed. `deposed`: another node may write the shard. */
 type WriterState = 'open' | 'frozen' | 'deposed';
 
-/** Replicates one shard that this node writes. */
 export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOwner {
   readonly clock: Clock;
   readonly #log: ShardLog;
@@ -66,7 +66,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #replicas: readonly Replica[];
   #followers: readonly Follower[] = [];
   #uncommitted: Uncommitted[] = [];
-  /** Batches that followers may still need, in order of position. */
+  /** The batches that followers may still need, in position order. */
   #kept: StoredBatch[] = [];
   #sentBytes = 0;
   #end: SegmentEnd;
@@ -104,7 +104,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return this.#end.bytes;
   }
 
-  /** Whether a record of the open segment is committed. */
+  /** Whether the open segment has a committed record. */
   get hasCommitted(): boolean {
     return this.#end.endOffset > this.#segment.baseOffset;
   }
@@ -113,12 +113,14 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return this.#state;
   }
 
-  /** Sent and not committed, in bytes. */
+  /** Bytes sent but not committed. */
   get lagBytes(): number {
     return this.#sentBytes - this.#end.bytes;
   }
 
-  /** Qa. Of a set that is smaller than it should be as many as of a full one, unless there are no more nodes at all. */
+  /**
+   * The acknowledgement quorum, Qa. An undersized replica set needs the quorum of a full set, capped at its own size.
+   */
   get needed(): number {
     return Math.min(ackQuorum(this.replication), this.#replicas.length);
   }
@@ -134,7 +136,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     }
     assert(batch.segment === this.#segment, 'a batch belongs to the segment that is written');
     this.#uncommitted.push({ batch, ...waiting });
-    if (this.#state === 'frozen') return; // it goes to the next segment
+    if (this.#state === 'frozen') return; // the batch moves to the next segment
     this.#kept.push(batch);
     assert(batch.position === this.#sentBytes, 'batches are sent one behind the other');
     this.#sentBytes = batch.position + batch.buffer.length;
@@ -160,14 +162,13 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     this.#trimKept();
   }
 
-  /** A replica knows a higher epoch: another node has taken the shard over. */
+  /** Called when a replica reports a higher epoch, which means that another node has taken over. */
   fenced(): void {
     this.depose();
   }
 
   /**
-   * Ends this writer for good: another node may have taken the shard over. The outcome of the batches under way is not
-   * known here.
+   * Stops this writer permanently, because another node may have taken over. In-flight batches have an unknown outcome.
    */
   depose(): void {
     if (this.#state === 'deposed') return;
@@ -175,7 +176,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     this.#deps.deposed(this.#log);
   }
 
-  /** Ends the writer because this node stops. Batches under way get no outcome, and no writer is looked for here. */
+  /** Stops this writer for a shutdown, without starting a new takeover. In-flight batches have an unknown outcome. */
   stop(): void {
     if (this.#state === 'deposed') return;
     this.#state = 'deposed';
@@ -192,12 +193,12 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return this.#log.producers.encodeAt(this.#segment.endOffset);
   }
 
-  /** Called after this process stood still: silence during that time counts against no follower. */
+  /** Restarts the followers' timeouts after this process was paused. */
   noteStandstill(): void {
     for (const follower of this.#followers) follower.noteStandstill();
   }
 
-  /** Looks after the followers; to be called now and then. `roll`: the segment should be left. */
+  /** The periodic follower check. Returns `roll` if the shard should move to a new segment. */
   tend(placeableLive: number): 'stay' | 'roll' {
     this.#dropOverdue();
     if (this.#state !== 'open') return 'stay';
@@ -224,20 +225,20 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return { nowMs: this.clock.now(), uncommittedBytes: this.#deps.writer.budget.inflightBytes };
   }
 
-  /** Stops committing and sending, so that the end told to meta is the end; continueIn() goes on. */
+  /** Stops committing and sending, so that the end recorded in the metadata is final. continueIn() resumes. */
   freeze(): SegmentEnd {
     if (this.#state === 'open') this.#state = 'frozen';
     return this.#end;
   }
 
-  /** Which disks have all committed batches. The segment is not closed before this disk has them. */
+  /** Which replicas still lack committed batches. The segment cannot be closed until the local disk has them. */
   get completeness(): 'waits for this disk' | 'waits for followers' | 'complete' {
     if (this.#segment.bytes < this.committedBytes) return 'waits for this disk';
     const whole = this.#followers.every(({ isServed, ackedBytes }) => !isServed || ackedBytes >= this.committedBytes);
     return whole ? 'complete' : 'waits for followers';
   }
 
-  /** The frozen segment as meta keeps it. */
+  /** Returns the metadata record that closes the frozen segment. */
   closedRecord(): SegmentRecord {
     assert(this.#state === 'frozen', 'only a frozen segment has an end');
     const { bytes } = this.#end;
@@ -248,7 +249,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return closedRecordAt(this.#segment, { ...this.#end, firstTimestampMs: this.#segment.firstTimestampMs }, replicas);
   }
 
-  /** Meta has closed the segment and opened the next one: ends the freeze. */
+  /** Ends the freeze after the metadata has closed the segment and opened the next one. */
   continueIn(local: LocalReplica, replicas: readonly Replica[]): void {
     assert(this.#state === 'frozen', 'a segment is left when its end is in meta');
     assert(local.segment.baseOffset === this.#end.endOffset, 'the next segment begins where this one ends');
@@ -277,11 +278,11 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   #settledHere(batch: StoredBatch, error: StorageError | undefined): void {
-    if (error) batch.written = true; // it never will be: the cache need not wait for it
-    // The segment was closed before this batch was durable here: its bytes are behind the end of the segment.
+    if (error) batch.written = true; // never written, so let the cache evict it
+    // The segment was closed before this batch became durable here, so the batch is beyond its end.
     if (batch.segment.state === 'closed') return;
     if (error) {
-      this.depose(); // the WAL refused: this node cannot go on where its followers do
+      this.depose(); // the local WAL rejected a batch that followers may have stored
       return;
     }
     this.#log.commits.stored(batch);
@@ -289,7 +290,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   #advance(): void {
-    if (this.#state !== 'open') return; // the end may be on its way to meta
+    if (this.#state !== 'open') return; // the end may be in flight to the metadata service
     const committed = committedOf(
       [this.#segment.bytes, ...this.#followers.map(({ ackedBytes }) => ackedBytes)],
       this.needed,
@@ -308,7 +309,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
         digest: extendDigest(this.#end.digest, batch.buffer),
         lastTimestampMs: batch.timestampMs,
       };
-      this.#local.committedBytes = this.#end.bytes; // before anybody hears of it
+      this.#local.committedBytes = this.#end.bytes; // before any append is acknowledged
       this.#log.commits.committed(batch, next);
     }
     this.#trimKept();

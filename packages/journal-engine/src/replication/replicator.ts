@@ -1,16 +1,16 @@
-// The replicated shards this node writes: their quorums, the streams to the other disks, and the change from one
-// segment to the next.
+// Runs the replicated shards that this node writes: their quorum writers, the push streams, and segment rolls.
 //
 // Invariants:
-//   - A segment ends where the quorum had it when it was frozen; the transaction that says so opens the next one. No
-//     append is acknowledged in between.
-//   - A freeze is begun only when meta has just answered, and ends only with meta's answer: acknowledged, or fenced.
-//   - A segment is left as soon as another set of disks has more on nodes that are there and stay, whether anybody
-//     appends or not: what an idle shard lacks would only be noticed when the next node is gone. A disk that is full
-//     makes no set better.
-//   - A set with a disk that has left the cluster is left too: its vote would be missing when the next node is gone.
-//   - For its size or age alone a segment is left only when it has a committed record: what is on its way is sent again
-//     in the next one, and a record that takes longer than a segment lasts would never arrive.
+//   - A segment ends at its committed end at the time of the freeze. The transaction that closes it also opens the next
+//     segment, and no append is acknowledged in between.
+//   - A freeze starts only just after the metadata service has responded, and ends only with its response: success or
+//     FENCED.
+//   - A segment rolls as soon as another replica set has more disks on live, non-draining nodes, even if the shard is
+//     idle. Otherwise an idle shard would stay under-replicated until the next node fails. Full disks do not count.
+//   - A segment also rolls if one of its disks has left the cluster, because that vote would be missing after the next
+//     failure.
+//   - A segment rolls for size or age only once it has a committed record. In-flight batches are resent in the next
+//     segment, so a slow record would otherwise never commit.
 
 import { assert } from '@robustmq/stdx/assert';
 import { Backoff } from '@robustmq/stdx/backoff';
@@ -46,38 +46,40 @@ export interface ReplicatorDeps {
   readonly access: ReplicaAccess;
   readonly directory: NodeDirectory;
   readonly transport: ReplicaTransport;
-  /** A segment became closed. */
+  /** Called when a segment has been closed. */
   readonly closed: (handle: ShardHandle) => void;
-  /** Whether a shard should not be written on this disk any more. */
+  /** Returns whether shards should move off this disk. */
   readonly shouldLeave: (disk: HomeDisk) => boolean;
-  /** Called when another node writes the shard, or none does. */
+  /** Called when this node no longer writes the shard. */
   readonly deposed: (handle: ShardHandle) => void;
-  /** A stream to another node ended. */
+  /** Called when a stream to a peer ends. */
   readonly peerEnded: () => void;
 }
 
 /**
- * Batches on their way to a set of disks that still acknowledges are not sent again to a better set if they have more
- * bytes than this.
+ * A segment that still has a quorum rolls to a better replica set only if at most this many bytes are in flight,
+ * because they must be resent.
  */
 const MOVED_BYTES_MAX = 1024 * 1024;
-/** Segments that are left at one time for a better set: each costs transactions, and a node may write thousands. */
+/**
+ * Maximum concurrent rolls to a better replica set. Each needs transactions, and a node may write thousands of shards.
+ */
 const MOVES_MAX = 16;
-/** A poll while a frozen segment waits for its last acknowledgements, in milliseconds. */
+/** Poll interval while a frozen segment waits for its last acknowledgements. */
 const CLOSE_POLL_MS = 5;
 
-/** Keeps a QuorumWriter for each replicated shard that this node writes. */
+/** Holds a QuorumWriter for each replicated shard that this node writes. */
 export class Replicator {
   readonly #options: ReplicatorOptions;
   readonly #deps: ReplicatorDeps;
   readonly #quorums = new Map<ShardLog, QuorumWriter>();
   readonly #pushes = new Map<string, PeerPush>();
   readonly #rolling = new Set<QuorumWriter>();
-  /** The writers that leave their segment as soon as it has a committed record. */
+  /** The writers that roll as soon as their segment has a committed record. */
   readonly #due = new WeakSet<QuorumWriter>();
-  /** The writers of which the log says that they wait for their next segment. */
+  /** The writers whose delayed roll has already been logged. */
   readonly #saidToWait = new WeakSet<QuorumWriter>();
-  /** The shards that wait for their turn to leave their segment. */
+  /** The shards queued to roll to a better replica set. */
   #toMove: ShardHandle[] = [];
   #moving = 0;
   #timer: Timer | undefined;
@@ -93,7 +95,7 @@ export class Replicator {
     return this.#quorums.values();
   }
 
-  /** Shards written here whose open segment has fewer copies than it should, as far as this node can tell. */
+  /** The number of this node's shards whose open segment is known to be under-replicated. */
   get degraded(): number {
     const nodes = this.#deps.directory.known;
     const isDegraded = (quorum: QuorumWriter) =>
@@ -124,8 +126,8 @@ export class Replicator {
   }
 
   /**
-   * Has this node write the shard from now on, to the disks of its open segment. `deposed`: another node was faster,
-   * and the shard is taken over again if it is still this node's.
+   * Starts writing the shard to the replicas of its open segment. Returns `deposed` if another node has already fenced
+   * the segment. The shard is then taken over again if it is still assigned to this node.
    */
   lead({ log, disk, registration }: ShardHandle, replicas: readonly Replica[]): 'leads' | 'deposed' {
     const { clock } = this.#deps;
@@ -157,14 +159,13 @@ export class Replicator {
     return 'leads';
   }
 
-  /** Deposes the writer of a shard, for a reason of this node's own. */
+  /** Voluntarily stops writing a shard. */
   resign(log: ShardLog): void {
     this.#quorums.get(log)?.depose();
   }
 
   /**
-   * Leaves the open segment of a shard for its size or age, unless it is empty. Resolves when that is done, given up or
-   * put off.
+   * Rolls a non-empty open segment for its size or age. Resolves when the roll has completed, failed or been deferred.
    */
   async roll(handle: ShardHandle): Promise<void> {
     const quorum = this.#quorums.get(handle.log);
@@ -180,7 +181,7 @@ export class Replicator {
     if (quorum?.state !== 'open' || this.#rolling.has(quorum)) return;
     this.#rolling.add(quorum);
     try {
-      // Meta has just answered, so the freeze will be short.
+      // The metadata service has just responded, so the freeze will be short.
       const replicas = await this.#deps.directory.place(handle.disk.replica, quorum.replication);
       if (replicas && isWorthIt(quorum, replicas)) await this.#rollTo(handle, quorum, replicas);
     } catch (error) {
@@ -204,7 +205,7 @@ export class Replicator {
     const next = new Segment({ shardUid: log.uid, epoch: open.epoch, generation: 0 }, open.base);
     const local = disk.store.lead(next);
     if (!local) {
-      disk.store.find(old)?.becomeCopy(); // it is closed, and stays
+      disk.store.find(old)?.becomeCopy(); // the closed replica is retained
       quorum.depose();
       return;
     }
@@ -221,14 +222,17 @@ export class Replicator {
     this.#deps.closed(handle);
   }
 
-  /** Logs once that a shard waits for its next segment, however often that is tried. */
+  /** Logs a delayed roll once, however often it is retried. */
   #sayWaiting(quorum: QuorumWriter, { id: shard }: ShardLog, what: string): void {
     if (this.#saidToWait.has(quorum)) return;
     this.#saidToWait.add(quorum);
     this.#deps.logger.warn({ shard }, what);
   }
 
-  /** Waits until this disk has all committed batches. The others get a moment, so that they need no repair. */
+  /**
+   * Waits until the local disk has all committed batches. Gives followers closeGraceMs to catch up, which avoids a
+   * repair.
+   */
   async #settle(quorum: QuorumWriter): Promise<void> {
     const untilMs = this.#deps.clock.now() + this.#options.closeGraceMs;
     while (quorum.state === 'frozen' && quorum.completeness !== 'complete') {
@@ -237,7 +241,10 @@ export class Replicator {
     }
   }
 
-  /** Changes the record of a shard. Undefined when this node does not write the shard any more, or no node does. */
+  /**
+   * Closes the segment and opens the next one in the metadata. Returns the new record, or undefined if this node no
+   * longer writes the shard.
+   */
   async #change(
     { log, registration }: ShardHandle,
     quorum: QuorumWriter,
@@ -249,13 +256,13 @@ export class Replicator {
     while (!this.#stopped && quorum.state === 'frozen' && !log.isDeleted) {
       try {
         await registration.change((record) => {
-          if (record.epoch === open?.epoch) return undefined; // it was done, and the answer was lost
+          if (record.epoch === open?.epoch) return undefined; // already applied, but the response was lost
           const epoch = record.epoch + 1;
           open = { epoch, state: 'open', base: closed.end ?? closed.base, generation: 0, replicas };
           const put = isEmpty ? [open] : [closed, open];
           return { to: { ...record, epoch }, put, drop: isEmpty ? [closed] : [], tombstones: [] };
         });
-        return quorum.state === 'frozen' ? open : undefined; // it may have been deposed meanwhile
+        return quorum.state === 'frozen' ? open : undefined; // the writer may have been deposed meanwhile
       } catch (error) {
         if (error instanceof JournalError && error.code === 'FENCED') quorum.depose();
         else this.#sayWaiting(quorum, log, `a segment waits for meta to close it: ${errorMessage(error)}`);
@@ -268,14 +275,14 @@ export class Replicator {
   #tend(): void {
     const nodes = this.#deps.directory.known;
     const taking = nodes.filter(takesRecords);
-    /** Placements by disk and number of copies, because many shards share one: this node may write thousands. */
+    /** Placements are cached by disk and replica count, because this node may write thousands of shards. */
     const placements = new Map<string, readonly Replica[] | undefined>();
     this.#toMove = [];
     for (const [log, quorum] of [...this.#quorums]) {
       const handle = this.#deps.shards.handleOf(log);
       if (!handle) continue;
       if (this.#deps.shouldLeave(handle.disk)) {
-        quorum.depose(); // it is taken over by another disk of this node, or by another node
+        quorum.depose(); // another local disk or another node takes over
         continue;
       }
       const count = this.#deps.directory.copiesFor(quorum.replication);
@@ -295,10 +302,10 @@ export class Replicator {
     }
   }
 
-  /** Whether more disks of another set take records, on nodes that are there and stay. */
+  /** Returns whether `replicas` has more writable disks on live, non-draining nodes than the current set. */
   #isBetter(quorum: QuorumWriter, replicas: readonly Replica[]): boolean {
     const nodes = this.#deps.directory.known;
-    if (countLive(quorum.replicas, nodes) < quorum.needed) return true; // a set that is placed now can acknowledge
+    if (countLive(quorum.replicas, nodes) < quorum.needed) return true; // a new set always has a quorum
     const taking = nodes.filter(takesRecords);
     const isBetter =
       countReliable(replicas, taking) > countReliable(quorum.replicas, taking) ||

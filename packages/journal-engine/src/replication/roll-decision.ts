@@ -1,30 +1,30 @@
-// Decides when a writer leaves a segment because of its replicas. Pure.
+// Decides when a writer rolls a segment because of slow or failed replicas. Pure.
 //
 // Invariants:
-//   - Appends do not wait for a slow replica: it is dropped from the stream, and the quorum of the others goes on. One
-//     without which there is no quorum is not dropped: it may come back.
-//   - A segment is left only for a better one: when more of the nodes that could be placed answer than do now.
-//   - A replica that has a large record to write is given the time for it. The next segment would begin with the same
-//     record, and be left in its turn: no set of disks would ever have it.
+//   - Appends do not wait for a slow replica. It is dropped and the others form the quorum. A replica that the quorum
+//     needs is not dropped, because it may recover.
+//   - A segment rolls only if a new replica set would have more responsive nodes than the current one.
+//   - A replica gets extra time to write a large record. Otherwise every new segment would start with the same record
+//     and time out again.
 
 import { assert } from '@robustmq/stdx/assert';
 import { timeoutFor } from '../model/request-timeout.js';
 
 export interface FollowerState {
   readonly node: number;
-  /** Since when the replica owes an answer, in now() milliseconds; undefined: it owes none. */
+  /** The monotonic time since which an acknowledgement is outstanding, if any. */
   readonly owesSinceMs: number | undefined;
-  /** Sent and not acknowledged. */
+  /** Bytes sent but not acknowledged. */
   readonly owedBytes: number;
-  /** The largest batch on its way there, in bytes: the answer to what is small may come behind it. */
+  /** The size of the largest in-flight batch, which can delay the acknowledgements of smaller ones. */
   readonly largestBytes: number;
-  /** Since when the replica gets nothing any more; undefined: it is served. */
+  /** When the follower was dropped, or undefined if it is active. */
   readonly droppedSinceMs: number | undefined;
 }
 
 export interface Moment {
   readonly nowMs: number;
-  /** Accepted by this node and not acknowledged to producers. */
+  /** Bytes accepted by this node but not yet acknowledged to producers. */
   readonly uncommittedBytes: number;
 }
 
@@ -35,8 +35,7 @@ export interface RollLimits {
 }
 
 /**
- * Whether the replica holds the others up. `uncommittedBytes`: bytes that producers wait for are in their budget, not
- * in that of the replica.
+ * Returns whether the follower lags too far. Uncommitted bytes count against the producers' budget, not the follower's.
  */
 export function isOverdue(follower: FollowerState, limits: RollLimits, now: Moment): boolean {
   if (follower.droppedSinceMs !== undefined) return false;
@@ -47,9 +46,9 @@ export function isOverdue(follower: FollowerState, limits: RollLimits, now: Mome
 
 export interface RollQuestion {
   readonly followers: readonly FollowerState[];
-  /** Qa of the replica set, the writer's own copy included. */
+  /** The acknowledgement quorum, including the writer's own replica. */
   readonly quorum: number;
-  /** How many of the nodes a new segment would be placed on are alive, the writer included. */
+  /** The number of live nodes in the replica set that a new segment would get, including the writer. */
   readonly placeableLive: number;
   readonly now: Moment;
 }
@@ -62,7 +61,7 @@ export function shouldRoll({ followers, quorum, placeableLive, now }: RollQuesti
   );
   if (failing.length === 0) return false;
   const serving = followers.length - failing.length + 1;
-  if (placeableLive <= serving) return false; // no other set would be better
+  if (placeableLive <= serving) return false; // no other replica set would be better
   if (serving <= quorum) return true;
   return failing.some(({ droppedSinceMs }) => nowMs - (droppedSinceMs ?? nowMs) >= limits.degradedMs);
 }

@@ -1,15 +1,14 @@
-// Which closed segments of a compacted shard are to become one. Pure.
+// Selects the closed segments of a compacted shard to merge. Pure.
 //
 // Invariants:
-//   - A segment stays while everything behind it is smaller than half of it. So there are few of them, whatever was
-//     appended, and a byte is rewritten a few times, not every time.
-//   - What has lain still for long is merged with everything before it: in the end a key stands once, and a tombstone
-//     and what it deletes are gone. That is also how a tombstone must go: with all that lies before it.
+//   - A segment is left alone while all newer segments together are less than half its size. This keeps the segment
+//     count low and bounds write amplification.
+//   - A segment that has been idle for long is merged with all earlier ones, so that eventually each key appears once.
+//     A tombstone is dropped only in such a merge, together with the records that it deletes.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 
-/** The properties of a segment that decide about its compaction. */
 export interface CompactableSegment {
   readonly bytes: number;
   readonly generation: number;
@@ -19,25 +18,25 @@ export interface CompactableSegment {
 
 export interface CompactionTimes {
   readonly nowMs: number;
-  /** How long a tombstone is kept. */
+  /** How long a tombstone is retained. */
   readonly tombstoneMs: number;
 }
 
 export interface CompactionRun {
   readonly from: number;
-  /** The index of the first segment that is not in the run. */
+  /** The index after the last segment of the run. */
   readonly to: number;
 }
 
-/** How much newer bytes there must be for each byte of an older segment (Kafka's ratio). */
+/** The ratio of newer to older bytes at which an older segment joins a run. Same as Kafka's default dirty ratio. */
 const NEWER_MIN = 0.5;
 /**
- * How long something lies still, in times of a tombstone: more than one, so that who deletes all the time is not
- * rewritten all the time.
+ * The idle time before a full merge, as a multiple of the tombstone retention. It exceeds 1 so that a shard with
+ * constant deletions is not rewritten constantly.
  */
 const STILL_FOR = 1.5;
 
-/** The next run of segments to compact; undefined: no run is worth it. */
+/** Returns the next run of segments to compact, or undefined if none is worthwhile. */
 export function compactionRun(
   segments: readonly CompactableSegment[],
   { nowMs, tombstoneMs }: CompactionTimes,
@@ -52,7 +51,9 @@ export function compactionRun(
   return newestRun(segments);
 }
 
-/** Segments back to the first that is more than twice as large as everything behind it. */
+/**
+ * Returns the newest segments, stopping at the first one that is more than twice as large as all newer ones together.
+ */
 function newestRun(segments: readonly CompactableSegment[]): CompactionRun | undefined {
   let from = segments.length;
   for (let newer = 0; from > 0; from--) {

@@ -1,13 +1,13 @@
-// Keeps the newest record of every key of a compacted shard: has runs of its closed segments rewritten into one, and
-// puts that into their place. The node that writes the shard does it; other disks copy what it made.
+// Compacts shards: merges runs of closed segments into one segment with only the latest record of each key. The shard's
+// writer does the merge, and other replicas copy the result.
 //
 // Invariants:
-//   - The new file is synced on as many disks as acknowledge an append before meta names it; the old ones go after, by
-//     tombstone.
-//   - One transaction changes the chain, and only if the shard, the segments and the lives of the disks are as they
-//     were: who was deposed changes nothing, and neither a trim, a repair nor a take-over is overwritten.
-//   - A crash or a failure leaves the old chain or the new one, and files that meta never names: they go when it has
-//     passed them (cluster/file-removal.ts).
+//   - The new file is synced on a quorum of disks before the metadata lists it. The old files are deleted afterwards,
+//     by tombstone.
+//   - One transaction swaps the segments, and only if the shard, the segments and the holders' node instances are
+//     unchanged. A deposed writer therefore changes nothing, and no trim, repair or takeover is overwritten.
+//   - A crash or failure leaves either the old segments or the new one. Unlisted files are deleted once they are
+//     obsolete (cluster/file-removal.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -49,8 +49,8 @@ export class Compactor {
   readonly #deps: CompactorDeps;
   readonly #merger: SegmentMerger;
   /**
-   * The runs under way, by the shard's uid: a shard that has moved to another disk has another handle and the same
-   * files.
+   * The compactions in progress. Keyed by uid, because a shard that moves to another disk gets a new handle but keeps
+   * its files.
    */
   readonly #running = new Map<number, Promise<void>>();
   readonly #failures: LimitedLog;
@@ -63,7 +63,9 @@ export class Compactor {
     this.#merger = new SegmentMerger({ ...deps, isStopped: () => this.#stopped });
   }
 
-  /** Compacts the shard if that pays; one at a time per shard. Never rejects: the next round tries again. */
+  /**
+   * Compacts the shard if that is worthwhile and no compaction of it is running. Never rejects; the next round retries.
+   */
   async compactIfDirty(handle: ShardHandle): Promise<void> {
     const { log } = handle;
     if (log.config.cleanup !== 'compact' || this.#running.has(log.uid) || this.#stopped) return;
@@ -78,7 +80,7 @@ export class Compactor {
     await running;
   }
 
-  /** Waits for what is under way to give up. */
+  /** Aborts the running compactions and waits for them. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#running.values());
@@ -99,8 +101,8 @@ export class Compactor {
   }
 
   /**
-   * The closed segments at the beginning, as far as all of them can be read. Of a disk that was given up there is
-   * nothing to read. What a failed disk will never have in its file is read from memory.
+   * Returns the leading closed segments that can be read. A hole counts as readable. Batches that a failed disk never
+   * wrote are read from memory.
    */
   #compactable({ segments }: ShardLog): readonly Segment[] {
     const stop = segments.findIndex((segment) => {
@@ -120,12 +122,15 @@ export class Compactor {
     const made = await this.#make(handle, { name, disk }, run);
     const outcome = await this.#replace(handle, run.segments, made);
     if (outcome === 'changed') return await discard(made);
-    if (outcome === 'unknown') return; // meta may count it: the next start, or the next writer, sees
+    if (outcome === 'unknown') return; // the metadata may list the file; the next startup or writer resolves this
     this.compactions++;
     await this.#deps.trimmer.removeFiles(run.segments);
   }
 
-  /** Returns a name that no other attempt has. Undefined: meta has another segment there than this node. */
+  /**
+   * Allocates a unique name for the merged segment. Returns undefined if the metadata's segment differs from the local
+   * one.
+   */
   async #newName({ log, registration }: ShardHandle, last: Segment): Promise<SegmentName | undefined> {
     const { registry } = this.#deps;
     return await registration.exclusively(async () => {
@@ -137,7 +142,7 @@ export class Compactor {
   }
 
   /**
-   * Resolves when the new file is synced on as many disks as acknowledge. Of what fails nothing is left on the disk.
+   * Writes the merged segment and resolves when it is synced on a quorum of disks. Deletes the local file on failure.
    */
   async #make({ log, registration }: ShardHandle, place: Place, run: MergeOf): Promise<Made> {
     const { name, disk } = place;
@@ -145,7 +150,7 @@ export class Compactor {
     const { replication = 1 } = registration.current.record;
     try {
       const merged = await this.#merger.merge({ name, files }, run);
-      if (replication > 1) store.add(new LocalReplica(merged, new StoredProducers(1))); // others read it from there
+      if (replication > 1) store.add(new LocalReplica(merged, new StoredProducers(1))); // lets peers read it
       const holders = await this.#deps.spreader.spread(
         source,
         { shardUid: log.uid, record: closedRecord(merged, source) },
@@ -171,7 +176,7 @@ export class Compactor {
     return settled === 'done' ? outcome : 'unknown';
   }
 
-  /** Changes the chain in one transaction, if everything is as it was. To be repeated when meta does not answer. */
+  /** Swaps the segments in one transaction if nothing has changed. Safe to retry after a metadata error. */
   #tryToReplace(
     { log, registration }: ShardHandle,
     gone: readonly Segment[],
@@ -185,8 +190,8 @@ export class Compactor {
       const record = closedRecord(merged, disk.replica, ...merged.holders);
       if (found.length === gone.length)
         await registry.copies.merge({ shard: registration.current, gone: found, merged: record, lives });
-      // The outcome is read from the metadata: an earlier try whose answer was lost may have succeeded, and made this
-      // one fail.
+      // Read the outcome back, because an earlier attempt whose response was lost may have succeeded and made this one
+      // fail.
       const now = await registry.findSegment(log.uid, merged.epoch);
       if (!now || !isOf(merged)(now)) return 'changed';
       log.replaceSegments(gone, merged);
@@ -201,19 +206,19 @@ async function discard({ name, disk: { store, files } }: Place): Promise<void> {
   await files.remove([draftName(file), ...filesOfSegment(file)]);
 }
 
-/** The place of a segment on a disk of this node. */
+/** A segment name and the local disk that gets the file. */
 interface Place {
   readonly name: SegmentName;
   readonly disk: JournalDisk;
 }
 
-/** Synced on enough disks, and not in meta yet. */
+/** A merged segment that is synced on a quorum but not yet in the metadata. */
 interface Made extends Place {
   readonly merged: Segment;
   readonly lives: readonly NodeLife[];
 }
 
-/** Whether a record in meta is that of these very bytes. */
+/** Returns a predicate that matches the metadata record of exactly this segment content. */
 const isOf =
   ({ epoch, generation, digest }: Segment) =>
   ({ record }: RegisteredSegment): boolean =>

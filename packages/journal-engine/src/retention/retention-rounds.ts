@@ -1,4 +1,4 @@
-// The rounds over all shards: roll by age, retention, compaction.
+// Periodically applies age-based rolling, retention and compaction to all shards.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -40,7 +40,10 @@ export class RetentionRounds {
     this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.retentionIntervalMs });
   }
 
-  /** Enforces a size limit without waiting for the next round: a minute of writes can be many times the limit. */
+  /**
+   * Enforces a size limit without waiting for the next round, because a minute of writes can exceed the limit many
+   * times over.
+   */
   checkSize(handle: ShardHandle | undefined): void {
     if (handle?.log.config.retentionBytes === undefined || this.rounds.isStopped || this.#sizeChecks.has(handle))
       return;
@@ -68,7 +71,10 @@ export class RetentionRounds {
     }
   }
 
-  /** Files go, and compaction works, by closed segments: one that has records is closed when it is old enough. */
+  /**
+   * Closes a non-empty segment that has reached its maximum age, because retention and compaction work on closed
+   * segments.
+   */
   async #rollByAge({ log }: ShardHandle): Promise<void> {
     const { segmentAgeMs, compactSegmentAgeMs } = this.#options;
     const { cleanup, retentionMs } = log.config;

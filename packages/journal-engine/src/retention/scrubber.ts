@@ -1,11 +1,11 @@
-// Reads every closed segment on this disk now and then, slowly, so that damage is found while another copy may still
-// exist.
+// Periodically verifies every local closed segment at a low rate, to find corruption while an intact replica still
+// exists.
 //
 // Invariants:
-//   - Bytes that are not what was written become a corrupt range of their segment: its readers are told, or served from
-//     another disk. Nothing is cut, moved or taken for the end.
-//   - Intact batches are not enough: all of them together must give the digest the segment was closed with. When only
-//     that differs, none of the segment is trusted.
+//   - Invalid bytes are marked as a corrupt range. Readers then get an error or are served from another disk. The
+//     scrubber never truncates or moves data.
+//   - The batches must also match the segment's digest. If only the digest differs, the whole segment is marked
+//     corrupt.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -27,13 +27,13 @@ export interface ScrubberDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly files: SegmentFiles;
-  /** All segments that lie on this node, open ones included. */
+  /** Returns all segments on this node, including open ones. */
   readonly segments: () => Iterable<Segment>;
-  /** Repairs what is known to be damaged. */
+  /** Repairs the known corrupt segments. */
   readonly mend: () => Promise<void>;
 }
 
-/** Read between two pauses; also how far a pass may be ahead of its rate. */
+/** The bytes read between two pauses, and thus how far a pass can run ahead of its rate. */
 const STRIDE_BYTES = 256 * 1024;
 
 export class Scrubber {
@@ -41,7 +41,7 @@ export class Scrubber {
   readonly #deps: ScrubberDeps;
   #timer: Timer | undefined;
   #pass: Promise<void> | undefined;
-  /** Segments that are checked beside the passes, one after the other, and the last of these checks. */
+  /** Segments queued for a check outside the regular passes, and the last such check. */
   readonly #suspects = new Set<Segment>();
   #lastSuspect: Promise<void> = Promise.resolve();
   readonly #ended = new AbortController();
@@ -63,7 +63,7 @@ export class Scrubber {
     });
   }
 
-  /** Ends a pass that is under way at its next stride. */
+  /** Stops the running pass at its next pause. */
   async stop(): Promise<void> {
     this.#ended.abort();
     this.#timer?.cancel();
@@ -71,7 +71,7 @@ export class Scrubber {
     this.#timer?.cancel();
   }
 
-  /** Checks all segments that are closed now, at the pace of the options; joins the pass under way. Never rejects. */
+  /** Verifies all closed segments at the configured rate, or joins the running pass. Never rejects. */
   runOnce(): Promise<void> {
     this.#pass ??= this.#runOnce().finally(() => {
       this.#pass = undefined;
@@ -88,10 +88,7 @@ export class Scrubber {
     this.passes++;
   }
 
-  /**
-   * Checks a segment without waiting for its pass, because a reader has met damage in it, and the end of the damage is
-   * not known.
-   */
+  /** Checks a segment immediately, because a reader has hit corruption of unknown extent in it. */
   suspect(segment: Segment): void {
     if (this.#suspects.has(segment)) return;
     this.#suspects.add(segment);
@@ -106,7 +103,8 @@ export class Scrubber {
     try {
       await this.#scan(segment);
     } catch (error) {
-      // Retention or compaction took the file away meanwhile, or the disk does not read: the next reader is told.
+      // Retention or compaction deleted the file, or the disk cannot be read. In that case the next reader gets the
+      // error.
       this.#failures.say({ file: segment.fileName }, `a segment could not be checked: ${errorMessage(error)}`);
     }
   }
@@ -129,7 +127,7 @@ export class Scrubber {
     }
     if (damaged) segment.markCorrupt(end, segment.endOffset);
     const whole = position === segment.bytes && digest === segment.digest;
-    // The batches are intact, and not those that were written.
+    // The batches are valid, but they are not the ones that were written.
     if (!whole && segment.corrupt.length === 0) segment.markCorrupt(segment.baseOffset, segment.endOffset);
   }
 

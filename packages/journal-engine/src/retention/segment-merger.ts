@@ -1,11 +1,12 @@
-// Writes the newest record of every key of some closed segments into one new segment file.
+// Merges closed segments into one new segment file that holds the latest record of each key.
 //
 // Invariants:
-//   - A record goes only when a newer one of its key is in the same segments: what a reader of the whole shard ends up
-//     with per key never changes. A tombstone that is old enough goes as well, if all that it deletes goes with it.
-//   - Offsets and times stay; what is gone is a gap.
-//   - A file that has the name of a segment is whole, also after a crash: it is written under another name.
-//   - The opening batch carries the producers as of the end of the segments: their batches may be gone.
+//   - A record is dropped only if the same segments hold a newer record with its key, so the latest value of a key
+//     never changes. An expired tombstone is dropped only together with all records that it deletes.
+//   - Offsets and timestamps are preserved. Dropped records leave gaps.
+//   - The file is written under a temporary name, so a file with a segment name is complete even after a crash.
+//   - The opening batch holds the producer table as of the end of the segments, because the producers' batches may be
+//     dropped.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -26,21 +27,21 @@ export interface SegmentMergerDeps extends WholeSegmentDeps {
   readonly isStopped: () => boolean;
 }
 
-/** The disk that gets it. */
+/** The name and directory of the output file. */
 export interface MergedFile {
   readonly name: SegmentName;
   readonly files: DirectoryFiles;
 }
 
 export interface MergeOf {
-  /** Side by side and in order. */
+  /** Consecutive segments in order. */
   readonly segments: readonly Segment[];
-  /** Tombstones of before go; nothing lies before `segments` then. */
+  /** Tombstones older than this are dropped. Nonzero only if `segments` starts at the beginning of the shard. */
   readonly expiredBeforeMs: number;
 }
 
 interface Survey {
-  /** The offset of the newest record of each key. */
+  /** The offset of the latest record of each key. */
   readonly newest: ReadonlyMap<string, number>;
   readonly producers: Buffer;
 }
@@ -53,8 +54,8 @@ export class SegmentMerger {
   }
 
   /**
-   * Merges segments from any disks into a closed segment on one disk, whose file is synced when this resolves. After a
-   * failure the caller removes what is left, the draft too.
+   * Merges segments from any disks into a synced, closed segment on one disk. After a failure, the caller deletes the
+   * leftover files, including the temporary one.
    */
   async merge({ name, files }: MergedFile, { segments, expiredBeforeMs }: MergeOf): Promise<Segment> {
     const { indexIntervalBytes } = this.#deps;
@@ -65,7 +66,7 @@ export class SegmentMerger {
     const merged = new Segment(name, first.baseOffset);
     merged.startIndex(indexIntervalBytes);
     const output = new SegmentOutput(files, merged);
-    await output.begin(producers); // those of the old segments go
+    await output.begin(producers); // the old producer batches may be dropped
     for (const segment of segments)
       for await (const { header, batch } of this.#batchesOf(segment))
         if (header.kind === 'records') await output.add(header, keptOf(header, batch, { newest, expiredBeforeMs }));
@@ -107,7 +108,7 @@ interface Kept {
   readonly hasTombstone: boolean;
 }
 
-/** Returns the records that no newer one of their key replaces, without tombstones that are old enough. */
+/** Returns the batch's records that are neither superseded nor expired tombstones. */
 function keptOf(
   { timestampMs }: BatchHeader,
   batch: Buffer,
@@ -125,7 +126,7 @@ function keptOf(
   return { records, hasTombstone };
 }
 
-/** Writes batch after batch into the draft of a new segment file. */
+/** Writes batches to the temporary file of a new segment. */
 class SegmentOutput {
   readonly #files: DirectoryFiles;
   readonly #segment: Segment;
@@ -144,7 +145,7 @@ class SegmentOutput {
   }
 
   async add(header: BatchHeader, { records, hasTombstone }: Kept): Promise<void> {
-    if (records.length === 0) return; // a gap
+    if (records.length === 0) return; // leaves an offset gap
     if (hasTombstone) this.#segment.noteTombstone(header.timestampMs);
     assert(records.length <= header.recordCount, 'nothing is added to what is rewritten');
     const batch = Buffer.concat([Buffer.alloc(BATCH_HEADER_BYTES), ...records]);

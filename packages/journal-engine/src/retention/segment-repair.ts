@@ -1,11 +1,12 @@
-// Replaces damaged segments by copies of other disks, whoever met the damage: a scrub, a reader, or a start.
+// Replaces corrupt segments with copies from other disks, whether the scrubber, a reader or startup found the
+// corruption.
 //
 // Invariants:
-//   - A range that was damaged is good again only after the whole file was replaced and compared with the digest.
-//   - An open segment is left alone: its writer closes it without this disk (replica/replica-store.ts). Meta says
-//     whether it is open: a copy may have missed the end.
-//   - What is damaged here and on every other disk that answers is told as lost, for as long as that is so. It is asked
-//     for again in every round: a disk that was away may have it.
+//   - A corrupt range is cleared only after the whole file has been replaced and verified against the digest.
+//   - An open segment is not repaired, because its writer closes it without this disk (replica/replica-store.ts). The
+//     metadata decides whether it is open, because a replica may have missed the close.
+//   - A range that is corrupt on every reachable disk is reported as lost. Every round retries it, because an offline
+//     disk may have it.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -15,27 +16,30 @@ import { Rounds } from '@robustmq/stdx/rounds';
 import { RETRIED_WORK } from '../model/retried-work.js';
 import type { Segment } from '../segment/segment.js';
 
-/** `spared`: nothing to repair is not a loss. The object store has it, or it is no longer part of its shard. */
+/**
+ * `spared`: no repair is needed and nothing is lost, because the segment is in the object store or no longer part of
+ * its shard.
+ */
 export type RepairOutcome = 'repaired' | 'lost' | 'spared';
 
 export interface SegmentRepairDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** All segments that lie on this node, open ones included. */
+  /** Returns all segments on this node, including open ones. */
   readonly segments: () => Iterable<Segment>;
-  /** Replaces the file by a copy from another disk that was compared with the digest; `lost` when none gives it. */
+  /** Replaces the file with a verified copy from another disk. Returns `lost` if no disk can provide one. */
   readonly repair: (segment: Segment) => Promise<RepairOutcome>;
 }
 
-/** How long damage waits for its repair, in milliseconds. */
+/** Interval between repair rounds. */
 const INTERVAL_MS = 10_000;
 
 export class SegmentRepair {
   readonly #deps: SegmentRepairDeps;
-  /** Damaged here and on every other disk that answered at the last look. */
+  /** The segments that were corrupt on every reachable disk at the last attempt. */
   readonly #lost = new WeakSet<Segment>();
   readonly #failures: LimitedLog;
-  /** Rounds that try to repair all known damage. */
+  /** The periodic task that tries to repair all known corruption. */
   readonly rounds: Rounds;
   repaired = 0;
 
@@ -45,12 +49,12 @@ export class SegmentRepair {
     this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: INTERVAL_MS });
   }
 
-  /** Damaged ranges that are known now and not repaired. */
+  /** The number of known, unrepaired corrupt ranges. */
   get corruptRanges(): number {
     return countRanges(this.#damaged());
   }
 
-  /** How many of these no disk that answers has intact. */
+  /** The number of corrupt ranges that no reachable disk has intact. */
   get lostRanges(): number {
     return countRanges(this.#damaged().filter((segment) => this.#lost.has(segment)));
   }
@@ -73,7 +77,7 @@ export class SegmentRepair {
       }
       this.#noteLoss(segment, outcome);
     } catch (error) {
-      // Retention or compaction took the file away meanwhile, or meta does not answer: the next round tries again.
+      // Retention or compaction deleted the file, or the metadata service is unavailable. The next round retries.
       this.#failures.say({ file }, `a damaged segment could not be repaired: ${errorMessage(error)}`);
     }
   }
@@ -83,7 +87,7 @@ export class SegmentRepair {
       this.#lost.delete(segment);
       return;
     }
-    if (this.#lost.has(segment)) return; // said already
+    if (this.#lost.has(segment)) return; // already logged
     this.#lost.add(segment);
     const { fileName: file, corrupt } = segment;
     const ranges = corrupt.slice(0, 10);

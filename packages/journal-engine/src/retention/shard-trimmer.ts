@@ -1,11 +1,11 @@
-// Takes the oldest records of a shard away: by request, by age, by size.
+// Trims the oldest records of a shard on request, by age or by size.
 //
 // Invariants:
-//   - logStart moves in meta first, then in memory, then files go. A crash in between leaves a file with a tombstone,
-//     never a record below logStart that is still promised.
-//   - Files go as whole closed segments; the open one stays whatever its age. logStart may lie within one.
-//   - What meta may have done without its answer arriving is finished by the next round: until then the shard has
-//     segments here that meta has not, and cannot be compacted.
+//   - logStart advances in the metadata first, then in memory, and only then are files deleted. A crash leaves at worst
+//     a file with a tombstone, never a readable offset without data.
+//   - Only whole closed segments are deleted, never the open one. logStart may be inside a segment.
+//   - A trim with an unknown outcome is completed in the next round. Until then the shard has local segments that the
+//     metadata lacks, and cannot be compacted.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -37,18 +37,18 @@ export interface ShardTrimmerDeps {
   readonly tier: TieredSegments;
 }
 
-/** A stream stays at its size limit, so the log mentions it rarely. */
+/** A stream stays at its size limit, so this is logged rarely. */
 const SIZE_LOG_INTERVAL_MS = 3_600_000;
 
 interface Trim {
   readonly before: number;
-  /** The epoch of who asked for it. */
+  /** The requester's claim. */
   readonly by: Claim | undefined;
 }
 
 export class ShardTrimmer {
   readonly #deps: ShardTrimmerDeps;
-  /** Trims that meta may have done although no answer came: the next round finishes them. */
+  /** Trims with an unknown outcome, which the next round completes. */
   readonly #unanswered = new WeakMap<ShardLog, Trim>();
   readonly #quietUntilMs = new WeakMap<ShardLog, number>();
 
@@ -57,12 +57,12 @@ export class ShardTrimmer {
   }
 
   /**
-   * Moves logStart up to `before`, for a user of that epoch; JournalError UNAVAILABLE or FENCED, CLAIM_FENCED. Durable
-   * on return.
+   * Durably advances logStart to `before` under the claim `by`. Throws JournalError UNAVAILABLE or FENCED, or
+   * StorageError CLAIM_FENCED.
    */
   async trim(handle: ShardHandle, before: number, by?: Claim): Promise<void> {
     if (before <= handle.log.logStart) return;
-    await handle.log.commits.settleUnsynced(); // meta must not promise a beginning that a crash takes back
+    await handle.log.commits.settleUnsynced(); // logStart must not pass records that a crash could lose
     await this.#trim(handle, { before, by });
   }
 
@@ -77,12 +77,12 @@ export class ShardTrimmer {
     }
   }
 
-  /** Trims as much as one transaction takes: at least one segment, or all the way. */
+  /** Trims as far as one transaction allows: at least one segment, or all the way. */
   async #trimSome({ log, registration }: ShardHandle, { before, by }: Trim): Promise<void> {
     let gone: Segment[] = [];
     let to = before;
     await registration.change((record) => {
-      // else it was done, and who asked may have been replaced since
+      // Skip the check if the trim was already applied, because the requester may have been fenced since.
       if (record.logStart < before) assertClaim(record, by);
       const ended = this.#leadingClosed(log, (segment) => segment.endOffset <= before);
       gone = ended.slice(0, countAtOnce(ended.map(({ holders }) => holders.length + 1)));
@@ -91,7 +91,7 @@ export class ShardTrimmer {
       return {
         to: { ...record, logStart: Math.max(record.logStart, to) },
         put: [],
-        drop: gone.map(({ epoch }) => ({ epoch }) as SegmentRecord), // a deletion needs the key only
+        drop: gone.map(({ epoch }) => ({ epoch }) as SegmentRecord), // a deletion needs only the key
         tombstones: gone.filter(({ isLocal }) => isLocal).map(({ fileName }) => fileName),
         tombstonesElsewhere: gone.flatMap(({ fileName: file, holders }) => holders.map(({ node }) => ({ node, file }))),
       };
@@ -102,7 +102,7 @@ export class ShardTrimmer {
     this.#deps.tier.remove(gone);
   }
 
-  /** Trims the shard by its own retention. */
+  /** Applies the shard's retention limits. */
   async enforce(handle: ShardHandle): Promise<void> {
     await this.enforceSize(handle);
     const { cleanup, retentionMs } = handle.log.config;
@@ -110,7 +110,7 @@ export class ShardTrimmer {
       await this.trim(handle, await this.#youngerThan(handle.log, retentionMs));
   }
 
-  /** Removes the oldest segments beyond the size limit of the shard, if it has one. */
+  /** Removes the oldest segments that exceed the shard's size limit, if it has one. */
   async enforceSize(handle: ShardHandle): Promise<void> {
     const { log } = handle;
     const unanswered = this.#unanswered.get(log);
@@ -130,14 +130,14 @@ export class ShardTrimmer {
   }
 
   /**
-   * Returns the first offset that is young enough, to the record: a short retention is kept whatever the size of
-   * segments.
+   * Returns the exact offset of the first record within the retention time, so that a short retention works with any
+   * segment size.
    */
   async #youngerThan(log: ShardLog, retentionMs: number): Promise<number> {
     return await this.#deps.reader.offsetAtTime(log, this.#deps.clock.wallTime() - retentionMs);
   }
 
-  /** Removes files that have a tombstone. What fails stays for the next start. */
+  /** Deletes files that have a tombstone. On failure they remain until the next startup. */
   async removeFiles(segments: readonly Segment[]): Promise<void> {
     if (segments.length === 0) return;
     const { files, indexes, registry, logger, disks } = this.#deps;
@@ -155,8 +155,8 @@ export class ShardTrimmer {
   }
 
   /**
-   * Returns where the shard may begin so that it is no larger: after whole closed segments. A segment from before the
-   * limit was lowered may hold all of the newest records, so it stays until those after it fill half of the limit.
+   * Returns the segment boundary at which the shard fits its size limit. A segment from before the limit was lowered
+   * may hold all recent records, so it is retained until newer segments fill half of the limit.
    */
   #withinBytes(log: ShardLog, retentionBytes: number): number {
     let bytes = log.segments.reduce((sum, segment) => sum + segment.bytes, 0);

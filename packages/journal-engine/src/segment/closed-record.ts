@@ -2,19 +2,19 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Replica, SegmentRecord } from '../model/records.js';
 import type { Segment, SegmentExtent } from './segment.js';
 
-/** The end of a segment, as the writer, a vote or a scan of its file tells it. */
+/** The end of a segment, as determined by its writer, a vote or a file scan. */
 export interface SegmentEnd extends SegmentExtent {
   readonly firstTimestampMs?: number | undefined;
   readonly lastTimestampMs: number;
   readonly oldestTombstoneMs?: number | undefined;
 }
 
-/** The record of a closed segment in meta, with the disks that hold all of it. */
+/** Returns the metadata record of a closed segment with the given complete replicas. */
 export function closedRecord(segment: Segment, ...replicas: readonly Replica[]): SegmentRecord {
   return closedRecordAt(segment, segment, replicas);
 }
 
-/** The record of a closed segment whose end this node does not have, or has records beyond. */
+/** Like closedRecord(), but for an end that differs from that of the local replica. */
 export function closedRecordAt(
   { epoch, generation, baseOffset: base }: Pick<Segment, 'epoch' | 'generation' | 'baseOffset'>,
   { endOffset: end, bytes, digest, firstTimestampMs, lastTimestampMs, oldestTombstoneMs }: SegmentEnd,

@@ -3,7 +3,7 @@ import type { SegmentRecord } from '../model/records.js';
 import type { Segment } from './segment.js';
 import { type SegmentBytes, scanSegment } from './segment-scan.js';
 
-/** Whether the file, or what stands for it, is the closed segment of the record, intact: every byte is read. */
+/** Reads a whole segment and returns whether it is intact and matches the record. */
 export async function holdsAll(
   files: SegmentBytes,
   segment: Segment,
@@ -19,7 +19,7 @@ export async function holdsAll(
     endHere = step.header.baseOffset + step.header.offsetSpan;
     position = step.position + step.batch.length;
   }
-  // Behind the last batch of a compacted segment offsets may be missing.
+  // A compacted segment may end with an offset gap.
   const endHolds = segment.generation > 0 ? endHere <= end : endHere === end;
   return position === bytes && endHolds && digestHere === digest;
 }

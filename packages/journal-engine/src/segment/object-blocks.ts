@@ -1,7 +1,6 @@
-// Ranges of objects in memory, with a bound in bytes.
+// An LRU cache of blocks read from the object store.
 //
-// Invariant: at most cacheBytes (one block at least) are kept, and a range that could not be read is asked for again by
-// the next reader.
+// Invariant: the cache holds at most cacheBytes, but at least one block. Failed reads are not cached.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -12,7 +11,7 @@ import type { ObjectStore } from './object-store.js';
 import { partKey } from './tier-keys.js';
 
 export interface ObjectBlocksOptions {
-  /** Fetched with one request. */
+  /** The size of one request. */
   readonly blockBytes: number;
   readonly cacheBytes: number;
 }
@@ -33,8 +32,8 @@ export class ObjectBlocks {
   }
 
   /**
-   * Fewer bytes than asked for when an object is too short. StorageError UNAVAILABLE; JournalError CORRUPT: an object
-   * is missing.
+   * Reads segment bytes. Returns fewer bytes if an object is too short. Throws StorageError UNAVAILABLE, or
+   * JournalError CORRUPT if an object is missing.
    */
   async read({ objects, partBytes }: TierPlace, into: Uint8Array, position: number): Promise<number> {
     let filled = 0;
@@ -53,7 +52,7 @@ export class ObjectBlocks {
     return filled;
   }
 
-  /** Drops the blocks of these objects, because they differ from what was stored, or the objects are removed. */
+  /** Evicts the blocks of objects that are corrupt or deleted. */
   forget(objects: string): void {
     for (const key of this.#blocks.keys()) if (key.startsWith(`${objects}/`)) this.#blocks.delete(key);
   }

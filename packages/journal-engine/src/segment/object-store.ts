@@ -1,18 +1,18 @@
-// The store of immutable objects that tiering needs. Every failure is a StorageError; objects are never changed.
+// The object store interface for tiered storage. Objects are immutable, and every failure is a StorageError.
 
 export interface StoredObject {
   readonly key: string;
-  /** When the object was stored, by the clock of the store: milliseconds since 1970. */
+  /** When the object was stored, in Unix milliseconds by the store's clock. */
   readonly modifiedMs: number;
 }
 
-/** A part of an object, in bytes. */
+/** A byte range of an object. */
 export interface ObjectRange {
   readonly from: number;
   readonly bytes: number;
 }
 
-/** `max` objects behind the key `after`, or from the first one on. */
+/** A page of at most `max` objects, starting after the key `after` or at the first key. */
 export interface ObjectPage {
   readonly after?: string;
   readonly max: number;
@@ -20,14 +20,16 @@ export interface ObjectPage {
 
 export interface ObjectStore {
   /**
-   * Stores an object that is not there yet. An object that is there stays as it is, and that counts as done. After a
-   * rejection the object may be there: the caller reads it back.
+   * Stores an object. Succeeds without overwriting if the object exists. After a rejection the object may exist, so the
+   * caller reads it back.
    */
   put(key: string, bytes: Uint8Array): Promise<void>;
-  /** The object, or a range of it, shorter where the object ends; undefined when there is none. */
+  /**
+   * Reads an object or a range of it, truncated at the object's end. Returns undefined if the object does not exist.
+   */
   read(key: string, range?: ObjectRange): Promise<Buffer | undefined>;
-  /** Objects below a prefix in the order of their keys, behind `after`, at most `max` (1,000 or fewer). */
+  /** Lists the objects under a prefix in key order. `max` is at most 1,000. */
   list(prefix: string, page: ObjectPage): Promise<readonly StoredObject[]>;
-  /** Removes objects, 1,000 at most; missing ones count as removed. */
+  /** Deletes up to 1,000 objects. Missing objects are ignored. */
   delete(keys: readonly string[]): Promise<void>;
 }

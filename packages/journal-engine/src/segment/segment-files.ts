@@ -1,40 +1,39 @@
-// The files of segments, and on one disk: the open ones, with a bound on their number.
+// Access to segment files, with a bounded cache of open file descriptors per disk.
 //
 // Invariants:
-//   - A file that was written since its last sync is synced before it is closed: a later descriptor might not be told
-//     of a failed write-back.
-//   - A file in use (a read, write or sync under way) is not closed.
-//   - syncAll() resolves when everything written before the call is durable, also when others sync meanwhile.
-//   - A sync that failed is told once, whoever asked for it, and none succeeds after it: the next one would say yes of
-//     bytes that the system has dropped.
+//   - A dirty file is synced before it is closed, because a new descriptor might not report a failed write-back.
+//   - A file is not closed during a read, write or sync.
+//   - syncAll() resolves when all writes before the call are durable, even with concurrent syncs.
+//   - A failed sync is reported once, and all later syncs fail. Otherwise a later sync could succeed although the
+//     kernel has dropped the data.
 
 import { join } from 'node:path';
 import { assert } from '@robustmq/stdx/assert';
 import type { Disk, DiskFile } from '@robustmq/wal';
 import { stemOf } from './segment.js';
 
-/** Files by name, on whichever disk of this node they lie (disk/node-files.ts). */
+/** Segment files by name, on any disk of this node (disk/node-files.ts). */
 export interface SegmentFiles {
   read(name: string, into: Uint8Array, position: number): Promise<number>;
   size(name: string): Promise<number>;
-  /** Creates the file when it is missing. The write is durable after syncAll(). */
+  /** Writes to a file, creating it if necessary. The write is durable after syncAll(). */
   write(name: string, parts: readonly Uint8Array[], position: number): Promise<void>;
   truncate(name: string, bytes: number): Promise<void>;
   /**
-   * Makes every write before this call durable, names included: on the disk that holds `besides`, or on all of them. A
-   * rejection is final.
+   * Makes all earlier writes and directory changes durable, on the disk that holds the file `besides` or on all disks.
+   * A failure is permanent.
    */
   syncAll(besides?: string): Promise<void>;
   /**
-   * Writes a small file that can be made again. A reader sees it or its predecessor, whole; after a crash it may be
-   * neither, so what is written carries a checksum.
+   * Atomically replaces a small file that can be rebuilt. The file is not synced and may be corrupt after a crash, so
+   * its content needs a checksum.
    */
   replace(name: string, bytes: Uint8Array): Promise<void>;
-  /** The whole of a small file; undefined when it is missing. */
+  /** Reads a small file. Returns undefined if it does not exist. */
   load(name: string): Promise<Buffer | undefined>;
   exists(name: string): Promise<boolean>;
   list(): Promise<string[]>;
-  /** Removes files; missing ones count as removed. Durable on return. */
+  /** Durably deletes files. Missing files are ignored. */
   remove(names: readonly string[]): Promise<void>;
 }
 
@@ -56,7 +55,7 @@ export interface DirectoryFilesOptions {
   readonly syncFailed: (error: unknown) => void;
 }
 
-/** Files synced at the same time: the thread pool of Node is shared with the WAL. */
+/** Maximum concurrent syncs. The Node.js thread pool is shared with the WAL. */
 const SYNCS = 4;
 
 const READ: Use = { mode: 'read', effect: 'none' };
@@ -69,12 +68,12 @@ export class DirectoryFiles implements SegmentFiles {
   readonly #options: DirectoryFilesOptions;
   /** Least recently used first. */
   readonly #open = new Map<string, OpenFile>();
-  /** The names of the files there are, by segment. */
+  /** The existing file names, grouped by segment. */
   readonly #held = new Map<string, Set<string>>();
-  /** Whether names are not durable. True from the start: a process that was killed may have left some. */
+  /** Whether the directory needs a sync. Initially true, because a killed process may have left unsynced entries. */
   #namesChanged = true;
   #syncingNames: Promise<void> | undefined;
-  /** The first sync that failed; all later ones fail, too. */
+  /** The first sync failure. All later syncs fail with it. */
   #failure: { readonly cause: unknown } | undefined;
   #isClosed = false;
 
@@ -90,7 +89,7 @@ export class DirectoryFiles implements SegmentFiles {
     return files;
   }
 
-  /** Whether any file of the segment lies here. */
+  /** Returns whether this directory has any file of the segment. */
   holds(name: string): boolean {
     return this.#held.has(stemOf(name));
   }
@@ -138,9 +137,7 @@ export class DirectoryFiles implements SegmentFiles {
     this.#namesChanged = true;
   }
 
-  /**
-   * Replaces a file by another one, if that is there. Readers of the old file read on in it. Durable after syncAll().
-   */
+  /** Renames a file over an existing one. Running reads continue on the old file. Durable after syncAll(). */
   async move(from: string, to: string): Promise<void> {
     assert(from !== to, 'a file takes the place of another one');
     await this.#forget(from);
@@ -180,7 +177,7 @@ export class DirectoryFiles implements SegmentFiles {
     if (names.length > 0) await this.#synced(this.#disk.syncDirectory(this.directory));
   }
 
-  /** Removes a file. It may be missing, and another removal may be faster. */
+  /** Deletes a file, tolerating a missing file and a concurrent deletion. */
   async #removeFile(path: string): Promise<void> {
     if (!(await this.#disk.exists(path))) return;
     await this.#disk.remove(path).catch(async (error: unknown) => {
@@ -188,7 +185,7 @@ export class DirectoryFiles implements SegmentFiles {
     });
   }
 
-  /** The name is about to mean nothing, or another file. */
+  /** Drops the cached descriptor before the file is deleted or replaced. */
   async #forget(name: string): Promise<void> {
     const open = this.#open.get(name);
     this.#open.delete(name);
@@ -216,7 +213,7 @@ export class DirectoryFiles implements SegmentFiles {
 
   async #use<T>(name: string, { mode, effect }: Use, act: (file: DiskFile) => Promise<T>): Promise<T> {
     const open = this.#acquire(name, mode);
-    open.users++; // a file in use is not closed
+    open.users++; // prevents the file from being closed
     try {
       const file = await open.file;
       if (effect === 'dirties') open.dirty = true;
@@ -236,7 +233,7 @@ export class DirectoryFiles implements SegmentFiles {
       this.#open.set(name, known);
       return known;
     }
-    // Always opened for both: one descriptor per segment serves its readers and its writer.
+    // Always opened read-write, so that one descriptor serves the readers and the writer.
     const file = this.#openFile(name, mode);
     const open: OpenFile = { file, users: 0, dirty: false, syncing: undefined, removed: false };
     this.#open.set(name, open);
@@ -248,34 +245,32 @@ export class DirectoryFiles implements SegmentFiles {
 
   async #openFile(name: string, mode: 'read' | 'read-write'): Promise<DiskFile> {
     const exists = await this.#disk.exists(this.#path(name));
-    // rejects with its own reason
+    // Let the disk reject with its own error.
     if (!exists && mode === 'read') return await this.#disk.open(this.#path(name), 'read');
     const file = await this.#disk.open(this.#path(name), 'read-write');
     if (exists) return file;
     this.#hold(name);
-    this.#namesChanged = true; // not before: a sync of the names that runs meanwhile would not cover it
+    this.#namesChanged = true; // set after the creation, which a concurrent directory sync might not cover
     return file;
   }
 
-  /** Keeps to the bound; only a writer pays for the sync of a file that was written. */
+  /** Closes idle files beyond the limit. Only a writer waits for a dirty file to be synced. */
   async #closeIdle(effect: 'none' | 'dirties'): Promise<void> {
     for (const [name, open] of this.#open) {
       if (this.#open.size <= this.#options.openFilesMax) return;
-      if (open.users > 0 || (open.dirty && effect === 'none')) continue; // a file in use is not closed
+      if (open.users > 0 || (open.dirty && effect === 'none')) continue;
       if (open.dirty) await this.#sync(open);
-      if (open.users > 0 || open.dirty || this.#open.get(name) !== open) continue; // somebody came meanwhile
+      if (open.users > 0 || open.dirty || this.#open.get(name) !== open) continue; // the file was used in the meantime
       this.#open.delete(name);
       await (await open.file).close();
     }
   }
 
-  /**
-   * Syncs a file that was written. Calls during a sync wait for it, and for another one if the file was written since.
-   */
+  /** Syncs a dirty file. A call during a sync waits for it, and syncs again if the file was written since. */
   async #sync(open: OpenFile): Promise<void> {
     while (open.syncing) await open.syncing;
     if (!open.dirty || open.removed) return;
-    open.dirty = false; // a write that comes during the sync sets it again
+    open.dirty = false; // a write during the sync sets it again
     open.users++;
     open.syncing = this.#synced(open.file.then((file) => file.datasync()));
     try {
@@ -290,7 +285,7 @@ export class DirectoryFiles implements SegmentFiles {
     }
   }
 
-  /** Syncs the directory, as #sync does a file. */
+  /** Syncs the directory, with the same semantics as #sync(). */
   async #syncNames(): Promise<void> {
     while (this.#syncingNames) await this.#syncingNames;
     if (!this.#namesChanged) return;
@@ -306,7 +301,10 @@ export class DirectoryFiles implements SegmentFiles {
     }
   }
 
-  /** Keeps the first failure and tells it once: a later sync would say yes of bytes that the system has dropped. */
+  /**
+   * Waits for a sync and makes the first failure permanent, because a later sync could succeed although the kernel has
+   * dropped the data.
+   */
   async #synced(sync: Promise<void>): Promise<void> {
     try {
       await sync;

@@ -1,4 +1,4 @@
-// Sparse indexes of closed segments, loaded when first asked for, with a bound on their number.
+// An LRU cache of the sparse indexes of closed segments, loaded on demand.
 
 import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';
@@ -9,7 +9,7 @@ import { decodeSidecar, describesAll } from './sidecar.js';
 import { SparseIndex } from './sparse-index.js';
 import { isReadFromTier, type TieredSegments } from './tiered-segments.js';
 
-/** A full segment's index is some 400 KB; so many make 50 MB at most, and usually far less. */
+/** The index of a full segment takes about 400 KB, so the cache takes at most 50 MB. */
 const LOADED_MAX = 128;
 
 export class SegmentIndexes {
@@ -52,7 +52,7 @@ export class SegmentIndexes {
     throw new JournalError('CORRUPT', `segment file ${segment.fileName} is missing; restore it from a copy`);
   }
 
-  /** The sidecar is missing or damaged: the segment itself says everything. */
+  /** Rebuilds the index by scanning the segment, if the sidecar is missing or corrupt. */
   async #rebuild(segment: Segment, from: SegmentBytes): Promise<SparseIndex> {
     const index = new SparseIndex(this.#intervalBytes);
     for await (const step of scanSegment(from, segment, { from: 0, to: segment.bytes }))

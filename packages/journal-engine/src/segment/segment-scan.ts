@@ -1,4 +1,4 @@
-// Reads the batches of a segment file one after the other and checks each.
+// Scans a segment file and verifies each batch.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BATCH_HEADER_BYTES, BATCH_MAGIC, type BatchHeader, bodyIsIntact, readHeader } from '../batch/batch-format.js';
@@ -6,31 +6,30 @@ import type { Segment } from './segment.js';
 
 const CHUNK_BYTES = 256 * 1024;
 const FIRST_CHUNK_BYTES = 64 * 1024;
-/** The first bytes of every batch. */
 const MAGIC = Buffer.alloc(4);
 MAGIC.writeUInt32BE(BATCH_MAGIC);
 
-/** The bytes of a segment: in its file, or in objects that stand for it. */
+/** The source of a segment's bytes: its file or its objects. */
 export interface SegmentBytes {
-  /** Fills `into` from a position on; fewer bytes only where the segment's bytes end. */
+  /** Fills `into` from a position. Returns fewer bytes only at the end of the data. */
   read(fileName: string, into: Uint8Array, position: number): Promise<number>;
 }
 
 export type ScanStep =
   | { readonly kind: 'batch'; readonly header: BatchHeader; readonly batch: Buffer; readonly position: number }
-  /** From this position on the bytes differ from those that were written. */
+  /** Corrupt data starts at this position. */
   | { readonly kind: 'damage'; readonly position: number };
 
 export interface ScanRange {
   readonly from: number;
-  /** Bytes at and beyond are not looked at. */
+  /** The exclusive end position. */
   readonly to: number;
   readonly chunkBytes?: number;
 }
 
 /**
- * Yields every batch in [from, to). At damage it says so once and goes on behind it: at the next place
- * whose header is valid for exactly that position of this segment.
+ * Yields every batch in [from, to). Yields one `damage` step per corrupt range, and resumes at the next header that is
+ * valid for its position in this segment.
  */
 export async function* scanSegment(
   files: SegmentBytes,
@@ -53,8 +52,8 @@ export async function* scanSegment(
 }
 
 /**
- * Scans all that is durable at the first step, as scanSegment() does: what is in the file, then what waits for it. On a
- * full or a failed disk it may wait for long.
+ * Like scanSegment(), but also yields the durable batches that are not yet in the file. On a full or failed disk, those
+ * can stay in memory for a long time.
  */
 export async function* scanDurable(
   files: SegmentBytes,
@@ -64,7 +63,7 @@ export async function* scanDurable(
   const { bytes, writtenBytes } = segment;
   const to = Math.min(bytes, writtenBytes);
   const waiting = to === bytes ? [] : segment.unwritten.filter(({ position }) => position >= to && position < bytes);
-  for (const { slab } of waiting) slab?.hold(); // they may get into the file meanwhile
+  for (const { slab } of waiting) slab?.hold(); // they may be flushed and released during the scan
   try {
     yield* scanSegment(files, segment, { from, to, ...(chunkBytes === undefined ? {} : { chunkBytes }) });
     for (const { buffer, slab, position } of waiting) {
@@ -77,7 +76,7 @@ export async function* scanDurable(
   }
 }
 
-/** All bytes of a closed segment. Batches that a failed disk will never have in its file are in memory. */
+/** Returns a reader for all bytes of a closed segment, including batches that a failed disk left in memory. */
 export function allBytesOf(segment: Segment, files: SegmentBytes): SegmentBytes {
   return {
     read: async (fileName, into, position) => {
@@ -102,7 +101,7 @@ async function batchAt(window: FileWindow, segment: Segment, position: number) {
   return batch && bodyIsIntact(batch) ? { header, batch } : undefined;
 }
 
-/** The header, if it is one of this very place. */
+/** Returns the header if it belongs to this position of this segment. */
 function headerOf(bytes: Buffer, segment: Segment, position: number): BatchHeader | undefined {
   const header = readHeader(bytes);
   const here =
@@ -114,7 +113,7 @@ function headerOf(bytes: Buffer, segment: Segment, position: number): BatchHeade
   return here ? header : undefined;
 }
 
-/** The next position at or behind `start` where a whole valid batch begins; the end when there is none. */
+/** Returns the position of the first valid batch at or after `start`, or the end of the range. */
 async function findBatch(window: FileWindow, segment: Segment, start: number): Promise<number> {
   for (let position = start; ; position++) {
     const found = await window.indexOf(MAGIC, position);
@@ -125,8 +124,8 @@ async function findBatch(window: FileWindow, segment: Segment, start: number): P
 }
 
 /**
- * A chunk of the file in memory, from which batches are taken without another read. The first chunk is small, for
- * readers of a few records, and each is twice as large as the one before.
+ * A read buffer over a segment file. The first chunk is small, to suit short reads, and the size doubles with each
+ * read.
  */
 class FileWindow {
   readonly to: number;
@@ -146,7 +145,7 @@ class FileWindow {
     this.#chunkBytes = Math.min(FIRST_CHUNK_BYTES, range.chunkBytes);
   }
 
-  /** A view of the file; undefined when it would reach beyond `to` or beyond the file. */
+  /** Returns a view of the bytes, or undefined if they extend beyond `to` or the end of the file. */
   async bytes(position: number, length: number): Promise<Buffer | undefined> {
     if (position + length > Math.min(this.to, this.#fileEnd)) return undefined;
     const at = position - this.#start;
@@ -158,10 +157,7 @@ class FileWindow {
     return start + length <= this.#chunk.length ? this.#chunk.subarray(start, start + length) : undefined;
   }
 
-  /**
-   * Returns where these bytes are next, from a position on. Reads one chunk after the other, so that others get their
-   * turn.
-   */
+  /** Returns the next position of a byte sequence. Reads chunk by chunk, so that it does not block the event loop. */
   async indexOf(wanted: Buffer, from: number): Promise<number | undefined> {
     for (let position = from; ; position = this.#start + this.#chunk.length - wanted.length + 1) {
       if (!(await this.bytes(position, wanted.length))) return undefined;
@@ -170,7 +166,7 @@ class FileWindow {
     }
   }
 
-  /** A new buffer every time: batches already handed out stay what they are. */
+  /** Reads a chunk into a new buffer, because batches returned earlier still reference the old one. */
   async #load(position: number, wanted: number): Promise<void> {
     assert(position < this.to, 'nothing behind the end is read');
     const chunk = Buffer.allocUnsafe(Math.min(wanted, this.to - position));

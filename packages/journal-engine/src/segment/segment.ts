@@ -1,14 +1,14 @@
-// One segment of a shard on this node: what is known about its file. The bytes are sequences of batches
-// (batch/batch-format.ts); the first one is the opening batch.
+// The in-memory state of one segment. Its file is a sequence of batches (batch/batch-format.ts) that starts with the
+// opening batch.
 //
 // Invariants:
-//   - One writer epoch per segment: (shardUid, epoch) is never used twice, not even after a restart.
-//   - writtenBytes <= bytes: the file is written from batches that are durable in the WAL, in order.
-//   - Batches follow each other without a gap in bytes. A gap in offsets is what compaction took out, or damage.
-//   - A closed segment never changes; compaction writes another generation beside it.
-//   - The file of a closed segment may be longer than `bytes`: what one replica had and no quorum did.
-//   - Of a closed segment whose sidecar is written neither the index nor the producers stay in memory: there may be
-//     thousands of such segments.
+//   - A segment has one writer epoch. (shardUid, epoch) is never reused, even after a restart.
+//   - writtenBytes <= bytes, because batches are written to the file in order after they are durable in the WAL.
+//   - Batches are contiguous in bytes. A gap in offsets results from compaction or corruption.
+//   - A closed segment is immutable. Compaction writes a new generation.
+//   - The file of a closed segment may be longer than `bytes`, if this replica stored batches that no quorum did.
+//   - Once a closed segment has its sidecar, its index and producer table are freed, because there may be thousands of
+//     such segments.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type BatchHeader, extendDigest } from '../batch/batch-format.js';
@@ -16,19 +16,19 @@ import type { Slab } from '../batch/batch-memory.js';
 import type { Replica, SegmentRecord, TierPlace } from '../model/records.js';
 import { SparseIndex } from './sparse-index.js';
 
-/** Offsets that cannot be read any more: their bytes are damaged. Never skipped silently. */
+/** An offset range whose bytes are corrupt. It is never skipped silently. */
 export interface CorruptRange {
   readonly from: number;
   readonly to: number;
 }
 
-/** A durable batch on its way to the segment file. */
+/** A durable batch that is waiting to be written to the segment file. */
 export interface UnwrittenBatch {
   readonly buffer: Buffer;
   readonly position: number;
-  /** The memory that its bytes lie in, where that is used again. */
+  /** The slab that holds the bytes, if they are pooled. */
   readonly slab?: Slab | undefined;
-  /** Whether its bytes are in the segment file. */
+  /** Whether the batch has been written to the segment file. */
   written: boolean;
 }
 
@@ -38,17 +38,17 @@ export interface SegmentName {
   readonly generation: number;
 }
 
-/** How far a segment goes. */
+/** The size, end offset and digest of a segment. */
 export interface SegmentExtent {
   readonly bytes: number;
   readonly endOffset: number;
   readonly digest: number;
 }
 
-/** Facts of meta about the end of a closed segment that go beyond its batches. */
+/** The final end of a closed segment according to the metadata. */
 type ClosedEnd = Pick<SegmentRecord, 'end' | 'bytes' | 'digest' | 'firstTimestampMs' | 'lastTimestampMs'>;
 
-/** One segment as this node knows it, wherever its bytes lie. */
+/** A segment, whether it is stored locally, on other disks or in the object store. */
 export class Segment {
   readonly shardUid: number;
   readonly epoch: number;
@@ -86,7 +86,7 @@ export class Segment {
   }
 
   /**
-   * A segment that is closed in meta, of which this node has read nothing. Its file, where there is one, is complete.
+   * Creates a closed segment from its metadata record without reading it. Its file, if any, is assumed to be complete.
    */
   static closed(shardUid: number, record: SegmentRecord): Segment {
     const { epoch, generation, base, bytes = 0, end = base } = record;
@@ -96,7 +96,7 @@ export class Segment {
     segment.close(record);
     segment.noteRecord(record);
     segment.noteWritten(bytes);
-    segment.noteSidecar(bytes); // or it is made again when it is missed
+    segment.noteSidecar(bytes); // a missing sidecar is rebuilt on demand
     return segment;
   }
 
@@ -104,32 +104,31 @@ export class Segment {
     return this.#state;
   }
 
-  /** The offset below which everything is durable: in the WAL or in the file. */
+  /** The offset below which all records are durable, in the WAL or in the file. */
   get endOffset(): number {
     return this.#endOffset;
   }
 
-  /** Durable bytes; the file may lag behind. */
+  /** The durable size. The file may be shorter. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Bytes in the file, synced or not. */
+  /** The bytes written to the file, whether synced or not. */
   get writtenBytes(): number {
     return this.#writtenBytes;
   }
 
-  /** Bytes covered by the sidecar last written. */
+  /** The bytes covered by the latest sidecar. */
   get sidecarBytes(): number {
     return this.#sidecarBytes;
   }
 
-  /** The digest over the headers of all batches: extendDigest(). */
+  /** The digest of all batch headers; see extendDigest(). */
   get digest(): number {
     return this.#digest;
   }
 
-  /** The time of the first record. */
   get firstTimestampMs(): number | undefined {
     return this.#firstTimestampMs;
   }
@@ -138,12 +137,12 @@ export class Segment {
     return this.#lastTimestampMs;
   }
 
-  /** The offset it will be closed at, or was; undefined while it takes batches. */
+  /** The offset at which the segment is or will be closed. Undefined while it accepts batches. */
   get sealEnd(): number | undefined {
     return this.#sealEnd;
   }
 
-  /** The producer table as of sealEnd, encoded; for the sidecar, and undefined once that is written. */
+  /** The encoded producer table as of sealEnd. Freed once the sidecar is written. */
   get producersAtEnd(): Buffer | undefined {
     return this.#producersAtEnd;
   }
@@ -153,7 +152,7 @@ export class Segment {
     return this.#openedAtMs;
   }
 
-  /** Undefined while a closed segment has not been read. */
+  /** The sparse index. Undefined for a closed segment whose index is not loaded. */
   get index(): SparseIndex | undefined {
     return this.#index;
   }
@@ -162,27 +161,27 @@ export class Segment {
     return this.#corrupt;
   }
 
-  /** Durable in the WAL, not yet in the file, in order of position; the flusher takes them. */
+  /** The batches that are durable in the WAL but not yet in the file, in position order. */
   get unwritten(): readonly UnwrittenBatch[] {
     return this.#unwritten;
   }
 
-  /** Other disks that hold all of a closed segment. */
+  /** The other disks with a complete replica of the closed segment. */
   get holders(): readonly Replica[] {
     return this.#holders;
   }
 
-  /** Whether this disk holds the segment: otherwise readers ask the holders. */
+  /** Whether this node has the segment. Otherwise readers use the holders. */
   get isLocal(): boolean {
     return this.#isLocal;
   }
 
-  /** The place of the segment's objects, once meta names it (tier/). */
+  /** The segment's location in the object store, once the metadata records it (tier/). */
   get tier(): TierPlace | undefined {
     return this.#tier;
   }
 
-  /** When the oldest tombstone was appended that compaction left in the segment. */
+  /** The append time of the oldest tombstone that compaction left in the segment. */
   get oldestTombstoneMs(): number | undefined {
     return this.#oldestTombstoneMs;
   }
@@ -191,7 +190,7 @@ export class Segment {
     return this.#endOffset === this.baseOffset;
   }
 
-  /** Takes the next batch. */
+  /** Appends the next batch. */
   extend(header: Pick<BatchHeader, 'position' | 'baseOffset' | 'offsetSpan' | 'timestampMs'>, batch: Buffer): void {
     const { position, baseOffset, offsetSpan, timestampMs } = header;
     assert(this.#state === 'open', 'a closed segment takes no more batches');
@@ -200,12 +199,12 @@ export class Segment {
     this.#bytes += batch.length;
     this.#digest = extendDigest(this.#digest, batch);
     this.#endOffset = baseOffset + offsetSpan;
-    if (offsetSpan > 0) this.#firstTimestampMs ??= timestampMs; // an opening has no record
+    if (offsetSpan > 0) this.#firstTimestampMs ??= timestampMs; // an opening batch has no records
     this.#lastTimestampMs = Math.max(this.#lastTimestampMs, timestampMs);
     this.#index?.add(baseOffset, position, timestampMs);
   }
 
-  /** Keeps where its batches are from now on. */
+  /** Starts indexing the appended batches. */
   startIndex(intervalBytes: number): void {
     this.#index = new SparseIndex(intervalBytes);
   }
@@ -215,19 +214,19 @@ export class Segment {
     this.#openedAtMs = nowMs;
   }
 
-  /** Takes a batch that is durable in the WAL and not in the file. */
+  /** Queues a batch that is durable in the WAL for writing to the file. */
   addUnwritten(batch: UnwrittenBatch): void {
     const last = this.#unwritten.at(-1);
     assert(last === undefined || last.position < batch.position, 'batches wait for the file in its order');
     this.#unwritten.push(batch);
   }
 
-  /** Returns the first `count` batches that waited for the file. They wait no longer. */
+  /** Removes and returns the first `count` unwritten batches. */
   takeUnwritten(count: number): readonly UnwrittenBatch[] {
     return this.#unwritten.splice(0, count);
   }
 
-  /** Passes over bytes or offsets of which there is no intact batch: the next one is expected here. */
+  /** Skips a range without intact batches, so that the next batch is expected at the given position and offset. */
   goOnAt({
     bytes,
     endOffset,
@@ -240,7 +239,7 @@ export class Segment {
     this.#digest = digest;
   }
 
-  /** Takes over what was known of the beginning of its file when the sidecar was written. */
+  /** Restores the state of the file prefix that a sidecar covers. */
   restore(sidecar: SegmentExtent & Pick<Segment, 'firstTimestampMs' | 'lastTimestampMs' | 'index'>): void {
     assert(this.#bytes === 0, 'a sidecar is about the beginning of a segment');
     this.goOnAt(sidecar);
@@ -250,35 +249,33 @@ export class Segment {
     this.#index = sidecar.index;
   }
 
-  /** The file has its first `bytes` bytes. */
+  /** Records that the first `bytes` bytes are in the file. */
   noteWritten(bytes: number): void {
-    this.#writtenBytes = Math.min(this.#bytes, bytes); // it may have been cut meanwhile
+    this.#writtenBytes = Math.min(this.#bytes, bytes); // the segment may have been truncated meanwhile
     this.#leaveToSidecar();
   }
 
-  /** Notes that a sidecar covers this many bytes. */
+  /** Records that a sidecar covers the first `bytes` bytes. */
   noteSidecar(bytes: number): void {
-    this.#sidecarBytes = Math.min(this.#bytes, bytes); // it may have been cut meanwhile
+    this.#sidecarBytes = Math.min(this.#bytes, bytes); // the segment may have been truncated meanwhile
     this.#leaveToSidecar();
   }
 
-  /**
-   * Frees memory that the sidecar of a closed segment can restore: readers load the sidecar again, or read the segment.
-   */
+  /** Frees the state of a closed segment that readers can reload from its sidecar or rebuild by a scan. */
   #leaveToSidecar(): void {
     if (this.#state !== 'closed' || this.#sidecarBytes !== this.#bytes) return;
-    if (this.#writtenBytes < this.#bytes) return; // the rest is read from memory: there may be no file yet
+    if (this.#writtenBytes < this.#bytes) return; // the rest is read from memory, and the file may not exist yet
     this.#producersAtEnd = undefined;
-    if (this.#corrupt.length === 0) this.#index = undefined; // else a reader would scan the damage
+    if (this.#corrupt.length === 0) this.#index = undefined; // otherwise a rebuild would scan the corrupt range
   }
 
-  /** Notes the facts of meta about the segment beside its end. */
+  /** Copies the tier location and the tombstone time from the metadata record. */
   noteRecord({ tier, oldestTombstoneMs }: Pick<SegmentRecord, 'tier' | 'oldestTombstoneMs'>): void {
     this.#tier = tier;
     this.#oldestTombstoneMs = oldestTombstoneMs;
   }
 
-  /** Compaction left a tombstone in it that was appended then. */
+  /** Records the append time of a tombstone that compaction left in the segment. */
   noteTombstone(timestampMs: number): void {
     this.#oldestTombstoneMs ??= timestampMs;
   }
@@ -287,17 +284,17 @@ export class Segment {
     this.#holders = holders;
   }
 
-  /** Has readers ask this disk first from now on, if it still holds the segment. */
+  /** Moves a holder to the front, so that readers try it first. */
   preferHolder(holder: Replica): void {
     this.#holders = this.#holders.toSorted((a, b) => Number(b === holder) - Number(a === holder));
   }
 
-  /** Notes that this disk does not hold the segment, or does not give it. */
+  /** Marks the segment as missing or unreadable on this node. */
   noteElsewhere(): void {
     this.#isLocal = false;
   }
 
-  /** Notes that only the objects of the segment are left. */
+  /** Marks the segment as stored only in the object store. */
   leaveToTier(): void {
     assert(this.#tier !== undefined, 'a file goes when the object store has its segment');
     this.#isLocal = false;
@@ -308,7 +305,7 @@ export class Segment {
     this.#sidecarBytes = this.#bytes;
   }
 
-  /** Lets no later batch in. The producers are those as of `end`. */
+  /** Seals the segment at `end`, with the producer table as of that offset. */
   seal(end: number, producers: Buffer): void {
     assert(end >= this.baseOffset, 'a segment does not end before it begins');
     this.#sealEnd = end;
@@ -317,21 +314,21 @@ export class Segment {
   }
 
   /**
-   * Makes the end of the segment final. If meta has another end, the segment is cut there: batches behind it are in no
-   * log, here or on other replicas. Their bytes may stay in the file, and are not read.
+   * Closes the segment. If the metadata has an earlier end, truncates the segment there, because later batches are not
+   * part of the log on any replica. Their bytes may stay in the file but are never read.
    */
   close(told: ClosedEnd = {}, producersAtEnd = this.#producersAtEnd): void {
     const { bytes = this.#bytes, end = this.#endOffset, digest = this.#digest } = told;
     assert(bytes <= this.#bytes, 'a segment is cut where it has bytes');
     assert(end >= this.baseOffset, 'a segment does not end before it begins');
     if (bytes < this.#bytes) {
-      this.#index = undefined; // it knows batches behind the cut; a reader makes another one
+      this.#index = undefined; // it covers truncated batches; a reader rebuilds it
       this.#sidecarBytes = bytes;
       this.#bytes = bytes;
       this.#writtenBytes = Math.min(this.#writtenBytes, bytes);
     }
     this.#digest = digest;
-    this.#endOffset = end; // of what compaction made it may lie behind the last batch
+    this.#endOffset = end; // in a compacted segment the end may be beyond the last batch
     this.#firstTimestampMs = told.firstTimestampMs ?? this.#firstTimestampMs;
     this.#lastTimestampMs = told.lastTimestampMs ?? this.#lastTimestampMs;
     this.#sealEnd = end;
@@ -340,24 +337,24 @@ export class Segment {
     this.#leaveToSidecar();
   }
 
-  /** True when the segment is not read any more: batches that wait for its file need not get there. */
+  /** Whether the segment is no longer read, so that its unwritten batches can be dropped. */
   get isDiscarded(): boolean {
     return this.#discarded;
   }
 
   discard(): void {
     this.#discarded = true;
-    for (const batch of this.#unwritten) batch.written = true; // the flusher takes them out of its account
+    for (const batch of this.#unwritten) batch.written = true; // the flusher releases their budget
   }
 
-  /** The whole file was replaced by an intact one. */
+  /** Clears the corrupt ranges after the file has been replaced with an intact copy. */
   mend(): void {
     this.#corrupt = [];
     this.#index = undefined;
-    this.#producersAtEnd = undefined; // without an index no sidecar is written
+    this.#producersAtEnd = undefined; // no sidecar is written without an index
   }
 
-  /** Adds a damaged range, unless it is known. */
+  /** Adds a corrupt range, unless it is already known. */
   markCorrupt(from: number, to: number): void {
     assert(from <= to, 'a damaged range does not end before it begins');
     if (this.#corrupt.some((known) => known.from <= from && to <= known.to)) return;
@@ -376,22 +373,24 @@ export function sidecarFileName(logFileName: string): string {
   return logFileName.replace(/\.log$/, '.idx');
 }
 
-/** The file with the index by key and tag (labels/label-index.ts). */
+/** Returns the name of the key and tag index file (labels/label-index.ts). */
 export function labelFileName(logFileName: string): string {
   return logFileName.replace(/\.log$/, '.lbl');
 }
 
-/** The names of all files of a segment, which are removed together. */
+/** Returns the names of all files of a segment, which are deleted together. */
 export function filesOfSegment(logFileName: string): string[] {
   return [logFileName, sidecarFileName(logFileName), labelFileName(logFileName)];
 }
 
-/** The common beginning of the names of a segment's files. A draft has another one. */
+/**
+ * Returns the name without its extension, which all files of a segment share. A temporary file has a different stem.
+ */
 export function stemOf(fileName: string): string {
   return fileName.replace(/\.(log|idx|lbl)$/, '');
 }
 
-/** The name of a file until it is whole. The next start removes drafts that a crash has left. */
+/** Returns the temporary name of a file that is being written. Startup deletes such files. */
 export function draftName(fileName: string): string {
   return `${fileName}.tmp`;
 }

@@ -1,18 +1,18 @@
-// The sidecar stands beside a segment file, so that opening it needs no scan: its index, its digest, and the producers
-// as they were at its end. It can always be rebuilt from the segment; a damaged one is ignored, never trusted.
+// The sidecar file of a segment holds its index, digest and final producer table, so that opening the segment needs no
+// scan. It can always be rebuilt from the segment, and a corrupt sidecar is ignored.
 //
 //    0  u32  magic 0x524d4a49 "RMJI"
 //    4  u32  CRC-32 of bytes 8 to the end
-//    8  u8   version, 1; three bytes 0
+//    8  u8   version, 1; then three zero bytes
 //   12  u32  shardUid      16  u32  epoch      20  u32  generation
 //   24  u64  baseOffset
 //   32  u64  endOffset
-//   40  u64  bytes: how much of the segment file this covers
-//   48  u32  digest over those bytes
-//   52  u64  firstTimestampMs + 1; 0 when there is no record
+//   40  u64  bytes: the prefix of the segment file that the sidecar covers
+//   48  u32  digest of that prefix
+//   52  u64  firstTimestampMs + 1; 0 if there is no record
 //   60  u64  lastTimestampMs
-//   68  u32  index entries, each u64 offset, u64 position, u64 timestampMs
-//    .  u32  bytes of the producer table, and the table (batch/stored-producers.ts)
+//   68  u32  index entry count, then per entry: u64 offset, u64 position, u64 timestampMs
+//    .  u32  size of the producer table, then the table (batch/stored-producers.ts)
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
@@ -53,7 +53,7 @@ export function encodeSidecar(segment: Segment, index: SparseIndex, producers: B
   return bytes;
 }
 
-/** Reads a sidecar. Undefined when the bytes are damaged or belong to another segment. */
+/** Decodes a sidecar. Returns undefined if it is corrupt or belongs to another segment. */
 export function decodeSidecar(bytes: Buffer, segment: Segment, indexIntervalBytes: number): Sidecar | undefined {
   if (bytes.length < 76 || bytes.readUInt32BE(0) !== MAGIC || bytes[8] !== VERSION) return undefined;
   if (crc32(bytes.subarray(CRC_START)) !== bytes.readUInt32BE(4)) return undefined;
@@ -84,8 +84,8 @@ export function decodeSidecar(bytes: Buffer, segment: Segment, indexIntervalByte
 }
 
 /**
- * Whether the sidecar is of exactly this closed segment. Length alone does not say so: a compaction that a crash
- * interrupted may have left the sidecar of another rewriting under the same name.
+ * Returns whether the sidecar matches the closed segment. Compares the digest too, because an interrupted compaction
+ * may have left a different sidecar with the same name.
  */
 export function describesAll(sidecar: Sidecar, segment: Segment): boolean {
   return sidecar.bytes === segment.bytes && sidecar.digest === segment.digest;

@@ -1,8 +1,10 @@
-// Finds the place of an offset or a time in a segment: by an index in memory, with one entry for some KiB of log.
+// An in-memory sparse index from offsets and timestamps to byte positions in a segment, with one entry per interval of
+// bytes.
 //
 // Invariants:
-//   - Entries rise strictly in offset and position, and never fall in time: storage gives monotonic times.
-//   - Every entry is the beginning of a batch. A reader that starts there passes over one interval at most.
+//   - Entries strictly increase in offset and position. Timestamps never decrease, because storage assigns them
+//     monotonically.
+//   - Every entry points to the start of a batch. A reader that starts there skips at most one interval.
 
 import { assert } from '@robustmq/stdx/assert';
 import { firstWhere } from '@robustmq/stdx/first-where';
@@ -17,7 +19,7 @@ export interface IndexEntry {
 
 export class SparseIndex {
   readonly #intervalBytes: number;
-  /** offset, position, time; offset, position, time; ... Doubles hold every safe integer. */
+  /** Flat triples of offset, position and timestamp. A double holds any safe integer. */
   #entries: Float64Array;
   #count = 0;
 
@@ -41,14 +43,14 @@ export class SparseIndex {
     return { offset, position, timestampMs };
   }
 
-  /** Takes one batch per interval. To be called with every batch, in order. */
+  /** Indexes one batch per interval. Call it for every batch, in order. */
   add(offset: number, position: number, timestampMs: number): void {
     if (this.#count > 0 && position - this.#field(this.#count - 1, 1) < this.#intervalBytes) return;
     assert(this.#count === 0 || offset >= this.#field(this.#count - 1, 0), 'index offsets never fall');
     this.put({ offset, position, timestampMs });
   }
 
-  /** Takes the entry whatever the interval: for what was read back from a sidecar. */
+  /** Adds an entry regardless of the interval. Used when loading a sidecar. */
   put({ offset, position, timestampMs }: IndexEntry): void {
     assert(this.#count === 0 || position > this.#field(this.#count - 1, 1), 'index positions rise');
     const base = this.#count * FIELDS;
@@ -59,25 +61,25 @@ export class SparseIndex {
     this.#count++;
   }
 
-  /** The position of a batch that begins at or before the offset; 0 when none is indexed. */
+  /** Returns the position of a batch that starts at or before the offset, or 0 if none is indexed. */
   positionOf(offset: number): number {
     const found = this.#lastBelow(0, offset + 1);
     return found < 0 ? 0 : this.#field(found, 1);
   }
 
-  /** The last batch indexed that begins at or before the offset. */
+  /** Returns the last entry at or before the offset. */
   entryFor(offset: number): IndexEntry | undefined {
     const found = this.#lastBelow(0, offset + 1);
     return found < 0 ? undefined : this.at(found);
   }
 
-  /** An offset all records before which are older than the time; undefined when none is indexed. */
+  /** Returns an offset before which all records are older than the timestamp, or undefined if none is indexed. */
   offsetBefore(timestampMs: number): number | undefined {
     const found = this.#lastBelow(2, timestampMs);
     return found < 0 ? undefined : this.#field(found, 0);
   }
 
-  /** The last entry whose field is below the bound, or -1. */
+  /** Returns the index of the last entry whose field is below the bound, or -1. */
   #lastBelow(field: number, bound: number): number {
     return firstWhere(0, this.#count, (index) => this.#field(index, field) >= bound) - 1;
   }

@@ -1,11 +1,11 @@
-// The names of a tiered segment's objects, below the prefix the store was given:
+// The object keys of a tiered segment, relative to the store's prefix:
 //
-//   segments/<shardUid>/<epoch>-<generation>/<writerEpoch>-<attempt>/<part>   the segment file, cut every partBytes
+//   segments/<shardUid>/<epoch>-<generation>/<writerEpoch>-<attempt>/<part>   the segment file, split every partBytes
 //   segments/<shardUid>/<epoch>-<generation>/<writerEpoch>-<attempt>/index    its sidecar (segment/sidecar.ts)
 //
-// Numbers are zero-padded: uid and epoch to ten digits, the others to four. Everything up to the part is the place of
-// the segment, and stands in its record. No two attempts have one name: a restart and a take-over give the shard
-// another writerEpoch, and a process counts its attempts.
+// Numbers are zero-padded: the uid and the epochs to ten digits, the others to four. The path without its last element
+// is stored in the segment record. Each upload attempt has a unique path, because a restart or takeover changes
+// writerEpoch and a process counts its attempts.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { TierPlace } from '../model/records.js';
@@ -31,14 +31,14 @@ export const partKey = (objects: string, part: number): string => `${objects}/${
 
 export const indexKey = (objects: string): string => `${objects}/index`;
 
-/** Every object of a place. */
+/** Returns the keys of all objects of a tiered segment. */
 export function keysOf({ objects, partBytes }: TierPlace, bytes: number): string[] {
   assert(partBytes > 0, 'an object has bytes');
   const parts = Array.from({ length: Math.ceil(bytes / partBytes) }, (_, part) => partKey(objects, part));
   return [...parts, indexKey(objects)];
 }
 
-/** The segment that an object belongs to; undefined for objects that this program did not name. */
+/** Returns the segment to which an object belongs, or undefined for a foreign key. */
 export function parseTierKey(key: string): { objects: string; shardUid: number; epoch: number } | undefined {
   const [, objects, uid, epoch] = KEY.exec(key) ?? [];
   return objects === undefined ? undefined : { objects, shardUid: Number(uid), epoch: Number(epoch) };

@@ -1,4 +1,4 @@
-// The segments that are in the object store: read from there, removed from there.
+// Reads and deletes segments in the object store.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -10,9 +10,9 @@ import type { Segment } from './segment.js';
 import type { SegmentBytes } from './segment-scan.js';
 import { indexKey, keysOf } from './tier-keys.js';
 
-/** Bytes of one request: enough to be worth its latency, and few enough for a reader of a few records. */
+/** The size of one read request: large enough to amortize its latency, small enough for short reads. */
 const BLOCK_BYTES = 512 * 1024;
-/** Removals that wait for the store; what goes beyond is left to the collector of orphans. */
+/** Maximum queued deletions. Further ones are left to the orphan collector. */
 const REMOVALS_MAX = 100;
 const DELETE_AT_ONCE = 1_000;
 
@@ -33,7 +33,7 @@ export class TieredSegments {
     return this.#blocks?.fetchedBytes ?? 0;
   }
 
-  /** The bytes of a segment for scanSegment(). StorageError UNAVAILABLE when this node has no object store. */
+  /** Returns a reader for scanSegment(). Throws StorageError UNAVAILABLE if this node has no object store. */
   bytesOf(segment: Segment): SegmentBytes {
     const place = this.#placeOf(segment);
     const blocks = this.#blocks;
@@ -41,7 +41,7 @@ export class TieredSegments {
     return { read: (_name, into, position) => blocks.read(place, into, position) };
   }
 
-  /** The sidecar as it was stored; undefined when it is gone. StorageError UNAVAILABLE. */
+  /** Returns the stored sidecar, or undefined if it is missing. Throws StorageError UNAVAILABLE. */
   async sidecarOf(segment: Segment): Promise<Buffer | undefined> {
     if (!this.#store) throw notConfigured(segment);
     const key = indexKey(this.#placeOf(segment).objects);
@@ -50,12 +50,12 @@ export class TieredSegments {
     });
   }
 
-  /** Drops fetched blocks that do not validate: the next reader fetches them again. */
+  /** Evicts a segment's cached blocks after a checksum failure, so that the next reader fetches them again. */
   distrust(segment: Segment): void {
     this.#blocks?.forget(this.#placeOf(segment).objects);
   }
 
-  /** Removes the objects of segments that meta no longer has. Never rejects: orphans are collected later. */
+  /** Deletes the objects of removed segments in the background. Failures are left to the orphan collector. */
   remove(segments: readonly Segment[]): void {
     const store = this.#store;
     const tiered = segments.filter(({ tier }) => tier !== undefined);
@@ -73,7 +73,7 @@ export class TieredSegments {
     this.#removing = this.#removing.then(() => this.#delete(store, keys)).finally(() => this.#removals--);
   }
 
-  /** Resolves when the removals that were asked for are done or given up. */
+  /** Resolves when the queued deletions have completed or failed. */
   async idle(): Promise<void> {
     await this.#removing;
   }
@@ -92,7 +92,7 @@ export class TieredSegments {
   }
 }
 
-/** Whether readers go to the object store: the disk has none of it, or has it damaged. */
+/** Returns whether readers use the object store, because the local file is missing or corrupt. */
 export function isReadFromTier({ tier, isLocal, corrupt }: Segment): boolean {
   return tier !== undefined && (!isLocal || corrupt.length > 0);
 }

@@ -1,9 +1,10 @@
-// The serving end of one Append stream.
+// The server side of an Append stream.
 //
 // Invariants:
-//   - Appends are handed to storage in the order they came, so that outcomes of a shard come in that order.
-//   - Unanswered bytes stay within the window that the welcome named; a client that does not keep to it is cut off.
-//   - Outcomes of one turn go out as one message.
+//   - Appends are passed to storage in arrival order, so a shard's outcomes are in that order too.
+//   - In-flight bytes stay within the window announced in the welcome message. A client that exceeds it is
+//     disconnected.
+//   - The outcomes of one event-loop iteration are sent as one message.
 
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
@@ -15,7 +16,7 @@ import { appendAbilities } from '../transport/call-identity.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/raw-message.js';
 import { leaving } from './leaving.js';
 
-/** Raw frames both ways: journal-rpc.ts. */
+/** Both directions carry raw frames; see journal-rpc.ts. */
 export type AppendCall = ServerDuplexStream<Buffer, Buffer>;
 
 export interface AppendStreamDeps {
@@ -39,7 +40,7 @@ export class AppendStream {
   start(): void {
     const call = this.#call;
     call.on('data', (frame: Buffer) => this.#receive(frame));
-    call.on('error', () => this.#over()); // the client went away and comes again with what was not answered
+    call.on('error', () => this.#over()); // the client reconnects and resends its pending appends
     call.on('cancelled', () => this.#over());
     call.on('end', () => {
       if (this.#state === 'open') this.#state = 'ending';
@@ -53,7 +54,7 @@ export class AppendStream {
     return this.#unansweredBytes;
   }
 
-  /** The node is stopping: the client goes on elsewhere, or here when it is back. */
+  /** Ends the stream for a shutdown. The client retries on another node, or here after the restart. */
   stop(): void {
     this.#fail(status.UNAVAILABLE, 'the node is stopping');
   }
@@ -72,7 +73,7 @@ export class AppendStream {
   #append(append: ReceivedAppend): void {
     const { ordinal, bytes } = append;
     const { storage, windowBytes } = this.#deps;
-    // An empty window takes anything: an append larger than it must not be refused for ever.
+    // An empty window accepts any size. Otherwise an append larger than the window could never be sent.
     if (this.#unansweredBytes > 0 && this.#unansweredBytes + bytes > windowBytes) {
       this.#fail(status.RESOURCE_EXHAUSTED, `more than ${windowBytes} bytes are unanswered`);
       return;
@@ -94,7 +95,7 @@ export class AppendStream {
     if (this.#state === 'over') return;
     if (!this.#outcomes) {
       this.#outcomes = new OutcomeWriter(MESSAGE_HEADER_BYTES);
-      this.#deps.clock.setImmediate(() => this.#flush()); // all outcomes of this turn
+      this.#deps.clock.setImmediate(() => this.#flush()); // batches the outcomes of this iteration
     }
     this.#outcomes.add(outcome);
   }
@@ -102,7 +103,7 @@ export class AppendStream {
   #flush(): void {
     const outcomes = this.#outcomes;
     this.#outcomes = undefined;
-    // Bounded without looking at what write() returns: there are no more outcomes than unanswered appends.
+    // No backpressure is needed, because the window bounds the number of outcomes.
     if (!outcomes || this.#state === 'over') return;
     assert(outcomes.count > 0, 'a message is written for an outcome');
     this.#call.write(sealMessage(outcomes.finish()));

@@ -1,9 +1,9 @@
-// The journal for nodes that do not carry it: a ShardStorage behind gRPC.
+// Serves a ShardStorage over gRPC, for nodes that do not run the journal.
 //
 // Invariants:
-//   - A call of another cluster, of another protocol version, or for another node touches nothing.
-//   - Every error keeps its code on the way to the client.
-//   - What is kept for a client is bounded: streams in number, appends of a stream in bytes, a page in bytes.
+//   - A call for another cluster, protocol version or node has no effect.
+//   - Errors reach the client with their code.
+//   - Resources are bounded: the number of streams, the pending bytes per stream and the size of a page.
 
 import {
   type Metadata,
@@ -36,10 +36,10 @@ import { boundedRead, pageOf } from './page-bounds.js';
 import { SharedPages } from './shared-pages.js';
 import { TailStream } from './tail-stream.js';
 
-/** Streams of one kind open at one time: a cluster has tens of nodes, and each holds one. */
+/** Maximum open streams of each kind. A cluster has tens of nodes with one stream each. */
 const STREAMS_MAX = 1024;
 
-/** The node's gRPC server, as far as this package needs it. It checks the secret. */
+/** The part of the node's gRPC server that this package uses. The server checks the cluster secret. */
 export interface JournalRpcMount {
   mount(definition: ServiceDefinition, implementation: UntypedServiceImplementation): void;
 }
@@ -47,25 +47,28 @@ export interface JournalRpcMount {
 export interface JournalServiceOptions {
   readonly clusterName: string;
   readonly nodeId: number;
-  /** Appends of one client that may be unanswered, in bytes. 8 MiB. */
+  /** Maximum in-flight bytes of appends per client. Default: 8 MiB. */
   readonly windowBytes?: number;
 }
 
-/** The storage for clients that claim it (claim() and fence() of the contract). */
+/** Handles the claims of remote clients (claim() and fence() of ShardStorage). */
 export interface ServedClaims {
-  /** The storage as a client uses it that has claimed this, or nothing. A number is the epoch of the one writer. */
+  /**
+   * Returns the storage as seen by a client with this claim, or without one. A number is the epoch of an exclusive
+   * writer.
+   */
   storageOf(claim: number | Claim | undefined): ShardStorage;
-  /** Claims everything that this node has a part in, or one shard. */
+  /** Applies a claim to one shard, or to the node and all its shards. */
   claim(claim: number | Claim, shard?: ShardId): Promise<void>;
-  /** Fences earlier lives of a writer for a client that has claimed `by`. */
+  /** Fences earlier instances of a writer, on behalf of a client with the claim `by`. */
   fence(claim: Claim, by: Claim | undefined, shard?: ShardId): Promise<void>;
 }
 
 export interface JournalServiceDeps {
   readonly storage: ShardStorage;
-  /** Absent: who claims is refused. */
+  /** If absent, claims are rejected. */
   readonly claims?: ServedClaims;
-  /** Calls the listener with every shard that this node wrote and writes no more. Absent: that does not happen. */
+  /** Registers a listener for shards that this node stops writing. Absent if shards never move. */
   readonly onLeft?: (listener: (shard: ShardId) => void) => void;
   readonly clock: Clock;
   readonly rpc: JournalRpcMount;
@@ -73,11 +76,11 @@ export interface JournalServiceDeps {
 }
 
 export interface JournalService {
-  /** Cuts the streams: their clients come again. To be called before the storage is closed. */
+  /** Ends all streams, so that their clients reconnect. Call it before closing the storage. */
   close(): void;
 }
 
-/** All services mountJournalService() mounts, for a server that declares before it mounts. */
+/** The services that mountJournalService() mounts, for a server that must declare them in advance. */
 export const JOURNAL_SERVICES: readonly ServiceDefinition[] = [JOURNAL_SERVICE];
 
 export function mountJournalService(options: JournalServiceOptions, deps: JournalServiceDeps): JournalService {
@@ -109,7 +112,7 @@ class ServedJournal implements JournalService {
       append: (call) => {
         if (this.#refuses(call, this.#appends.size)) return;
         const deps = { storage: this.#storageFor(call.metadata), clock, windowBytes };
-        const stream = new AppendStream(call as unknown as AppendCall, deps); // raw: journal-rpc.ts
+        const stream = new AppendStream(call as unknown as AppendCall, deps); // raw frames; see journal-rpc.ts
         keep(this.#appends, stream, call);
         stream.start();
       },
@@ -195,7 +198,7 @@ class ServedJournal implements JournalService {
     } satisfies Partial<JournalServiceServer>;
   }
 
-  /** The storage for a call: a client that has made a claim writes under it. */
+  /** Returns the storage for a call, bound to the client's claim if it has one. */
   #storageFor(metadata: Metadata): ShardStorage {
     return this.#claims?.storageOf(claimOf(metadata)) ?? this.#storage;
   }

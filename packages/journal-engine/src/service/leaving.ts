@@ -1,6 +1,9 @@
 import { StorageError } from '@robustmq/storage-adapter';
 
-/** Storage that is closed here is a node that stops: for others the shards are away, not closed. */
+/**
+ * Converts CLOSED to UNAVAILABLE. To a remote client, closed storage means that the node is shutting down and the call
+ * can be retried.
+ */
 export function leaving(error: unknown): unknown {
   if (!(error instanceof StorageError) || error.code !== 'CLOSED') return error;
   return new StorageError('UNAVAILABLE', 'the journal of this node is stopping', { cause: error });

@@ -4,14 +4,14 @@ import { recordBytes } from '../batch/batch-encoder.js';
 import { encodePage } from '../transport/record-page.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 
-/** Limits a read to what one answer carries. */
+/** Limits a read to the size of one response. */
 export function boundedRead(wanted: {
   readonly from: number;
   readonly maxRecords: number;
   readonly maxBytes: number;
 }): ReadOptions {
   return {
-    from: wanted.from as Offset, // storage checks it
+    from: wanted.from as Offset, // validated by storage
     maxRecords: Math.min(wanted.maxRecords, RPC_LIMITS.pageRecordsMax),
     maxBytes: Math.min(wanted.maxBytes, RPC_LIMITS.pagePayloadBytesMax),
   };
@@ -23,7 +23,7 @@ export interface Page {
   readonly end: number;
 }
 
-/** Makes a page of as many records as fit: payload bytes were bounded before, keys and tags were not. */
+/** Encodes as many records as fit into a page. The read limited only the payload bytes, not the keys and tags. */
 export function pageOf({ records, next, end }: ReadResult): Page {
   const fitting = fit(records);
   assert(fitting.length > 0 || records.length === 0, 'a page has a record when there is one');

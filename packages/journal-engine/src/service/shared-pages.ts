@@ -4,10 +4,10 @@ import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { boundedRead, type Page, pageOf } from './page-bounds.js';
 
-/** How long a page is kept, in milliseconds: all that follow a shard ask for its newest records within this time. */
+/** How long a page is cached. All followers of a shard request its newest records within this time. */
 const KEPT_MS = 5;
 
-/** Pages of records for all who follow a shard: what several ask for at one time is read and encoded once. */
+/** A short-lived page cache, so that a page requested by several followers of a shard is read and encoded only once. */
 export class SharedPages {
   readonly #storage: ShardStorage;
   readonly #clock: Clock;
@@ -18,7 +18,7 @@ export class SharedPages {
     this.#clock = clock;
   }
 
-  /** Errors: StorageError. */
+  /** Returns a page. Throws StorageError. */
   read(shard: ShardId, { from, maxBytes }: { readonly from: number; readonly maxBytes: number }): Promise<Page> {
     assert(maxBytes > 0, 'a page is read for who has credit');
     const key = `${from} ${maxBytes} ${shard}`;

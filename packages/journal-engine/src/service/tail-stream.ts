@@ -1,10 +1,12 @@
-// The serving end of one Tail stream.
+// The server side of a Tail stream.
 //
 // Invariants:
-//   - An end that is told is committed and can be read; ends of a subscription rise.
-//   - No more record bytes are sent than credit was given, but for the last page, which may exceed it.
-//   - What one turn has for the client goes out as one message, and nothing goes out while the connection takes none.
-//   - Records that come one after the other are gathered for a few milliseconds; the first after a pause goes at once.
+//   - A reported log end is committed and readable. The ends of a subscription increase.
+//   - Record bytes exceed the granted credit by at most one page.
+//   - The output of one event-loop iteration is sent as one message, and nothing is sent while the connection applies
+//     backpressure.
+//   - Records that arrive in quick succession are batched for a few milliseconds. The first record after a pause is
+//     sent immediately.
 
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
@@ -16,7 +18,7 @@ import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { leaving } from './leaving.js';
 import type { SharedPages } from './shared-pages.js';
 
-/** Milliseconds for which records are gathered: a message to a client costs more than the records of that time. */
+/** The batching delay. A message costs more than the records that accumulate in this time. */
 const GATHER_MS = 5;
 
 export type TailCall = ServerDuplexStream<TailRequest, TailResponse>;
@@ -26,13 +28,13 @@ interface Subscription {
   readonly shard: ShardId;
   stop: () => void;
   end: number;
-  /** The end that the client was told last. */
+  /** The last end reported to the client. */
   told: number;
   creditBytes: number;
-  /** The next record to send; undefined when only ends are wanted. */
+  /** The next offset to send, or undefined if the client wants only log ends. */
   next: number | undefined;
   reading: 'idle' | 'reading';
-  /** Runs while what comes is gathered. */
+  /** The timer of the batching delay. */
   gathering: Timer | undefined;
 }
 
@@ -69,17 +71,17 @@ export class TailStream {
       this.#over();
       call.end();
     });
-    call.write(emptyResponse()); // says that the stream stands
+    call.write(emptyResponse()); // signals that the stream is established
   }
 
-  /** The node is stopping. */
+  /** Ends the stream for a shutdown. */
   stop(failure: { readonly code: number; readonly details: string }): void {
     if (this.#state === 'over') return;
     this.#over();
     this.#call.emit('error', failure);
   }
 
-  /** Tells the followers of a shard that another node writes it now: they have to ask there. */
+  /** Ends the subscriptions to a shard with NOT_LEADER, so that clients resubscribe at its new writer. */
   left(shard: ShardId): void {
     for (const subscription of [...this.#subscriptions.values()])
       if (subscription.shard === shard)
@@ -94,7 +96,7 @@ export class TailStream {
         return;
       case 'credit': {
         const subscription = this.#subscriptions.get(body.value.subscription);
-        if (!subscription) return; // it ended while the credit was on its way
+        if (!subscription) return; // the subscription ended while the credit was in flight
         const { tailCreditBytesMax } = RPC_LIMITS;
         subscription.creditBytes = Math.min(subscription.creditBytes + body.value.creditBytes, tailCreditBytesMax);
         this.#push(subscription);
@@ -127,16 +129,16 @@ export class TailStream {
     subscription.stop = this.#storage.onEnd(shard, (end) => this.#grew(subscription, end));
     this.#subscriptions.set(id, subscription);
     const { end } = await this.#storage.describeShard(shard);
-    if (this.#subscriptions.get(id) !== subscription) return; // it was taken back meanwhile
+    if (this.#subscriptions.get(id) !== subscription) return; // unsubscribed meanwhile
     if (from !== undefined && from > end)
       throw new StorageError('NOT_YET', `offset ${from} of shard ${shard}, which ends at ${end} here`);
     this.#grew(subscription, end);
   }
 
   #grew(subscription: Subscription, end: number): void {
-    subscription.end = Math.max(subscription.end, end); // ends of a subscription rise
+    subscription.end = Math.max(subscription.end, end); // the end never decreases
     if (subscription.next === undefined || subscription.creditBytes <= 0) this.#tell(subscription);
-    else this.#push(subscription); // a page says the end, too
+    else this.#push(subscription); // a page includes the end
   }
 
   #tell(subscription: Subscription): void {
@@ -145,11 +147,11 @@ export class TailStream {
     this.#schedule();
   }
 
-  /** Reads what the credit allows, one page at a time. */
+  /** Sends the next page if there is credit. */
   #push(subscription: Subscription): void {
     const { next, end, creditBytes } = subscription;
     if (next === undefined || next >= end || creditBytes <= 0 || subscription.reading === 'reading') return;
-    if (subscription.gathering || this.#flush === 'blocked') return; // the connection takes none
+    if (subscription.gathering || this.#flush === 'blocked') return; // batching or backpressure
     subscription.reading = 'reading';
     this.#pages
       .read(subscription.shard, { from: next, maxBytes: Math.min(creditBytes, RPC_LIMITS.tailPageBytes) })
@@ -212,7 +214,7 @@ export class TailStream {
     }
     this.#moved.clear();
     if (!this.#call.write(response)) {
-      this.#flush = 'blocked'; // ends that move meanwhile are told as one
+      this.#flush = 'blocked'; // end updates are coalesced until the drain
       this.#call.once('drain', () => this.#resume());
       return;
     }

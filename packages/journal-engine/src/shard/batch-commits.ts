@@ -1,11 +1,12 @@
-// Takes a shard's batches from when they are made to the answers: they go to the WAL, or to the disks of their segment,
-// or are held for a while; they are committed in their order; and the appends in them are acknowledged.
+// Commits a shard's batches. Routes each batch to the WAL, to the replicas or to the queue of a relaxed shard, commits
+// the batches in order, and acknowledges their appends.
 //
 // Invariants:
-//   - A reader sees nothing at or beyond the committed end; everything below is durable.
-//   - A replicated shard commits what a quorum has (replication/quorum-writer.ts).
-//   - A relaxed shard on one disk commits before its batches are durable (shard/unsynced-batches.ts). Meta hears of an
-//     end or a beginning of it only when everything below is durable.
+//   - Readers see only offsets below the committed end, and those are durable.
+//   - A replicated shard commits what a quorum has stored (replication/quorum-writer.ts).
+//   - As an exception, an unreplicated relaxed shard commits batches before they are durable
+//     (shard/unsynced-batches.ts). Its log start and segment ends are recorded in the metadata only when everything
+//     below them is durable.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -19,7 +20,7 @@ import { UnsyncedBatches, type UnsyncedLimits } from './unsynced-batches.js';
 /** The log whose batches are committed. */
 export interface CommittingLog extends BatchSource {
   readonly id: ShardId;
-  /** A batch was refused: everything accepted behind it goes too. */
+  /** Rolls back a rejected batch and everything accepted after it. */
   takeBack(error: StorageError): void;
 }
 
@@ -27,19 +28,18 @@ export interface BatchCommitsDeps<Log extends CommittingLog> {
   readonly log: Log;
   readonly clock: Clock;
   readonly writer: BatchWriter<Log>;
-  /** Called with every new end that a reader can see. */
+  /** Called with each new committed end. */
   readonly listeners: Set<EndListener>;
 }
 
-/** Commits the batches of one shard that this node writes. */
 export class BatchCommits<Log extends CommittingLog> {
   readonly #deps: BatchCommitsDeps<Log>;
   readonly #repeated = new RepeatedAppends();
   #durability: ShardConfig['durability'];
   #end: number;
-  /** Batches that a relaxed shard on one disk has acknowledged, and that are not durable yet. */
+  /** The acknowledged batches of a relaxed shard that are not yet durable. */
   #unsynced: UnsyncedBatches | undefined;
-  /** How often accepted appends were taken back. */
+  /** The number of rollbacks. */
   #takenBack = 0;
   #isDeleted = false;
   #replication: BatchReplication | undefined;
@@ -50,7 +50,7 @@ export class BatchCommits<Log extends CommittingLog> {
     this.#deps = deps;
   }
 
-  /** The offset below which everything is durable, or waits in a relaxed shard. */
+  /** The committed end. Everything below it is durable, except in a relaxed shard. */
   get end(): number {
     return this.#end;
   }
@@ -59,19 +59,17 @@ export class BatchCommits<Log extends CommittingLog> {
     return this.#replication !== undefined;
   }
 
-  /**
-   * Whether batches may lie in memory that is used again. Other nodes may ask later for those of a replicated shard.
-   */
+  /** Whether batches may use pooled memory. Those of a replicated shard may not, because they may have to be resent. */
   get mayLendMemory(): boolean {
     return !this.isReplicated;
   }
 
-  /** Whether something is acknowledged and not durable. */
+  /** Whether any acknowledged batch is not yet durable. */
   get hasUnsynced(): boolean {
     return this.#unsynced !== undefined && !this.#unsynced.isEmpty;
   }
 
-  /** Sets the writer for a shard with more than one replica, before its first batch. */
+  /** Sets the quorum writer of a replicated shard. Call it before the first batch. */
   replicateBy(replication: BatchReplication): void {
     assert(this.#replication === undefined, 'a shard keeps the writer of its replicas');
     this.#replication = replication;
@@ -90,7 +88,7 @@ export class BatchCommits<Log extends CommittingLog> {
     }
     const unsynced = this.#queueFor(batch);
     if (unsynced) {
-      batch.slab?.hold(); // it may be in its segment file, and out of the cache, before the WAL has it
+      batch.slab?.hold(); // the batch may be flushed and evicted before it reaches the WAL
       this.#commit(batch, waiting.appends, this.#takenBack);
       unsynced.add(batch, waiting.bytes);
       return;
@@ -104,10 +102,10 @@ export class BatchCommits<Log extends CommittingLog> {
     });
   }
 
-  /** A batch of a replicated shard is durable here. */
+  /** Called when a batch of a replicated shard is durable locally. */
   stored(batch: StoredBatch): void {
     if (this.#isDeleted) {
-      batch.written = true; // its file is going: the cache need not wait for it
+      batch.written = true; // the file is being deleted, so let the cache evict the batch
       return;
     }
     const { segment, buffer } = batch;
@@ -116,7 +114,7 @@ export class BatchCommits<Log extends CommittingLog> {
     this.#deps.writer.stored(segment, buffer.length);
   }
 
-  /** A batch of a replicated shard is durable on a quorum. */
+  /** Called when a batch of a replicated shard is durable on a quorum. */
   committed(batch: StoredBatch, { appends, bytes }: WaitingAppends): void {
     this.#deps.writer.budget.release(bytes);
     if (this.#isDeleted) {
@@ -130,19 +128,19 @@ export class BatchCommits<Log extends CommittingLog> {
     this.#acknowledge(appends);
   }
 
-  /** An append that is on its way already resolves no earlier than its first try. */
+  /** Returns the result of a duplicate append, once the original is committed. */
   repeat(result: AppendResult): Promise<AppendResult> {
     return result.lastOffset < this.#end ? Promise.resolve(result) : this.#repeated.wait(result);
   }
 
-  /** Resolves when everything below an offset, which was accepted, is committed or refused. */
+  /** Resolves when all accepted appends below `end` are committed or rejected. */
   async settled(end: number): Promise<void> {
     assert(end >= this.#end, 'what is committed was accepted');
     if (end === this.#end) return;
-    await this.#repeated.wait(resultOf(end - 1, 1)).catch(() => {}); // refused with all behind the end
+    await this.#repeated.wait(resultOf(end - 1, 1)).catch(() => {}); // a rejection also settles the appends
   }
 
-  /** A segment takes no more batches. */
+  /** Called when a segment is sealed. Notifies the writer once its last batch is durable. */
   seal(segment: StoredBatch['segment']): void {
     assert(segment.sealEnd !== undefined, 'a segment that takes no more batches has its end');
     if (segment.endOffset !== segment.sealEnd) return;
@@ -150,23 +148,23 @@ export class BatchCommits<Log extends CommittingLog> {
     else this.#deps.writer.sealed(this.#deps.log, segment);
   }
 
-  /** Writes the waiting batches of a relaxed shard to the WAL. */
+  /** Writes the queued batches of a relaxed shard to the WAL. */
   submitUnsynced(): void {
     this.#unsynced?.submit();
   }
 
-  /** Resolves when everything committed is durable. StorageError when the disk refuses it. */
+  /** Resolves when all committed batches are durable. Throws StorageError if the disk rejects them. */
   async settleUnsynced(): Promise<void> {
     await this.#unsynced?.settle();
   }
 
-  /** Refuses what is not durable yet, and everything accepted behind it. */
+  /** Records a rollback and rejects the duplicates that wait for rolled-back appends. */
   takeBack(error: StorageError): void {
     this.#takenBack++;
     this.#repeated.rejectAll(error);
   }
 
-  /** Ends this shard on this node: waiting appends fail. */
+  /** Stops serving the shard on this node: rejects waiting duplicates and removes the listeners. */
   abandon(error: StorageError): void {
     this.#repeated.rejectAll(error);
     this.#deps.listeners.clear();
@@ -179,8 +177,8 @@ export class BatchCommits<Log extends CommittingLog> {
   }
 
   /**
-   * Returns where the batch waits, if it does. That may be so for a shard that is strict again: what comes must not
-   * pass what still waits.
+   * Returns the queue for a batch that is committed before it is durable. A shard that is no longer relaxed uses the
+   * queue until it is empty, which preserves the order.
    */
   #queueFor({ segment, position, baseOffset }: StoredBatch): UnsyncedBatches | undefined {
     const durability = this.#durability;
@@ -188,7 +186,7 @@ export class BatchCommits<Log extends CommittingLog> {
       if (this.#unsynced?.isEmpty) this.#unsynced = undefined;
       return this.#unsynced;
     }
-    // A shard that has just become relaxed still waits for what it took strictly.
+    // A shard that has just become relaxed must first wait for its in-flight strict batches.
     const isNext = position === segment.bytes && baseOffset === this.#end;
     if (isNext) this.#unsynced ??= this.#newUnsynced(durability);
     return this.#unsynced;
@@ -239,7 +237,7 @@ export class BatchCommits<Log extends CommittingLog> {
     for (const { records, firstOffset, resolve } of appends) resolve(resultOf(firstOffset, records.length));
     this.#repeated.resolveBelow(this.#end);
     if (appends.length === 0) return;
-    for (const listener of this.#deps.listeners) listener(this.#end as Offset); // the end is an offset
+    for (const listener of this.#deps.listeners) listener(this.#end as Offset); // the end is a valid offset
   }
 
   #refuse(appends: readonly PendingAppend[], error: StorageError): void {

@@ -1,8 +1,8 @@
-// Between the shards and the WAL: gathers what a turn of the event loop appends, and tells the rest of the engine what
-// became durable.
+// Connects the shards to the WAL. Batches the appends of each event-loop iteration, and notifies the rest of the engine
+// when they are durable.
 //
-// Invariant: appends of one turn to one shard become one batch and one WAL frame. The cost of a frame, a checksum and
-// a callback is paid once per shard and turn.
+// Invariant: the appends to a shard in one iteration become one batch and one WAL frame, so they share the cost of a
+// frame, a checksum and a callback.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -26,21 +26,21 @@ export interface BatchWriterDeps {
   readonly memory: BatchMemory;
 }
 
-/** A shard, as the source of batches. */
+/** The part of a shard that produces batches. */
 export interface BatchSource {
-  /** Makes one batch of what was gathered and calls write() with it. */
+  /** Encodes the gathered appends as one batch and passes it to write(). */
   makeBatch(): void;
   readonly wantsPrepared: boolean;
 }
 
-/** Called with news of batches and segments; the flusher and the roller listen. */
+/** Receives batch and segment events, for the flusher and the roller. */
 export interface WriterListener<Log extends BatchSource> {
-  /** A segment has durable batches to write to its file. */
+  /** Called when a segment has durable batches to write to its file. */
   onUnwritten(segment: Segment): void;
-  /** The last batch of a segment is durable: the segment can be closed. */
+  /** Called when the last batch of a sealed segment is durable, so that the segment can be closed. */
   onSealed(log: Log, segment: Segment): void;
   onNearlyFull(log: Log): void;
-  /** The disk had no room for the WAL. */
+  /** Called when the WAL has run out of disk space. */
   onDiskFull(reason: string): void;
 }
 
@@ -53,7 +53,7 @@ export class BatchWriter<Log extends BatchSource> {
   #listener: WriterListener<Log> | undefined;
   #gathering = new Set<Log>();
   #outstanding = 0;
-  /** Handed to the WAL and not settled. */
+  /** The number of batches in flight to the WAL. */
   #inLog = 0;
   #refusing: StorageError | undefined;
   #refusals: (() => void)[] = [];
@@ -64,7 +64,7 @@ export class BatchWriter<Log extends BatchSource> {
     this.#deps = deps;
   }
 
-  /** Memory for batches that leave it when they are in their segment file. */
+  /** The memory pool for batches. */
   get memory(): BatchMemory {
     return this.#deps.memory;
   }
@@ -73,12 +73,12 @@ export class BatchWriter<Log extends BatchSource> {
     this.#listener = listener;
   }
 
-  /** The error with which an append of this size is refused now; undefined when it is not refused. */
+  /** Returns the error with which an append of this size is currently rejected, if any. */
   refusal(bytes: number): StorageError | undefined {
     return this.#deps.state.refusal() ?? this.budget.refusal(bytes);
   }
 
-  /** Seals the shard's batch at the end of this turn. */
+  /** Schedules the shard's batch for the end of this event-loop iteration. */
   gather(log: Log): void {
     if (this.#gathering.size === 0) this.#deps.clock.setImmediate(() => this.makeBatches());
     this.#gathering.add(log);
@@ -91,13 +91,13 @@ export class BatchWriter<Log extends BatchSource> {
     for (const log of logs) log.makeBatch();
   }
 
-  /** Hands one batch to the WAL; `settled` is called once it is durable or cannot become so. */
+  /** Submits a batch to the WAL. Calls `settled` when it is durable or has failed. */
   write(log: Log, batch: StoredBatch, settled: (error: StorageError | undefined) => void): void {
     this.appendedBatches++;
     this.appendedBytes += batch.buffer.length;
     this.#outstanding++;
     try {
-      // Behind a refused batch nothing goes to the WAL before the shard of that batch was told, and went back.
+      // After a rejected batch, reject all further batches until its shard has been notified and has rolled back.
       const refused = this.#deps.state.refusal() ?? this.#refusing;
       if (refused) throw refused;
       const { parts, lastCrc } = summedParts(batch.buffer);
@@ -119,8 +119,7 @@ export class BatchWriter<Log extends BatchSource> {
         settled(refused);
         this.#finished();
       });
-      // Batches that went to the WAL before may become durable, and keep their offsets: the shard goes back to behind
-      // them.
+      // Wait for earlier batches first. They may still become durable, and the shard rolls back only to their end.
       this.#deps.clock.setImmediate(() => {
         if (this.#inLog === 0) this.#tellRefusals();
       });
@@ -133,7 +132,7 @@ export class BatchWriter<Log extends BatchSource> {
     if (this.#refusals.length === 0) this.#refusing = undefined;
   }
 
-  /** Resolves when nothing is on its way to the WAL. */
+  /** Resolves when no batch is in flight. */
   idle(): Promise<void> {
     if (this.#outstanding === 0) return Promise.resolve();
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
@@ -148,13 +147,13 @@ export class BatchWriter<Log extends BatchSource> {
     for (const resolve of waiters) resolve();
   }
 
-  /** A batch is durable here and has been given to its segment to be written. */
+  /** Called when a batch is durable locally and queued for its segment file. */
   stored(segment: Segment, bytes: number): void {
     this.budget.addUnwritten(bytes);
     this.#listener?.onUnwritten(segment);
   }
 
-  /** A batch may be read from now on. */
+  /** Makes a committed batch readable by adding it to the tail cache. */
   committed(batch: StoredBatch): void {
     this.#deps.cache.add(batch);
   }
@@ -165,7 +164,7 @@ export class BatchWriter<Log extends BatchSource> {
 
   #refused(error: unknown): StorageError {
     if (error instanceof StorageError) return error;
-    const { code } = error as Partial<WalError>; // whatever was thrown
+    const { code } = error as Partial<WalError>; // any thrown value
     const reason = errorMessage(error);
     if (code === 'OVERLOADED') return new StorageError('OVERLOADED', reason, { cause: error });
     if (code === 'DISK_FULL') {

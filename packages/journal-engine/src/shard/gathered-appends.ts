@@ -2,12 +2,12 @@ import { assert } from '@robustmq/stdx/assert';
 import type { AppendRecord, AppendResult, StorageError } from '@robustmq/storage-adapter';
 import type { PendingAppend, WaitingAppends } from './stored-batch.js';
 
-/** Records of several appends that share one batch; the header counts more, but a reader decodes them in one go. */
+/** Maximum records of several appends in one batch. The header allows more, but a reader decodes a batch in one go. */
 const BATCH_RECORDS_MAX = 65_536;
 
 export type TakenAppends = WaitingAppends & { readonly records: number };
 
-/** Appends that have their offsets and no batch yet. */
+/** Appends that have been assigned offsets but are not yet in a batch. */
 export class GatheredAppends {
   #appends: PendingAppend[] = [];
   #bytes = 0;
@@ -47,7 +47,7 @@ export class GatheredAppends {
     return taken;
   }
 
-  /** Gives the bytes they had of the budget. */
+  /** Rejects the appends and returns the budget bytes that they held. */
   reject(error: StorageError): number {
     const { appends, bytes } = this.take();
     for (const { reject } of appends) reject(error);

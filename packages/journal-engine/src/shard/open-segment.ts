@@ -1,5 +1,4 @@
-// The segment that takes a shard's batches now. Gives each its place in it, and makes the opening that stands before
-// them.
+// The open segment of a shard. Assigns each batch its position and header, and creates the opening batch.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,17 +13,16 @@ export interface OpenSegmentDeps {
   readonly indexIntervalBytes: number;
 }
 
-/** The fields of a batch's header that do not follow from its place. */
+/** The header fields that do not depend on the batch's location. */
 interface BatchContent {
   readonly kind: 'records' | 'opening';
   readonly baseOffset: number;
-  /** How many records there are; of a batch that is written for the first time their offsets are dense. */
+  /** The number of records. The offsets of a new batch have no gaps. */
   readonly recordCount: number;
   readonly hasProducer: boolean;
   readonly timestampMs: number;
 }
 
-/** The open segment of one shard that this node writes, with the place of the next batch. */
 export class OpenSegment {
   readonly #deps: OpenSegmentDeps;
   #segment: Segment;
@@ -42,12 +40,12 @@ export class OpenSegment {
     return this.#segment;
   }
 
-  /** Where the next batch begins: ahead of segment.bytes by the batches that are not durable yet. */
+  /** The position of the next batch. Exceeds segment.bytes by the batches that are not yet durable. */
   get position(): number {
     return this.#position;
   }
 
-  /** Goes on in another, empty one. */
+  /** Switches to a new, empty segment. */
   begin(segment: Segment): void {
     assert(segment.bytes === 0, 'a shard goes on in an empty segment');
     assert(segment.state === 'open', 'a shard goes on in an open segment');
@@ -57,13 +55,13 @@ export class OpenSegment {
     this.#position = 0;
   }
 
-  /** Frees the places of batches that will never become durable. */
+  /** Resets the position to the durable end after a rollback. */
   takeBack(): void {
     assert(this.#segment.bytes <= this.#position, 'what is durable had a place');
     this.#position = this.#segment.bytes;
   }
 
-  /** Makes a batch of an encoded body, which has room for its header. */
+  /** Completes a batch from an encoded body that has space for its header. */
   add(
     buffer: Buffer,
     records: { readonly baseOffset: number; readonly recordCount: number; readonly hasProducer: boolean },
@@ -73,9 +71,9 @@ export class OpenSegment {
   }
 
   /**
-   * Begins a segment with the producers as of this place, so that older segments are not needed to go on. Its time is
-   * no later than that of the next batch: one that moves here keeps its time, and a search by time needs times that
-   * never fall (segment/sparse-index.ts).
+   * Creates the opening batch with the current producer table, so that older segments are not needed. Its timestamp
+   * must not exceed that of the next batch: a moved batch keeps its timestamp, and the index needs non-decreasing
+   * timestamps (segment/sparse-index.ts).
    */
   addOpening(producers: Buffer, timestampMs = this.#nextTimestampMs()): StoredBatch {
     const { baseOffset } = this.#segment;
@@ -84,7 +82,7 @@ export class OpenSegment {
     return this.#place(buffer, { kind: 'opening', baseOffset, recordCount: 0, hasProducer: false, timestampMs });
   }
 
-  /** A batch of the segment before, offsets unchanged. */
+  /** Moves an uncommitted batch from the previous segment, keeping its offsets. */
   addMoved(batch: StoredBatch): StoredBatch {
     assert(batch.baseOffset >= this.#segment.baseOffset, 'a batch moves to a segment that has its offsets');
     const position = this.#position;

@@ -5,7 +5,7 @@ import { BatchCursor } from '../batch/batch-decoder.js';
 
 export type RecordFilter = (record: StoredRecord) => boolean;
 
-/** Collects records within the bounds of one read. */
+/** Collects records within the limits of one read. */
 export class Page {
   readonly end: number;
   readonly #options: ReadOptions;
@@ -30,16 +30,13 @@ export class Page {
     return this.#full;
   }
 
-  /**
-   * Ends the page at damaged records. It throws only when the page has no records yet: then the next read meets the
-   * damage.
-   */
+  /** Ends the page at corrupt records. Throws only if the page is empty; otherwise the next read gets the error. */
   stopAt(damage: () => StorageError): void {
     if (this.#records.length === 0) throw damage();
     this.#full = true;
   }
 
-  /** Takes the records of one batch from `next` on. */
+  /** Adds the records of a batch, starting at `next`. */
   add(batch: Buffer): 'full' | 'more' {
     const { maxRecords, maxBytes } = this.#options;
     const cursor = new BatchCursor(batch);
@@ -60,7 +57,7 @@ export class Page {
     return 'more';
   }
 
-  /** Takes the records of batches whose memory is used again: their payloads are copied, all into one buffer. */
+  /** Adds the records of cached batches. Payloads in pooled memory are copied into one new buffer. */
   addFromMemory(batches: Iterable<{ readonly buffer: Buffer; readonly slab?: unknown }>): 'full' | 'more' {
     const first = this.#records.length;
     const bytesBefore = this.#bytes;
@@ -73,13 +70,13 @@ export class Page {
     return this.#full ? 'full' : 'more';
   }
 
-  /** Notes that there are no more records before this offset. */
+  /** Advances `next` over an offset gap. */
   skipTo(offset: number): void {
     this.#next = Math.max(this.#next, offset);
   }
 
   get result(): Omit<ReadResult, 'end'> {
-    return { records: this.#records, next: this.#next as Offset }; // one was read there, or the end
+    return { records: this.#records, next: this.#next as Offset }; // a record offset or the end
   }
 }
 

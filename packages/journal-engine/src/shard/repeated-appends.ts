@@ -6,7 +6,7 @@ interface Waiting {
   readonly reject: (error: StorageError) => void;
 }
 
-/** Repetitions of appends whose first try is still on its way: they settle with it. */
+/** Duplicate appends whose original is still in flight. They settle with the original. */
 export class RepeatedAppends {
   #waiting: Waiting[] = [];
 
@@ -16,7 +16,7 @@ export class RepeatedAppends {
     });
   }
 
-  /** Answers repeated appends below the end, where everything is durable. */
+  /** Resolves the duplicates below the committed end. */
   resolveBelow(end: number): void {
     if (this.#waiting.length === 0) return;
     const durable = this.#waiting.filter(({ result }) => result.lastOffset < end);
@@ -32,6 +32,6 @@ export class RepeatedAppends {
 }
 
 export function resultOf(firstOffset: number, records: number): AppendResult {
-  // An append has one offset after the other.
+  // The offsets of an append are consecutive.
   return { firstOffset: firstOffset as Offset, lastOffset: (firstOffset + records - 1) as Offset };
 }

@@ -1,11 +1,12 @@
-// Opens the next segment of a shard before it is needed and closes the last one behind it, both in meta and
-// both off the append path.
+// Rolls the segments of unreplicated shards: registers the next segment in advance and closes the previous one
+// afterwards. Both metadata updates are off the append path.
 //
 // Invariants:
-//   - A segment takes batches only when meta has its epoch for this shard (as prepared or open).
-//   - A segment is closed in meta only when all its batches are durable; then its end never changes.
-//   - While meta is away the current segment goes on (to four times its size) and the change is retried.
-//   - The segments of a shard are closed in their order: one is never open again in meta once it was closed there.
+//   - A segment accepts batches only after the metadata lists its epoch as prepared or open.
+//   - A segment is closed in the metadata only after all its batches are durable. Its end is then final.
+//   - While the metadata service is unavailable, the update is retried and the current segment grows to at most four
+//     times its size.
+//   - A shard's segments are closed in order, so a closed segment never reopens in the metadata.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
@@ -27,17 +28,16 @@ export interface RollerDeps {
   readonly logger: Logger;
   readonly shards: ShardMap;
   readonly newBackoff: () => Backoff;
-  /** Called when a segment was closed: the compactor may look at it. */
+  /** Called when a segment has been closed, to trigger compaction. */
   readonly onClosed: (handle: ShardHandle) => void;
-  /** Closes and opens a segment of a shard that others hold too, in one. */
+  /** Rolls a replicated shard, which closes and opens a segment in one step. */
   readonly rollReplicated: (handle: ShardHandle) => Promise<void>;
 }
 
-/** Opens and closes the segments of all shards of one node. */
 export class Roller {
   readonly #deps: RollerDeps;
   readonly #preparing = new Set<ShardLog>();
-  /** The last close of each shard that is still under way. */
+  /** Each shard's most recent close, to serialize the closes. */
   readonly #closes = new WeakMap<ShardLog, Promise<void>>();
   readonly #ended = new AbortController();
   readonly #failures: LimitedLog;
@@ -48,12 +48,12 @@ export class Roller {
     this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
   }
 
-  /** Gives up steps that wait for meta: the next start finds them undone and does them. */
+  /** Aborts the updates that wait for the metadata service. The next startup completes them. */
   stop(): void {
     this.#ended.abort();
   }
 
-  /** Registers the shard's next segment. Resolves when it may be used or never will be. */
+  /** Registers the shard's next segment. Resolves when that has succeeded or been abandoned. */
   async prepare(log: ShardLog): Promise<void> {
     const handle = this.#deps.shards.handleOf(log);
     if (handle && log.isReplicated) return await this.#deps.rollReplicated(handle);
@@ -63,7 +63,7 @@ export class Roller {
       let epoch = 0;
       const outcome = await this.untilDone(handle, () =>
         handle.registration.change((record) => {
-          if (record.epoch === epoch) return undefined; // it was done, and the answer was lost
+          if (record.epoch === epoch) return undefined; // already applied, but the response was lost
           epoch = record.epoch + 1;
           return { to: { ...record, epoch }, put: [prepared(epoch, handle.disk.replica)], drop: [], tombstones: [] };
         }),
@@ -74,7 +74,7 @@ export class Roller {
     }
   }
 
-  /** Closes a sealed segment in meta and opens the one behind it. */
+  /** Closes a sealed segment in the metadata and opens its successor. */
   async close(log: ShardLog, segment: Segment): Promise<void> {
     const turn = (this.#closes.get(log) ?? Promise.resolve()).then(() => this.#close(log, segment));
     this.#closes.set(log, turn);
@@ -97,7 +97,7 @@ export class Roller {
     this.#deps.onClosed(handle);
   }
 
-  /** Repeats a change until it worked, the shard is gone or taken over, or the engine stops. */
+  /** Retries a change until it succeeds, the shard is deleted or fenced, the disk fails, or the engine stops. */
   async untilDone({ log, disk }: ShardHandle, act: () => Promise<void>): Promise<'done' | 'given up'> {
     const { signal } = this.#ended;
     const backoff = this.#deps.newBackoff();

@@ -9,7 +9,7 @@ export interface ShardLogOptions {
   readonly producersMax: number;
 }
 
-/** The state of a shard at the last start, or at its creation. */
+/** The initial state of a shard, after recovery or creation. */
 export interface ShardLogState {
   readonly id: ShardId;
   readonly uid: number;
@@ -18,6 +18,6 @@ export interface ShardLogState {
   /** The segments in order; the last one is open and empty. */
   readonly segments: readonly Segment[];
   readonly producers: StoredProducers;
-  /** The listeners of the shard as it was written before in this process. */
+  /** The listeners to carry over if this process has already written the shard. */
   readonly listeners?: Set<EndListener>;
 }

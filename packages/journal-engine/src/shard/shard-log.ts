@@ -1,16 +1,16 @@
-// One shard on this node: takes appends, gives offsets, and knows its segments.
+// The log of one shard that this node writes. Accepts appends, assigns offsets and tracks the segments.
 //
 // Invariants:
-//   - Offsets are given when an append is accepted, in that order; batches reach the WAL in that order and appends
-//     resolve in that order.
-//   - A reader sees nothing at or beyond committedEnd; everything below is durable.
-//   - Segments tile the offsets: each begins where the one before ends.
-//   - After a batch was refused (disk full) everything behind it is refused too and the shard goes back to
-//     committedEnd: no offset is skipped and no later batch can become durable before it.
-//   - A replicated shard commits what a quorum has (replication/quorum-writer.ts). Between the quorum and the next
-//     segment of the shard no batch is lost or passes another: what is not committed moves there, offsets unchanged.
+//   - Offsets are assigned in the order in which appends are accepted. Batches reach the WAL, and appends resolve, in
+//     the same order.
+//   - Readers see only offsets below committedEnd, and those are durable.
+//   - Segments are contiguous: each starts where the previous one ends.
+//   - If a batch is rejected (disk full), all later batches are rejected too and the shard rolls back to committedEnd.
+//     No offset is skipped, and no later batch becomes durable.
+//   - A replicated shard commits what a quorum has stored (replication/quorum-writer.ts). When it rolls, uncommitted
+//     batches move to the next segment in order, with the same offsets.
 //
-// An append is gathered (gathered-appends.ts), gets its place in a segment with others (open-segment.ts), and is
+// An append is gathered (gathered-appends.ts), placed in a batch in the open segment (open-segment.ts), and then
 // committed and acknowledged (batch-commits.ts).
 
 import { assert } from '@robustmq/stdx/assert';
@@ -42,10 +42,13 @@ import type { ShardLogOptions, ShardLogState } from './shard-log-state.js';
 import type { StoredBatch, WaitingAppends } from './stored-batch.js';
 import { ShardTail } from './tail-cache.js';
 
-/** Beyond this multiple of its size, or these bytes, a segment that cannot be rolled (meta is away) takes no more. */
+/**
+ * A segment that cannot roll, because the metadata service is unavailable, rejects appends beyond this multiple of its
+ * size or OVERRUN_BYTES_MIN, whichever is larger.
+ */
 const OVERRUN_FACTOR = 4;
 const OVERRUN_BYTES_MIN = 64 * MiB;
-/** The next segment is prepared when the current one is this full, so that no append waits for meta. */
+/** The fill level at which the next segment is prepared, so that no append waits for the metadata service. */
 const PREPARE_AT = 0.9;
 
 type Ownership =
@@ -53,7 +56,6 @@ type Ownership =
   | { readonly kind: 'fenced'; readonly cause: unknown }
   | { readonly kind: 'deleted' };
 
-/** The log of one shard that this node writes. */
 export class ShardLog implements BatchSource {
   readonly id: ShardId;
   readonly uid: number;
@@ -101,12 +103,12 @@ export class ShardLog implements BatchSource {
     return this.#segments;
   }
 
-  /** The first offset that can be read. */
+  /** The oldest readable offset. */
   get logStart(): number {
     return this.#logStart;
   }
 
-  /** The epoch of the segment that comes next, when meta knows it. */
+  /** The epoch of the next segment, once it is registered in the metadata. */
   get preparedEpoch(): number | undefined {
     return this.#preparedEpoch;
   }
@@ -123,7 +125,7 @@ export class ShardLog implements BatchSource {
     return this.commits.isReplicated;
   }
 
-  /** Takes over another retention; the size holds from the segment that is open now. */
+  /** Applies a new configuration. The segment size also applies to the open segment. */
   configure(config: ShardConfig, segmentBytes: number): void {
     assert(segmentBytes > 0, 'a segment has a size');
     this.config = config;
@@ -152,7 +154,7 @@ export class ShardLog implements BatchSource {
     }
   }
 
-  /** Makes one batch of what was gathered and hands it to the WAL. */
+  /** Encodes the gathered appends as one batch and submits it. */
   makeBatch(producer?: Producer): void {
     if (this.#gathered.isEmpty) return;
     this.#beginBatch();
@@ -170,8 +172,8 @@ export class ShardLog implements BatchSource {
   }
 
   /**
-   * Encodes appends as a batch. Undefined when one of them cannot be encoded: its caller is told, and the others are
-   * tried one by one.
+   * Encodes appends as a batch, or returns undefined if that fails. A single append is then rejected, and several
+   * appends are retried individually.
    */
   #encoded(
     { appends, bytes, records }: TakenAppends,
@@ -181,7 +183,7 @@ export class ShardLog implements BatchSource {
     try {
       return encodeBody(appends, bytes + producerBytes(producer), producer, into);
     } catch (error) {
-      this.#nextOffset -= records; // nothing behind them was accepted yet
+      this.#nextOffset -= records; // no later append has been accepted yet
       assert(this.#nextOffset >= this.committedEnd, 'what is committed was accepted');
       this.producers.forgetFrom(this.#nextOffset);
       this.#writer.budget.release(bytes);
@@ -198,21 +200,21 @@ export class ShardLog implements BatchSource {
     }
   }
 
-  /** Closes the active segment behind what was accepted; the next batch opens the prepared one. */
+  /** Seals the active segment after the accepted appends. The next batch goes to the prepared segment. */
   roll(): void {
     this.makeBatch();
     this.#beginNext(this.#nextOffset);
   }
 
-  /** Meta knows the segment that comes next. */
+  /** Records that the next segment is registered in the metadata. */
   notePrepared(epoch: number): void {
     assert(epoch > this.active.epoch, 'the epochs of segments rise');
     this.#preparedEpoch = epoch;
   }
 
   /**
-   * Cuts the log at `end`: what is behind it goes to the prepared segment. Nothing when none is, or the active one has
-   * no record: its opening alone may be larger than a segment, and may still be on its way.
+   * Seals the active segment at `end` and switches to the prepared one. Does nothing if none is prepared or the active
+   * segment has no records, because an opening batch alone can exceed the segment size and may still be in flight.
    */
   #beginNext(end: number): void {
     const old = this.active;
@@ -227,7 +229,7 @@ export class ShardLog implements BatchSource {
     this.commits.seal(old);
   }
 
-  /** Resolves when everything accepted so far is committed or refused. */
+  /** Resolves when all appends accepted so far are committed or rejected. */
   settled(): Promise<void> {
     return this.commits.settled(this.#nextOffset);
   }
@@ -240,13 +242,13 @@ export class ShardLog implements BatchSource {
     return this.#ownership.kind === 'fenced';
   }
 
-  /** Refuses appends that were accepted and not handed on. For a fenced shard, which gets nothing more. */
+  /** Rejects the appends that are accepted but not yet submitted. Used when the shard is fenced. */
   abandon(error: StorageError): void {
     this.#writer.budget.release(this.#gathered.reject(error));
     this.commits.abandon(error);
   }
 
-  /** Goes on in the next segment, which begins at committedEnd, with the batches that are not committed. */
+  /** Switches to the next segment, which starts at committedEnd, and resends the uncommitted batches in it. */
   moveTo(next: Segment, uncommitted: readonly (WaitingAppends & { readonly batch: StoredBatch })[]): void {
     assert(next.baseOffset === this.committedEnd, 'segments tile');
     const old = this.active;
@@ -258,12 +260,12 @@ export class ShardLog implements BatchSource {
     const [first] = uncommitted;
     if (first) this.#sendOpening(producers, first.batch.timestampMs);
     for (const { batch, appends, bytes } of uncommitted) {
-      if (batch.endOffset === batch.baseOffset) continue; // the opening of the old segment
+      if (batch.endOffset === batch.baseOffset) continue; // the old segment's opening batch
       this.commits.send(this.#open.addMoved(batch), { appends, bytes });
     }
   }
 
-  /** Records before `offset` are gone, and the segments that had nothing else. */
+  /** Advances logStart to `offset` and drops the given segments. */
   trimTo(offset: number, gone: readonly Segment[]): void {
     assert(offset <= this.committedEnd, 'a shard begins at or before its end');
     assert(!gone.includes(this.active), 'the segment that takes appends stays');
@@ -271,20 +273,21 @@ export class ShardLog implements BatchSource {
     this.#segments = this.#segments.filter((segment) => !gone.includes(segment));
   }
 
-  /** Compaction made one of several closed segments: readers go on in that. */
+  /** Replaces closed segments with the result of their compaction. */
   replaceSegments(gone: readonly Segment[], merged: Segment): void {
     assert(gone[0]?.baseOffset === merged.baseOffset, 'what was merged begins where the first of them did');
     assert(gone.at(-1)?.endOffset === merged.endOffset, 'and ends where the last of them did');
     const others = this.segments.filter((segment) => !gone.includes(segment));
-    const behind = others.findIndex(({ baseOffset }) => baseOffset >= merged.endOffset); // the open one is
+    // the open segment always matches
+    const behind = others.findIndex(({ baseOffset }) => baseOffset >= merged.endOffset);
     assert(behind >= 0 && others.length + gone.length === this.segments.length, 'segments of this shard were merged');
     this.#segments = [...others.slice(0, behind), merged, ...others.slice(behind)];
     this.tail.dropBefore(merged.endOffset);
   }
 
   /**
-   * Called when the shard was deleted: it is not read or appended to any more, and accepted appends are rejected when
-   * they come back.
+   * Marks the shard as deleted. Reads and appends fail from now on, and in-flight appends are rejected when they
+   * complete.
    */
   markDeleted(): void {
     this.#ownership = { kind: 'deleted' };
@@ -296,7 +299,7 @@ export class ShardLog implements BatchSource {
     return this.#ownership.kind === 'deleted';
   }
 
-  /** True when no append is under way: the producer table is exactly that of committedEnd. */
+  /** Whether no append is in flight or unwritten, so that the producer table matches committedEnd exactly. */
   get isQuiet(): boolean {
     return this.#nextOffset === this.committedEnd && this.active.unwritten.length === 0;
   }
@@ -316,8 +319,8 @@ export class ShardLog implements BatchSource {
   }
 
   /**
-   * A producer's append is a batch of its own: its sequence stands in the batch. So is one that depends on the end,
-   * which then is not moved by what becomes of others.
+   * Gives an append its own batch. A producer's append needs one because the batch carries its sequence. A conditional
+   * append needs one so that the outcome of other appends cannot shift its offset.
    */
   #appendAlone(
     records: readonly AppendRecord[],
@@ -326,7 +329,7 @@ export class ShardLog implements BatchSource {
   ): Promise<AppendResult> {
     if (producer) assertProducer(producer);
     this.makeBatch();
-    this.#beginBatch(); // before admit(): an opening holds the producers of the batches before it, not of this one
+    this.#beginBatch(); // before admit(), because an opening batch must not include this append's producer
     if (!producer || !this.producers.isRepeated(producer, records.length)) assertEnd(this.id, this.#nextOffset, ifEnd);
     const admission = producer && this.producers.admit(producer, records.length, this.#nextOffset);
     if (admission?.kind === 'repeated') return this.commits.repeat(resultOf(admission.firstOffset, records.length));
@@ -343,7 +346,7 @@ export class ShardLog implements BatchSource {
     return this.#gathered.add(records, firstOffset, bytes);
   }
 
-  /** The place of the next batch: behind the last one, or behind the opening of the next segment. */
+  /** Prepares for the next batch: rolls a full segment and writes the opening batch of a new one. */
   #beginBatch(): void {
     this.#rollIfFull();
     if (this.#open.position === 0) this.#sendOpening(this.producers.encode());
@@ -351,7 +354,7 @@ export class ShardLog implements BatchSource {
   }
 
   #rollIfFull(): void {
-    // Gathered records have offsets already: they belong behind the cut.
+    // The gathered records already have offsets, and go into the next segment.
     if (this.#open.position >= this.#options.segmentBytes) this.#beginNext(this.#nextOffset - this.#gathered.records);
   }
 
@@ -359,7 +362,7 @@ export class ShardLog implements BatchSource {
     this.commits.send(this.#open.addOpening(producers, timestampMs), { appends: [], bytes: 0 });
   }
 
-  /** Refuses all appends that were accepted and are not durable. Their offsets are given again. */
+  /** Rejects all accepted appends that are not durable. Their offsets are reused. */
   takeBack(error: StorageError): void {
     const { committedEnd } = this;
     if (this.#nextOffset === committedEnd && this.#open.position === this.active.bytes) return;
@@ -372,7 +375,7 @@ export class ShardLog implements BatchSource {
     this.#open.takeBack();
   }
 
-  /** The segment opened behind what was taken back begins lower now. */
+  /** Lowers the base offset of an empty active segment to the committed end after a rollback. */
   #rebaseActive(): void {
     const { active: old, committedEnd } = this;
     if (old.bytes > 0 || old.baseOffset === committedEnd) return;

@@ -8,14 +8,14 @@ import type { ReplicaStore } from '../replica/replica-store.js';
 import type { BatchWriter } from './batch-writer.js';
 import type { ShardLog } from './shard-log.js';
 
-/** A shard this node writes: its log, its record in meta, and where it writes. */
+/** A shard that this node writes: its log, its metadata record and its disk. */
 export interface ShardHandle {
   readonly log: ShardLog;
   readonly registration: ShardRegistration;
   readonly disk: HomeDisk;
 }
 
-/** The disk of a shard, as the shard needs it (disk/journal-disk.ts). */
+/** The part of a disk that a shard uses (disk/journal-disk.ts). */
 export interface HomeDisk {
   readonly directory: string;
   readonly replica: Replica;
@@ -49,7 +49,7 @@ export class ShardMap {
     return this.#byId.get(id);
   }
 
-  /** SHARD_NOT_FOUND when there is none. */
+  /** Returns a shard. Throws SHARD_NOT_FOUND if it is not here. */
   get(id: ShardId): ShardHandle {
     const found = this.#byId.get(id);
     if (!found) throw new StorageError('SHARD_NOT_FOUND', `no shard ${id}: create it first`);

@@ -1,11 +1,11 @@
-// Lets shards that only this node has go on on another of its disks when theirs is full or has failed. Shards with
-// replicas are taken over instead (replication/replicator.ts).
+// Moves unreplicated shards to another local disk when their disk is full or has failed. Replicated shards are taken
+// over instead (replication/replicator.ts).
 //
 // Invariants:
-//   - A shard changes its disk between two segments, in one transaction. Its older records stay where they are, and
-//     what is not in its file yet is read from memory.
-//   - Once a shard has begun to move nothing is accepted where it was, and it goes where it was first sent: an answer
-//     of meta that was lost may have said yes.
+//   - A shard changes disks at a segment boundary, in one transaction. Older records stay where they are, and unwritten
+//     batches are read from memory.
+//   - Once a move has started, the old disk accepts no appends and the target never changes, because a transaction
+//     whose response was lost may have succeeded.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -30,14 +30,14 @@ export interface ShardMoverDeps {
   readonly shards: ShardMap;
   readonly producersMax: number;
   readonly shouldLeave: (disk: HomeDisk) => boolean;
-  /** The disk that gets the next segment; undefined when none works. */
+  /** Returns the disk for the next segment, or undefined if all disks have failed. */
   readonly next: () => HomeDisk | undefined;
   readonly open: (state: ShardLogState, registered: RegisteredShard, disk: HomeDisk) => ShardHandle;
 }
 
 export class ShardMover {
   readonly #deps: ShardMoverDeps;
-  /** The shards that move, with where they go. */
+  /** The target disk of each moving shard. */
   readonly #moving = new WeakMap<ShardHandle, HomeDisk>();
   readonly #failures: LimitedLog;
   #round: Promise<void> | undefined;
@@ -49,15 +49,13 @@ export class ShardMover {
     this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
   }
 
-  /** Waits for the shard that is about to move; the others stay. */
+  /** Waits for the current move and starts no further ones. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#round;
   }
 
-  /**
-   * Looks for shards that should move; joins the round that is under way. Never rejects: the next round tries again.
-   */
+  /** Moves the shards that should move, or joins the running round. Never rejects; the next round retries. */
   run(): Promise<void> {
     this.#round ??= this.#run().finally(() => {
       this.#round = undefined;
@@ -99,8 +97,8 @@ export class ShardMover {
   }
 
   /**
-   * Gives the shard its next segment on the other disk, in one transaction. What is written is read first: the answer
-   * to an earlier attempt may have been lost.
+   * Registers the shard's next segment on the target disk in one transaction. Reads the metadata first, because an
+   * earlier attempt may have succeeded without a response.
    */
   async #register({ log, disk }: ShardHandle, to: HomeDisk): Promise<RegisteredShard | undefined> {
     const { registry } = this.#deps;
@@ -126,7 +124,7 @@ export class ShardMover {
     const { id, uid, config, logStart, listeners, committedEnd } = log;
     for (const segment of unfinished(log.segments)) {
       segment.close();
-      segment.noteSidecar(segment.bytes); // made when it is missed
+      segment.noteSidecar(segment.bytes); // a missing sidecar is rebuilt on demand
     }
     const producers = new StoredProducers(this.#deps.producersMax);
     producers.restore(log.producers.encodeAt(committedEnd));

@@ -1,13 +1,13 @@
-// Reads records of a shard: the newest from memory, the others from their segment files.
+// Reads a shard's records: recent ones from the tail cache, older ones from segment files.
 //
 // Invariants:
-//   - Nothing at or beyond the committedEnd of the moment of the call is returned.
-//   - Bytes from a file are checked before anything in them is returned; a damaged range is an error that names it,
-//     never a gap.
-//   - What is not on this disk, or is damaged here, is read from a disk that holds it, or else from its objects.
-//   - Gaps left by compaction are passed over, and so is what a restore did not find; `next` tells where to go on.
-//   - The end that is told is that of the moment of the answer: what was replaced meanwhile may be missing, and what
-//     replaced it lies before that end.
+//   - A read returns only records below the committedEnd at the time of the call.
+//   - Data from a file is verified before it is returned. A corrupt range causes an error that names it, never a silent
+//     gap.
+//   - Data that is missing or corrupt locally is read from another replica, or else from the object store.
+//   - Gaps left by compaction or a restore are skipped. `next` is the offset at which to continue.
+//   - The returned `end` is the log end when the read completes. If compaction dropped a record during the read, the
+//     record that superseded it is below that end.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -31,10 +31,10 @@ const CHUNK_BYTES_MIN = 64 * 1024;
 const CHUNK_BYTES_MAX = 1024 * 1024;
 const STALLS_MAX = 8;
 
-/** Bounds of a read that its caller knows from an index. */
+/** Additional read limits that the caller has derived from an index. */
 export interface ReadWithin {
   readonly wanted?: RecordFilter;
-  /** Records at and behind this offset are not looked at. */
+  /** The exclusive end offset. */
   readonly to?: number;
 }
 
@@ -69,25 +69,26 @@ export class ShardReader {
         const before = page.next;
         await this.#readFile(log, page, options.maxBytes);
         stalls = page.next > before ? 0 : stalls + 1;
-        // One stall is a race with the flusher or with compaction; more mean that the bytes are not there.
+        // One read without progress is a race with the flusher or compaction. Repeated ones mean that the data is
+        // missing.
         if (stalls > STALLS_MAX) throw corrupt(log, segmentOf(log, page.next), page.next);
       }
     }
-    // that of now: what was replaced meanwhile lies before it
+    // The current end, which includes any records that superseded ones compacted during the read.
     return { end: log.committedEnd as Offset, ...page.result };
   }
 
-  /** The first offset appended at or after a time; the end when there is none. */
+  /** Returns the first offset appended at or after a time, or the log end if there is none. */
   async offsetAtTime(log: ShardLog, timestampMs: number): Promise<number> {
     const end = log.committedEnd;
     const segment = log.segments.find((candidate) => !candidate.isEmpty && candidate.lastTimestampMs >= timestampMs);
-    // Batches that other disks have committed and this one has not yet are in memory, and in no segment here.
+    // Batches that a quorum has committed but the local disk has not stored yet are only in the tail cache.
     if (!segment) return this.#clamp(log, timeInTail(log, timestampMs, end));
     if (segment.baseOffset >= end) return end;
     const cached = log.tail.start;
     if (cached !== undefined && cached <= segment.baseOffset)
       return this.#clamp(log, timeInTail(log, timestampMs, end));
-    // Retention asks every minute, and most often about a time before the oldest record: that costs no read.
+    // Retention calls this every minute, usually for a time before the oldest record, so avoid a read in that case.
     const { firstTimestampMs = 0, generation } = segment;
     if (firstTimestampMs >= timestampMs && generation === 0) return this.#clamp(log, segment.baseOffset);
     if (this.#remote && !segment.isLocal && segment.holders.length > 0) {
@@ -98,7 +99,7 @@ export class ShardReader {
     const index = await this.#indexes.of(segment);
     const from = index.offsetBefore(timestampMs) ?? segment.baseOffset;
     for await (const step of scanDurable(this.#bytesOf(segment), segment, { from: index.positionOf(from) })) {
-      if (step.kind === 'damage') continue; // the reader of those records is told
+      if (step.kind === 'damage') continue; // a read of those records reports the error
       const { recordCount, timestampMs: appendedMs, baseOffset } = step.header;
       if (recordCount > 0 && appendedMs >= timestampMs)
         return this.#clamp(log, Math.min(end, firstOffset(step.batch, baseOffset)));
@@ -110,7 +111,7 @@ export class ShardReader {
     return Math.max(offset, log.logStart);
   }
 
-  /** Adds what one segment file has from page.next on, up to the page's bounds or the file's end. */
+  /** Adds records from one segment, from page.next until the page is full or the segment ends. */
   async #readFile(log: ShardLog, page: Page, maxBytes: number): Promise<void> {
     const segment = segmentOf(log, page.next);
     const isDamaged = segment.corrupt.some(({ from, to }) => page.next >= from && page.next < to);
@@ -130,7 +131,7 @@ export class ShardReader {
       if (outcome !== 'read') return this.#meetDamage(page, log, { segment, range: outcome, isTiered });
       if (page.full) return;
     } catch (error) {
-      // Retention or compaction may have taken the file away meanwhile, or it is in the object store only.
+      // Retention or compaction may have deleted the file meanwhile, or it may now be only in the object store.
       assertInRange(log, page.next, page.end);
       if (segmentOf(log, page.next) !== segment || isTiered !== isReadFromTier(segment)) return;
       if (this.#remote && segment.holders.length > 0 && !isTiered) {
@@ -139,13 +140,13 @@ export class ShardReader {
       }
       return page.stopAt(() => (error instanceof StorageError ? error : unreadable(log, segment, error)));
     }
-    // The segment is read to its end: go on in the next one, or in memory.
+    // The segment has been read to its end. Continue in the next segment or in the tail cache.
     const complete = segment.state === 'closed' || segment.sealEnd === segment.endOffset;
-    // Compaction may have left a gap.
+    // Skip a gap left by compaction.
     if (complete && bytes === segment.bytes) page.skipTo(Math.min(nextAfter(log, segment), page.end));
   }
 
-  /** Names the damaged range to the reader; where there is another place to read from, it is read there next. */
+  /** Handles a corrupt range. Reports it to the reader, unless another source exists for the next attempt. */
   #meetDamage(
     page: Page,
     log: ShardLog,
@@ -161,7 +162,7 @@ export class ShardReader {
       return;
     }
     segment.markCorrupt(range.from, range.to);
-    page.skipTo(range.from); // compaction may have left a gap before it
+    page.skipTo(range.from); // skip a compaction gap before the range
     const isElsewhere = segment.tier !== undefined || (this.#remote && segment.holders.length > 0);
     if (!isElsewhere) page.stopAt(() => corrupt(log, segment, page.next));
   }
@@ -170,18 +171,18 @@ export class ShardReader {
     return isReadFromTier(segment) ? this.#tier.bytesOf(segment) : this.#files;
   }
 
-  /** Reads from another disk what this one has not, or has damaged. */
+  /** Reads locally missing or corrupt records from another replica. */
   async #readElsewhere(log: ShardLog, page: Page, segment: Segment, maxBytes: number): Promise<void> {
     const batches = (await this.#remote?.read(segment, { offset: page.next }, maxBytes)) ?? [];
     for (const batch of batches) if (page.add(batch) === 'full') return;
-    const last = batches.at(-1) && readHeader(batches.at(-1) as Buffer); // just tested
+    const last = batches.at(-1) && readHeader(batches.at(-1) as Buffer); // checked just before
     const end = last ? last.baseOffset + last.offsetSpan : nextAfter(log, segment);
-    page.skipTo(Math.min(end, page.end)); // compaction may have left a gap
+    page.skipTo(Math.min(end, page.end)); // skip a gap left by compaction
   }
 
   /**
-   * Adds the batches of a segment to the page. Damage before the page does not matter; damage to records that the page
-   * wants next ends it.
+   * Adds a segment's batches to the page. Ignores corruption before the page, and returns the corrupt range if it
+   * covers the page's next record.
    */
   async #addBatches(page: Page, segment: Segment, maxBytes: number): Promise<'read' | CorruptRange> {
     const index = await this.#indexes.of(segment);
@@ -208,16 +209,16 @@ export class ShardReader {
 function segmentOf(log: ShardLog, offset: number): Segment {
   const { segments } = log;
   const behind = firstWhere(0, segments.length, (index) => at(segments, index).baseOffset > offset);
-  // An empty segment has the base of the one behind it, so the last one that begins at or before has the offset.
+  // An empty segment has the same base as its successor, so pick the last segment that starts at or before the offset.
   const found = segments[behind - 1];
   if (!found) throw new StorageError('OFFSET_OUT_OF_RANGE', `offset ${offset} of shard ${log.id} is gone`);
   return found;
 }
 
 /**
- * The offset where a reader goes on behind a segment: at its end, also when compaction has just replaced it by one that
- * reaches further. Otherwise the beginning of the next segment, because a restore did not find the records between. A
- * reader that was overtaken by a trim is told so.
+ * Returns the offset at which a reader continues after a segment. This is the segment's end, even if compaction has
+ * just replaced it with a longer segment. If a restore left a gap, it is the start of the next segment. Throws if a
+ * trim has passed the reader.
  */
 function nextAfter(log: ShardLog, { endOffset }: Segment): number {
   const next = log.segments.find((one) => one.endOffset > endOffset || one.baseOffset >= endOffset);
@@ -259,7 +260,7 @@ function corrupt(log: ShardLog, segment: Segment, offset: number): StorageError 
 }
 
 function corruptObject(log: ShardLog, { tier }: Segment, { from, to }: CorruptRange): StorageError {
-  const place = tier?.objects ?? 'of the segment'; // it was read from there
+  const place = tier?.objects ?? 'of the segment'; // always set, because the segment was read from there
   const message = `shard ${log.id}: offsets ${from} to ${to - 1} cannot be read, the objects below ${place} are damaged; restore them, or go on reading at ${to}`;
   return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message) });
 }

@@ -1,15 +1,14 @@
-// Users of the journal that claim it: one after another as its one writer, or several side by side, each followed by
-// later lives of itself (writer-claim.ts of the contract). Who claims nothing is not compared.
+// Enforces claims on the journal. A claim is either exclusive, or names one of several concurrent writers and fences
+// its earlier instances (writer-claim.ts in storage-adapter). Users without a claim are not checked.
 //
-//   journal/claimed-epoch, journal/claims       what was claimed, in the metadata of the shards
-//   ShardRecord.claimedEpoch, .claims           the same for one shard, for whoever writes it next
+//   journal/claimed-epoch, journal/claims       the claims on the whole journal, in the shard metadata
+//   ShardRecord.claimedEpoch, .claims           the claims on one shard, which its next writer inherits
 //
 // Invariants:
-//   - A shard is created, and an offset committed, while the claim of whoever asks stands in the metadata, or not at
-//     all.
-//   - Appends are compared in memory, with the shard's record as the node that writes it last put it there: another
-//     node cannot have changed it without taking the shard over, and takes the claims over with it.
-//   - A shard is claimed when all it accepted for lower epochs is committed or refused.
+//   - A shard is created, or an offset committed, only while the requester's claim is current in the metadata.
+//   - Appends are checked in memory against the writer's cached shard record. Another node can change that record only
+//     by taking the shard over, and then inherits the claims.
+//   - A claim on a shard completes once all appends accepted under lower epochs are committed or rejected.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -23,19 +22,19 @@ import type { ShardHandle } from './shard-map.js';
 
 export interface StorageClaimsDeps {
   readonly meta: MetaClient;
-  /** The metadata with the group offsets. */
+  /** The metadata store for group offsets. */
   readonly offsets: MetaClient;
   readonly clock: Clock;
   readonly offsetCommitIntervalMs: number;
 }
 
-/** Claims are kept by name; who follows each other has none. */
+/** Returns the writer name of a claim. An exclusive claim has the empty name. */
 const nameOf = ({ writer = '' }: Claim) => writer;
 
 export class StorageClaims {
   readonly #deps: StorageClaimsDeps;
   readonly #unclaimed: GroupOffsets;
-  /** By writer, the offsets for its highest epoch that came here: lower epochs have nothing to write any more. */
+  /** The offset store for each writer's highest known epoch. Lower epochs can no longer commit. */
   readonly #newest = new Map<string, { readonly epoch: number; readonly offsets: GroupOffsets }>();
 
   constructor(deps: StorageClaimsDeps) {
@@ -44,8 +43,8 @@ export class StorageClaims {
   }
 
   /**
-   * Writes a claim into the metadata on behalf of `by`: a fenced writer creates and commits nothing more. Errors:
-   * CLAIM_FENCED, UNAVAILABLE.
+   * Records a claim in the metadata on behalf of `by`, so that fenced writers can no longer create shards or commit
+   * offsets. Throws CLAIM_FENCED or UNAVAILABLE.
    */
   async raise(claim: Claim, by: Claim | undefined): Promise<void> {
     const { meta, offsets } = this.#deps;
@@ -59,8 +58,8 @@ export class StorageClaims {
   }
 
   /**
-   * Resolves when all that was accepted for lower epochs is settled. Errors: CLAIM_FENCED; JournalError UNAVAILABLE or
-   * FENCED.
+   * Claims a shard, and resolves when all appends accepted under lower epochs have settled. Throws CLAIM_FENCED, or
+   * JournalError UNAVAILABLE or FENCED.
    */
   async claimShard({ log, registration }: ShardHandle, claim: Claim, by: Claim | undefined): Promise<void> {
     assertClaim(registration.current.record, by);
@@ -68,14 +67,14 @@ export class StorageClaims {
       await registration.change((record) => {
         assertClaim(record, by);
         if (isClaimed(record, claim)) return undefined;
-        const { claimedEpoch, claims, ...rest } = record; // what is claimed takes their place
+        const { claimedEpoch, claims, ...rest } = record; // replaced by the new claims
         return { to: { ...rest, ...withClaim(record, claim) }, put: [], drop: [], tombstones: [] };
       });
     assert(isClaimed(registration.current.record, claim), 'a claim stands in the record of the shard, or a higher one');
     await log.settled();
   }
 
-  /** The group offsets for the holder of this claim. */
+  /** Returns the group offset store for a claim. */
   offsetsOf(claim: Claim | undefined): GroupOffsets {
     if (claim === undefined) return this.#unclaimed;
     const newest = this.#newest.get(nameOf(claim));
@@ -98,8 +97,7 @@ export class StorageClaims {
 }
 
 /**
- * The error for a caller whose claim was fenced; undefined for one that may write. Every append asks, so this compares
- * numbers in memory.
+ * Returns CLAIM_FENCED if the caller's claim is fenced. Runs for every append, so it only compares numbers in memory.
  */
 export function refusalOf(record: ShardRecord, by: Claim | undefined): StorageError | undefined {
   const refusal = by && claimRefusal(record, by);

@@ -9,25 +9,25 @@ export interface PendingAppend {
   readonly reject: (error: StorageError) => void;
 }
 
-/** The appends of one batch, and the bytes they have of the budget. */
+/** The appends of one batch and the budget bytes that they hold. */
 export interface WaitingAppends {
   readonly appends: readonly PendingAppend[];
   readonly bytes: number;
 }
 
-/** Takes the batches of a replicated shard to the disks of its segment, in the place of the WAL alone. */
+/** Sends the batches of a replicated shard to all its replicas instead of only the local WAL. */
 export interface BatchReplication {
   send(batch: StoredBatch, waiting: WaitingAppends): void;
 }
 
-/** The newest batches of a shard in memory. */
+/** The cached recent batches of a shard. */
 export interface BatchTail {
   push(batch: StoredBatch): void;
-  /** Lets the oldest batch go; nothing when it went before. */
+  /** Removes the oldest batch. Does nothing if it was already removed. */
   shift(batch: StoredBatch): void;
 }
 
-/** An encoded batch on its way or durable: immutable bytes and where they belong. */
+/** An encoded batch, in flight or durable: its immutable bytes and their location. */
 export interface StoredBatch extends UnwrittenBatch {
   readonly tail: BatchTail;
   readonly segment: Segment;

@@ -1,16 +1,16 @@
-// The newest batches of all shards, in memory, within one bound, so that tail readers never touch the disk.
+// A size-limited cache of the most recent batches of all shards, so that tail reads avoid the disk.
 //
 // Invariants:
-//   - Batches leave in the order they came, over all shards: what a shard keeps is a suffix of it.
-//   - A batch that is not in its segment file yet never leaves: a reader finds every committed batch here or there.
+//   - Eviction is FIFO across all shards, so each shard's cached batches are a suffix of its log.
+//   - A batch is not evicted until it is in its segment file, so every committed batch is readable.
 
 import { assert } from '@robustmq/stdx/assert';
 import { firstWhere } from '@robustmq/stdx/first-where';
 import type { BatchTail, StoredBatch } from './stored-batch.js';
 
 /**
- * Heap that a cached batch takes beside its bytes: its object, the view of its buffer, and two list entries. Under a
- * light load each batch is one small message, and this is most of the memory.
+ * The heap overhead per cached batch: its object, a buffer view and two list entries. It dominates under light load,
+ * when each batch holds one small message.
  */
 const BATCH_OVERHEAD_BYTES = 256;
 
@@ -18,21 +18,21 @@ const costOf = ({ buffer }: StoredBatch): number => buffer.length + BATCH_OVERHE
 
 /** One shard's part of the cache. */
 export class ShardTail implements BatchTail {
-  /** Undefined before the head, so that batches which have left are not kept in memory. */
+  /** Entries before the head are cleared, so that evicted batches can be garbage-collected. */
   #batches: (StoredBatch | undefined)[] = [];
   #head = 0;
 
-  /** Offsets from here on are in memory; undefined when none is. */
+  /** The first cached offset, or undefined if nothing is cached. */
   get start(): number | undefined {
     return this.#batches[this.#head]?.baseOffset;
   }
 
-  /** The batches from the one that holds `offset` on; `offset` is at or behind start. */
+  /** Yields the batches from the one that contains `offset`, which must not be below `start`. */
   *from(offset: number): Generator<StoredBatch> {
     for (let next = this.#find(offset); next < this.#batches.length; next++) yield this.#within(next);
   }
 
-  /** The first batch appended at or after a time. */
+  /** Returns the first batch appended at or after a time. */
   firstAtTime(timestampMs: number): StoredBatch | undefined {
     const { length } = this.#batches;
     return this.#batches[firstWhere(this.#head, length, (index) => this.#within(index).timestampMs >= timestampMs)];
@@ -43,7 +43,7 @@ export class ShardTail implements BatchTail {
     this.#batches.push(batch);
   }
 
-  /** Lets the batches before an offset go: compaction made other ones of them. */
+  /** Evicts the batches before an offset, after compaction has rewritten them. */
   dropBefore(offset: number): void {
     for (let oldest = this.#batches[this.#head]; oldest && oldest.endOffset <= offset; ) {
       this.shift(oldest);
@@ -51,16 +51,16 @@ export class ShardTail implements BatchTail {
     }
   }
 
-  /** Lets the oldest batch go; nothing when it went before. */
+  /** Removes the oldest batch. Does nothing if it was already removed. */
   shift(batch: StoredBatch): void {
-    if (this.#batches[this.#head] !== batch) return; // it was dropped before
+    if (this.#batches[this.#head] !== batch) return;
     this.#batches[this.#head++] = undefined;
     if (this.#head < 64 || this.#head * 2 < this.#batches.length) return;
     this.#batches = this.#batches.slice(this.#head);
     this.#head = 0;
   }
 
-  /** The index of the first batch that ends behind the offset; the length when there is none. */
+  /** Returns the index of the first batch that ends after the offset, or the length if there is none. */
   #find(offset: number): number {
     return firstWhere(this.#head, this.#batches.length, (index) => this.#within(index).endOffset > offset);
   }
@@ -72,10 +72,10 @@ export class ShardTail implements BatchTail {
   }
 }
 
-/** Bounds the memory of all tails on one disk. */
+/** Limits the memory of all shard tails on one disk. */
 export class TailCache {
   readonly #bytesMax: number;
-  /** Undefined before the head, as in `ShardTail`. */
+  /** Entries before the head are cleared, as in `ShardTail`. */
   #fifo: (StoredBatch | undefined)[] = [];
   #head = 0;
   #bytes = 0;
@@ -95,15 +95,15 @@ export class TailCache {
     if (this.#bytes > this.#bytesMax) this.evict();
   }
 
-  /** Lets the oldest written batches go until the bound holds. */
+  /** Evicts the oldest written batches until the cache is within its limit. */
   evict(): void {
     while (this.#bytes > this.#bytesMax) {
       const oldest = this.#fifo[this.#head];
-      if (!oldest?.written) break; // its segment file has not got it yet
+      if (!oldest?.written) break; // not yet in its segment file
       oldest.tail.shift(oldest);
       this.#bytes -= costOf(oldest);
       assert(this.#bytes >= 0, 'the bytes in memory are counted');
-      // else it may be on its way to the file, which is as good as gone
+      // A batch of a discarded segment may still be in a write, so its slab is not released.
       if (!oldest.segment.isDiscarded) oldest.slab?.giveBack();
       this.#fifo[this.#head++] = undefined;
     }

@@ -1,10 +1,10 @@
-// The batches of a relaxed shard between their acknowledgement and the WAL. Readers see them already; a crash takes
-// what is here and what the WAL had not synced: the newest part of the shard and nothing else.
+// Queues the acknowledged batches of a relaxed shard until they are synced to the WAL. Readers already see them. A
+// crash loses only these batches, which are the newest part of the shard.
 //
 // Invariants:
-//   - Batches reach the WAL in their order and none is left out: what a crash leaves is a prefix.
-//   - What waits goes to the WAL when it is as old or as large as the shard allows, whichever comes first.
-//   - Their bytes count as in flight until they are durable: the budget of the writer bounds them.
+//   - Batches reach the WAL in order and without gaps, so a crash leaves a prefix of the log.
+//   - The queue is written when it reaches the shard's age limit or size limit, whichever comes first.
+//   - The batches count as in flight until they are durable, so the write budget bounds them.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -19,9 +19,9 @@ export interface UnsyncedLimits {
 export interface UnsyncedBatchesDeps {
   readonly clock: Clock;
   readonly limits: UnsyncedLimits;
-  /** Hands a batch to the WAL; `settled` is called once, in the order of the calls. */
+  /** Submits a batch to the WAL. Calls `settled` once per batch, in submission order. */
   readonly write: (batch: StoredBatch, settled: (error: StorageError | undefined) => void) => void;
-  /** A batch is durable, or never will be: it no longer waits. */
+  /** Called when a batch leaves the queue, because it is durable or dropped. */
   readonly onReleased: (batch: StoredBatch, bytes: number) => void;
 }
 
@@ -35,7 +35,7 @@ export class UnsyncedBatches {
   limits: UnsyncedLimits;
   #waiting: Unsynced[] = [];
   #waitingBytes = 0;
-  /** Handed to the WAL, not settled. */
+  /** The number of batches in flight to the WAL. */
   #underWay = 0;
   #refused: { readonly batches: Unsynced[]; readonly error: StorageError } | undefined;
   #timer: Timer | undefined;
@@ -58,7 +58,7 @@ export class UnsyncedBatches {
     this.#schedule();
   }
 
-  /** Writes all waiting batches to the WAL, now or when it has answered the ones before. */
+  /** Writes all queued batches to the WAL, unless an earlier write is still in flight. */
   submit(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -71,7 +71,7 @@ export class UnsyncedBatches {
     for (const one of batches) this.#deps.write(one.batch, (error) => this.#settled(one, error));
   }
 
-  /** Resolves when nothing waits any more; rejects when the disk refuses it. */
+  /** Resolves when all batches are durable. Rejects if the disk rejects them. */
   settle(): Promise<void> {
     if (this.isEmpty) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -80,7 +80,7 @@ export class UnsyncedBatches {
     });
   }
 
-  /** Drops all waiting batches, because their shard was deleted. */
+  /** Drops the queued batches of a deleted shard. */
   drop(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -108,7 +108,7 @@ export class UnsyncedBatches {
     if (this.isEmpty) this.#tellWatchers();
   }
 
-  /** A full disk is asked again; a failed one never, its engine takes nothing more. */
+  /** Requeues rejected batches. Retries on a full disk, but not on a failed one. */
   #takeBack({ batches, error }: { readonly batches: Unsynced[]; readonly error: StorageError }): void {
     this.#waiting = [...batches, ...this.#waiting];
     for (const { batch } of batches) this.#waitingBytes += batch.buffer.length;
@@ -117,10 +117,7 @@ export class UnsyncedBatches {
     this.#timer ??= this.#deps.clock.setTimer(this.limits.ms, () => this.submit());
   }
 
-  /**
-   * Sets the time at which waiting batches go to the WAL: when they are as old or as large as the shard allows,
-   * whichever comes first.
-   */
+  /** Submits the queue if it has reached the size limit, and otherwise starts the timer for the age limit. */
   #schedule(): void {
     assert(this.#waitingBytes > 0, 'a time is set for batches that wait');
     if (this.#waitingBytes >= this.limits.bytes) this.submit();

@@ -6,7 +6,7 @@ export interface WriteBudgetOptions {
   readonly unwrittenBytesMax: number;
 }
 
-/** How much of one disk's shards is in memory. Beyond a bound an append is refused, never queued. */
+/** Limits the memory that one disk's pending writes use. Beyond a limit, appends are rejected rather than queued. */
 export class WriteBudget {
   readonly #options: WriteBudgetOptions;
   #inflightBytes = 0;
@@ -17,22 +17,22 @@ export class WriteBudget {
     this.#options = options;
   }
 
-  /** Accepted, and neither committed nor refused. */
+  /** Bytes accepted but not yet committed or rejected. */
   get inflightBytes(): number {
     return this.#inflightBytes;
   }
 
-  /** Durable in the write-ahead log, and not in their segment file. */
+  /** Bytes durable in the WAL but not yet in their segment files. */
   get unwrittenBytes(): number {
     return this.#unwrittenBytes;
   }
 
-  /** The error with which an append of this size is refused now; undefined when it is not refused. */
+  /** Returns the error with which an append of this size is currently rejected, if any. */
   refusal(bytes: number): StorageError | undefined {
     const { inflightBytesMax, unwrittenBytesMax } = this.#options;
-    // Other disks may have committed, and so released, batches that this one has not written yet.
+    // Other replicas may have committed, and thus released, batches that this disk has not written yet.
     const waiting = Math.max(this.#inflightBytes, this.#loggedBytes);
-    // One append larger than the whole budget passes when nothing else is under way.
+    // An append larger than the whole budget is accepted if nothing else is in flight.
     if (waiting > 0 && waiting + bytes > inflightBytesMax)
       return overloaded(`${waiting} bytes wait for the WAL, at most ${inflightBytesMax}`);
     if (this.#unwrittenBytes > 0 && this.#unwrittenBytes + bytes > unwrittenBytesMax)
@@ -50,13 +50,13 @@ export class WriteBudget {
     assert(this.#inflightBytes >= 0, 'what is on its way to the WAL is counted');
   }
 
-  /** A batch was handed to the write-ahead log. */
+  /** Counts a batch that was submitted to the WAL. */
   addLogged(bytes: number): void {
     assert(bytes > 0, 'a batch has bytes');
     this.#loggedBytes += bytes;
   }
 
-  /** The write-ahead log has the batch, or never will. */
+  /** Releases a batch that the WAL has stored or rejected. */
   noteSettled(bytes: number): void {
     this.#loggedBytes -= bytes;
     assert(this.#loggedBytes >= 0, 'the write-ahead log settles what it was handed');

@@ -1,4 +1,5 @@
-// A store of objects in memory that outlives the processes that use it, and may be away, lose answers and rot.
+// An in-memory object store for tests. It outlives its client processes, and can simulate outages, lost responses and
+// bit rot.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -6,19 +7,19 @@ import { StorageError } from '@robustmq/storage-adapter';
 import type { ObjectStore, StoredObject } from '../segment/object-store.js';
 
 export interface MemoryConnection extends ObjectStore {
-  /** The process that has it is gone. */
+  /** Simulates the death of the client process. */
   cut(): void;
 }
 
 export class MemoryObjects {
   readonly objects = new Map<string, { bytes: Buffer; readonly modifiedMs: number }>();
   readonly #prng: Prng;
-  /** `silent`: it takes requests and never answers. */
+  /** `silent`: accepts requests but never responds. */
   state: 'answers' | 'away' | 'silent' = 'answers';
-  /** How many of a hundred requests have no answer; half of them are carried out. */
+  /** The percentage of requests whose response is lost. Half of them are executed. */
   lostPercent = 0;
   requests = 0;
-  /** Every connection is cut when so many more requests were made. */
+  /** The number of further requests after which every connection is cut. */
   requestsLeft = Number.POSITIVE_INFINITY;
   whenCut: () => void = () => {};
 

@@ -1,26 +1,24 @@
-// What clients of a journal did and saw, and what of it cannot be true. For shards without compaction; what was trimmed
-// is left out. Values are distinct over all sends.
+// Records the operations of journal clients and checks the history for anomalies. Applies to shards without compaction,
+// and ignores trimmed records. Every sent value must be unique.
 //
-// The classes (after Jepsen's workload for Kafka):
-//   lost-write            acknowledged, and the last read passed its offset without it
-//   unseen                acknowledged, and the last read ended before its offset
+// The anomaly classes follow Jepsen's Kafka workload:
+//   lost-write            an acknowledged record is missing from the final read
+//   unseen                the final read ended before an acknowledged offset
 //   duplicate             one value at two offsets
 //   inconsistent-offsets  two values at one offset
-//   poll-skip             a reader passed over a record, within a poll, between two, or before its first
-//   nonmonotonic-poll     a reader went back, within a poll or between two
-//   nonmonotonic-send     a send that began after another was acknowledged has a lower offset
-//   failed-read           a value that was read although its send was refused for certain
-//   invented              a value that nobody sent
-//   uncommitted-read      a record that a reader saw and the last read has not
-//   group-offset-regress  a group's offset that is lower than one that was acknowledged before
+//   poll-skip             a reader skipped a record, within a poll, between polls or before its first poll
+//   nonmonotonic-poll     a reader went backwards, within a poll or between polls
+//   nonmonotonic-send     a send that started after another was acknowledged got a lower offset
+//   failed-read           a value was read although its send definitely failed
+//   invented              a value was read that was never sent
+//   uncommitted-read      a reader saw a record that is missing from the final read
+//   group-offset-regress  a group's offset is lower than one acknowledged earlier
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { firstWhere } from '@robustmq/stdx/first-where';
 
-/**
- * Times of one clock, in any unit: an operation that ended before another began has `ended` <= `began` of the other.
- */
+/** Start and end times from one clock, in any unit. If A ended before B started, then A.ended <= B.began. */
 interface Timed {
   readonly client: string;
   readonly shard: string;
@@ -36,7 +34,7 @@ export interface HistoryRecord {
 export interface SendEvent extends Timed {
   readonly kind: 'send';
   readonly value: string;
-  /** `refused`: it certainly was not stored. `unknown`: it may have been. */
+  /** `refused`: definitely not stored. `unknown`: possibly stored. */
   readonly outcome:
     | { readonly kind: 'acknowledged'; readonly offset: number }
     | { readonly kind: 'refused' | 'unknown' };
@@ -44,23 +42,23 @@ export interface SendEvent extends Timed {
 
 export interface PollEvent extends Timed {
   readonly kind: 'poll';
-  /** Behind what the same client polled of the shard last, or at an offset. A client begins with an offset. */
+  /** `next` continues after the client's previous poll of the shard. A client's first poll gives an offset. */
   readonly from: 'next' | number;
   readonly records: readonly HistoryRecord[];
 }
 
-/** A group commits rising offsets only: then a lower one that is fetched later was lost. */
+/** A group commits only increasing offsets, so fetching a lower offset later means that a commit was lost. */
 export interface GroupEvent extends Timed {
   readonly kind: 'committed' | 'fetched';
   readonly group: string;
   readonly offset: number;
 }
 
-/** Everything of a shard, read when all faults were over. */
+/** The final read of a whole shard, after all faults have ended. */
 export interface LastRead {
   readonly shard: string;
   readonly records: readonly HistoryRecord[];
-  /** Records before it were trimmed. */
+  /** The log start. Earlier records were trimmed. */
   readonly start: number;
   readonly end: number;
 }
@@ -69,7 +67,7 @@ export type HistoryEvent = SendEvent | PollEvent | GroupEvent;
 
 export interface RecordHistory {
   readonly events: readonly HistoryEvent[];
-  /** One for each shard: without it nothing can be missed. */
+  /** One final read per shard, required to detect missing records. */
   readonly last: readonly LastRead[];
 }
 
@@ -95,7 +93,7 @@ export interface Anomaly {
 
 type Unended<Event> = Event extends unknown ? Omit<Event, 'ended'> : never;
 
-/** Gathers what clients of one process do. Moments are counted, so that no two are one. */
+/** Records the operations of the clients in one process. Uses a logical clock, so all times are distinct. */
 export class HistoryRecorder {
   readonly events: HistoryEvent[] = [];
   #moment = 0;
@@ -105,18 +103,21 @@ export class HistoryRecorder {
   }
 
   end(event: Unended<HistoryEvent>): void {
-    this.events.push({ ...event, ended: this.#moment++ } as HistoryEvent); // with its end it is one
+    this.events.push({ ...event, ended: this.#moment++ } as HistoryEvent); // complete once it has its end time
   }
 }
 
-/** Everything that cannot be true; empty for a history that may have happened. */
+/** Returns all anomalies, or an empty list for a valid history. */
 export function findAnomalies({ events, last }: RecordHistory): Anomaly[] {
   const found: Anomaly[] = [];
   for (const shard of new Set([...events, ...last].map((one) => one.shard))) {
     const note = (kind: Anomaly['kind'], what: string) => found.push({ kind, shard, what });
-    const sends = events.filter((event) => event.kind === 'send' && event.shard === shard) as SendEvent[]; // by kind
-    const polls = events.filter((event) => event.kind === 'poll' && event.shard === shard) as PollEvent[]; // by kind
-    const groups = events.filter((event) => 'group' in event && event.shard === shard) as GroupEvent[]; // by field
+    // filtered by kind
+    const sends = events.filter((event) => event.kind === 'send' && event.shard === shard) as SendEvent[];
+    // filtered by kind
+    const polls = events.filter((event) => event.kind === 'poll' && event.shard === shard) as PollEvent[];
+    // filtered by field
+    const groups = events.filter((event) => 'group' in event && event.shard === shard) as GroupEvent[];
     const end = last.find((read) => read.shard === shard);
     assert(end, `${shard} was not read at the end`);
     checkSendOrder(sends, note);
@@ -144,7 +145,7 @@ function* acknowledgedOf(sends: readonly SendEvent[]): Generator<HistoryRecord &
     if (send.outcome.kind === 'acknowledged') yield { send, value: send.value, offset: send.outcome.offset };
 }
 
-/** All offsets that are known to hold a record, rising. */
+/** Returns all offsets known to hold a record, in ascending order. */
 function offsetsOf(sends: readonly SendEvent[], seen: Seen): number[] {
   const offsets = new Set<number>();
   for (const { offset } of acknowledgedOf(sends)) offsets.add(offset);
@@ -202,7 +203,7 @@ function checkPolls(polls: readonly PollEvent[], offsets: readonly number[], not
   }
 }
 
-/** Returns the first of rising offsets that is above `before`; infinity when none is. */
+/** Returns the first of the sorted offsets above `before`, or infinity. */
 function firstAbove(offsets: readonly number[], before: number): number {
   return offsets[firstWhere(0, offsets.length, (index) => at(offsets, index) > before)] ?? Number.POSITIVE_INFINITY;
 }

@@ -1,5 +1,5 @@
-// An object store that can be left: whatever was asked of it is given up at once, and whatever comes later is refused.
-// A store that hangs must not keep the journal from closing.
+// Wraps an object store so that all pending and later requests can be aborted. A hung store must not block the
+// journal's shutdown.
 
 import { StorageError } from '@robustmq/storage-adapter';
 import type { ObjectPage, ObjectRange, ObjectStore, StoredObject } from '../segment/object-store.js';

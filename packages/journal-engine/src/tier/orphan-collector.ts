@@ -1,8 +1,8 @@
-// Removes objects that no segment record names: of uploads that a crash cut off, and of segments that were removed
-// while the store was away.
+// Deletes objects that no segment record refers to. They come from interrupted uploads, and from segments removed while
+// the store was unavailable.
 //
-// Invariant: an object goes only when it is a day old by the store's clock and a linearizable read of meta, made after
-// it was listed, finds no record of it. No place that old is recorded any more (tierer.ts).
+// Invariant: an object is deleted only if it is a day old by the store's clock, and a linearizable metadata read after
+// the listing finds no reference to it. An upload that old is never recorded (tierer.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -11,7 +11,7 @@ import type { ObjectStore } from '../segment/object-store.js';
 import { parseTierKey, TIER_PREFIX } from '../segment/tier-keys.js';
 
 export const ORPHAN_AGE_MS = 24 * 3_600_000;
-/** A listing of everything is paid for by the thousand keys. */
+/** Listing is billed per thousand keys, so it runs rarely. */
 const COLLECT_EVERY_MS = 6 * 3_600_000;
 const PAGE_KEYS = 1_000;
 
@@ -20,7 +20,7 @@ export interface OrphanCollectorDeps {
   readonly logger: Logger;
   readonly store: ObjectStore;
   readonly registry: JournalRegistry;
-  /** Whether this node collects: one node of a cluster does; two would only do it twice. */
+  /** Returns whether this node is the cluster's collector. A second collector would only duplicate the work. */
   readonly isCollector: () => boolean;
 }
 
@@ -33,7 +33,7 @@ export class OrphanCollector {
     this.#deps = deps;
   }
 
-  /** Errors are of the store or of meta. */
+  /** Collects orphans if the interval has passed. Throws object store or metadata errors. */
   async collectIfDue(): Promise<void> {
     const { clock, isCollector } = this.#deps;
     if (!isCollector() || clock.now() - this.#collectedAtMs < COLLECT_EVERY_MS) return;
@@ -47,7 +47,7 @@ export class OrphanCollector {
     for (let after: string | undefined; ; ) {
       const page = await store.list(TIER_PREFIX, { max: PAGE_KEYS, ...(after === undefined ? {} : { after }) });
       const old = page.filter(({ modifiedMs }) => modifiedMs < storedBeforeMs);
-      const gone = await this.#orphansAmong(old.map(({ key }) => key)); // meta is read after the objects were listed
+      const gone = await this.#orphansAmong(old.map(({ key }) => key)); // the metadata is read after the listing
       if (gone.length > 0) {
         await store.delete(gone);
         this.removed += gone.length;
@@ -58,7 +58,7 @@ export class OrphanCollector {
     }
   }
 
-  /** Keys that this program did not name are left alone. */
+  /** Returns the unreferenced keys. Foreign keys are ignored. */
   async #orphansAmong(keys: readonly string[]): Promise<string[]> {
     const named = new Map<string, boolean>();
     const gone: string[] = [];

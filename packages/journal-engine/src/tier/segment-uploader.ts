@@ -1,9 +1,9 @@
-// Brings a closed segment of this disk to the object store, and makes sure that it is there.
+// Uploads a local closed segment to the object store and verifies it.
 //
 // Invariants:
-//   - Whatever the store answered to a write, only reading back decides: every batch's checksum and the digest of the
-//     whole, the same digest that the segment's record and its other copies have.
-//   - One part is in memory at a time.
+//   - An upload succeeds only after it has been read back and every batch checksum and the segment digest match,
+//     whatever the store responded to the writes.
+//   - Only one part is in memory at a time.
 
 import { assert } from '@robustmq/stdx/assert';
 import { StoredProducers } from '../batch/stored-producers.js';
@@ -35,8 +35,8 @@ export class SegmentUploader {
   }
 
   /**
-   * `stored`: the segment was read back whole. `damaged`: the file of this disk is. StorageError: the store refuses or
-   * does not answer. JournalError CORRUPT: what was read back is not what was written; UNAVAILABLE: the journal is
+   * Returns `stored` after a successful verification, or `damaged` if the local file is corrupt. Throws StorageError if
+   * the store fails, JournalError CORRUPT if the data read back differs, and JournalError UNAVAILABLE if the journal is
    * closing.
    */
   async upload(segment: Segment, place: TierPlace): Promise<'stored' | 'damaged'> {
@@ -59,20 +59,20 @@ export class SegmentUploader {
     return 'stored';
   }
 
-  /** An answer that was lost is no answer: the object is there, or it is not. */
+  /** Stores an object. After a lost response, checks whether the object exists. */
   async #put(key: string, bytes: Buffer): Promise<void> {
     const { store } = this.#deps;
     try {
       await store.put(key, bytes);
     } catch (error) {
-      const { code } = error as { code?: unknown }; // whatever the store threw
+      const { code } = error as { code?: unknown }; // any thrown value
       const isThere = code === 'UNKNOWN_OUTCOME' && (await store.read(key, { from: 0, bytes: 1 })) !== undefined;
       if (!isThere) throw error;
     }
   }
 
   async #verify(segment: Segment, place: TierPlace): Promise<'stored' | 'damaged'> {
-    const once = { blockBytes: place.partBytes, cacheBytes: place.partBytes }; // one part is in memory at a time
+    const once = { blockBytes: place.partBytes, cacheBytes: place.partBytes }; // only one part in memory at a time
     const blocks = new ObjectBlocks(this.#deps.store, once);
     const { bytes, digest, endOffset: end } = segment;
     const record = { bytes, digest, end };
@@ -83,8 +83,7 @@ export class SegmentUploader {
   }
 
   /**
-   * Returns the sidecar as it stands beside the file. When it is missing it is made again without producers, which only
-   * the newest segment needs.
+   * Returns the local sidecar. Rebuilds a missing one without the producer table, which only the newest segment needs.
    */
   async #sidecar(segment: Segment): Promise<Buffer> {
     const { files, indexes, indexIntervalBytes } = this.#deps;

@@ -1,14 +1,15 @@
-// Brings closed segments of this node's shards to the object store, and lets their files go.
+// Uploads the closed segments of this node's shards to the object store, and deletes their local files.
 //
 // Invariants:
-//   - A segment's place is in its meta record only after it was read back whole; its file goes only after the record
-//     says so, in a transaction of its own that also leaves the tombstones.
-//   - Only the shard's writer changes the record: both transactions compare the shard record. Other disks remove their
-//     copies by their tombstones.
-//   - The newest closed segment of a shard stays on disk: a restart has the producers from it.
-//   - Files go oldest first, and only what lies beyond keepLocalBytes.
-//   - A place that is older than half the age of an orphan is never recorded: the collector may be about to remove it.
-//   - Compacted shards are left alone: compaction rewrites their segments, and every rewriting would be uploaded again.
+//   - A segment's location is recorded in the metadata only after the upload was verified. Its file is deleted only
+//     after that, by a separate transaction that also writes the tombstones.
+//   - Only the shard's writer changes the segment record, because both transactions compare the shard record. Other
+//     disks delete their replicas by tombstone.
+//   - A shard's newest closed segment stays on disk, because a restart loads the producer table from it.
+//   - Files are deleted oldest first, and only beyond tierKeepLocalBytes.
+//   - An upload older than half of ORPHAN_AGE_MS is never recorded, because the orphan collector may be about to delete
+//     it.
+//   - Compacted shards are not tiered, because every compaction would have to be uploaded again.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -48,7 +49,7 @@ export interface TiererDeps {
   readonly orphans: OrphanCollector;
 }
 
-/** Stored and read back; not in meta yet. */
+/** A verified upload that is not yet recorded in the metadata. */
 interface Upload {
   readonly place: TierPlace;
   readonly startedMs: number;
@@ -60,10 +61,10 @@ export class Tierer {
   readonly #options: TiererOptions;
   readonly #deps: TiererDeps;
   readonly #uploads = new WeakMap<Segment, Upload>();
-  /** Segments with damaged files: for repair, or for a person. */
+  /** Segments with corrupt files, which need a repair or an operator. */
   readonly #damaged = new WeakSet<Segment>();
   readonly #waiting: LimitedLog;
-  /** Rounds of uploads. The next round repeats uploads that failed. */
+  /** The periodic upload task. Each round retries the failed uploads. */
   readonly rounds: Rounds;
   #attempts = 0;
   uploadedBytes = 0;
@@ -100,7 +101,7 @@ export class Tierer {
         this.pendingBytes -= segment.bytes;
         assert(this.pendingBytes >= 0, 'what waits for the store is counted');
       } catch (error) {
-        if (error instanceof StorageError) throw error; // the store is away: for the others as well
+        if (error instanceof StorageError) throw error; // the store is unavailable for the other segments too
         this.failures++;
         this.#waiting.say({ file: segment.fileName }, `a segment was not uploaded: ${errorMessage(error)}`);
       }
@@ -108,7 +109,7 @@ export class Tierer {
   }
 
   #isDue({ log }: ShardHandle, segment: Segment): boolean {
-    // compaction would have it uploaded again and again
+    // Every compaction would have to be uploaded again.
     if (log.config.cleanup === 'compact' || log.isDeleted) return false;
     const { state, isLocal, tier, corrupt, isEmpty } = segment;
     const isSettled = state === 'closed' && this.#deps.store.isDoneWith(segment);
@@ -128,7 +129,7 @@ export class Tierer {
       return;
     }
     this.#uploads.set(segment, upload);
-    // The collector of orphans may be about to remove it.
+    // The orphan collector may be about to delete the objects.
     if (this.#deps.clock.now() - upload.startedMs >= UPLOAD_AGE_MAX_MS) return;
     const isRecorded = await this.#record(handle, segment, upload.place);
     this.#uploads.delete(segment);
@@ -141,14 +142,14 @@ export class Tierer {
   }
 
   /**
-   * Writes the place of the objects to the segment's record. To be called when the objects were read back whole. False:
-   * the segment or the shard changed meanwhile, and the objects are orphans. JournalError UNAVAILABLE.
+   * Records the location of verified objects in the segment record. Returns false if the segment or shard has changed,
+   * which orphans the objects. Throws JournalError UNAVAILABLE.
    */
   async #record({ log, registration }: ShardHandle, segment: Segment, tier: TierPlace): Promise<boolean> {
     return await registration.exclusively(async () => {
       const from = await this.#find(segment);
       if (!from) return false;
-      const isOurs = from.record.tier?.objects === tier.objects; // an answer was lost
+      const isOurs = from.record.tier?.objects === tier.objects; // already applied, but the response was lost
       if (!isOurs) {
         if (from.record.tier || log.isDeleted) return false;
         const change = { shard: registration.current, from, to: { ...from.record, tier }, tombstones: [] };
@@ -159,11 +160,11 @@ export class Tierer {
     });
   }
 
-  /** Lets files go, oldest first, until no more than the wanted bytes of uploaded segments are here. */
+  /** Deletes the files of uploaded segments, oldest first, down to tierKeepLocalBytes. */
   async #freeDisk(): Promise<void> {
     const held = [...this.#deps.shards.all()].flatMap((handle) => {
       const local = handle.log.segments.filter(({ isLocal }) => isLocal);
-      // a restart has the producers from it
+      // A restart loads the producer table from this segment.
       const newest = handle.log.segments.findLast(({ state }) => state === 'closed');
       return local.map((segment) => ({ handle, segment, stays: segment === newest || segment.state !== 'closed' }));
     });
@@ -192,7 +193,7 @@ export class Tierer {
     return isDropped;
   }
 
-  /** Readers go to the objects from here on. */
+  /** Switches the segment's readers to the object store. */
   #forgetFile(segment: Segment): void {
     const { store, indexes } = this.#deps;
     assert(segment.state === 'closed', 'a segment that grows keeps its file');
@@ -201,7 +202,7 @@ export class Tierer {
     segment.leaveToTier();
   }
 
-  /** The record, if it is still of these bytes. */
+  /** Returns the metadata record if it still matches the segment's content. */
   async #find({ shardUid, epoch, generation, digest }: Segment): Promise<RegisteredSegment | undefined> {
     const found = await this.#deps.registry.findSegment(shardUid, epoch);
     const isSame = found?.record.state === 'closed' && found.record.generation === generation;

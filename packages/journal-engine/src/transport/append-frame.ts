@@ -1,23 +1,23 @@
-// The frames of the Append stream. All integers are big-endian.
+// The wire format of the Append stream. All integers are big-endian.
 //
-//   request: appends one behind the other, each
-//     0  u32  bytes of this append behind this field
-//     4  u32  CRC-32 of everything of this append behind this field
-//     8  u64  ordinal: from 1, one more with every append of the stream
-//    16  u16  bytes of the shard's name, and the name
-//        u16  bytes of the producer's id, 0 for no producer; with one: the id, u32 epoch, u64 sequence (producer-codec.ts)
-//        u32  records, with the highest bit set when u64 ifEnd follows; and then as many records as they stand in a batch
+//   request: a sequence of appends, each
+//     0  u32  size of the rest of this append
+//     4  u32  CRC-32 of the rest of this append
+//     8  u64  ordinal: counts the appends of the stream from 1
+//    16  u16  size of the shard name, then the name
+//        u16  size of the producer id, 0 for no producer; otherwise the id, u32 epoch, u64 sequence (producer-codec.ts)
+//        u32  record count, with the highest bit set if u64 ifEnd follows; then the records, encoded as in a batch
 //
-//   response: outcomes one behind the other, each
+//   response: a sequence of outcomes, each
 //     0  u64  ordinal of the append; 0 in a welcome
 //     8  u8   0 done, 1 refused, 2 welcome
 //        done     u64 firstOffset
-//        refused  u32 bytes of the error's code and the code, u32 bytes of its message and the message
-//        welcome  u32 bytes of appends that may be unanswered
+//        refused  u32 size and text of the error code, u32 size and text of the message
+//        welcome  u32 window: maximum in-flight bytes of appends
 //
 // Invariants:
-//   - The first outcome of a stream is a welcome; there is no other.
-//   - Bytes that are not what was sent are noticed before anything of an append is used.
+//   - The first outcome of a stream is its only welcome.
+//   - An append's checksum is verified before any of its content is used.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
@@ -32,17 +32,17 @@ import { RecordReader } from '../batch/record-reader.js';
 const FIXED_BYTES = 16;
 const CHECKED_FROM = 8;
 const NO_PRODUCER_BYTES = 2;
-/** The bit beside the number of records, which is far below it. */
+/** A flag in the record count field. Real counts are far smaller. */
 const HAS_IF_END = 0x8000_0000;
 
 export interface FramedAppend {
   readonly shard: string;
   readonly producer: Producer | undefined;
   readonly ifEnd?: number | undefined;
-  /** Appends of the caller that travel as one. */
+  /** The caller's appends that are sent as one. */
   readonly appends: readonly { readonly records: readonly AppendRecord[] }[];
   readonly recordCount: number;
-  /** The size of all records, as recordBytes() has it. */
+  /** The total size of the records; see recordBytes(). */
   readonly recordBytes: number;
 }
 
@@ -52,7 +52,7 @@ export interface ReceivedAppend {
   readonly producer: Producer | undefined;
   readonly ifEnd: number | undefined;
   readonly records: readonly AppendRecord[];
-  /** Bytes of the append in its frame. */
+  /** The encoded size of the append. */
   readonly bytes: number;
 }
 
@@ -61,13 +61,13 @@ export type Outcome =
   | { readonly kind: 'refused'; readonly ordinal: number; readonly code: string; readonly message: string }
   | { readonly kind: 'welcome'; readonly windowBytes: number };
 
-/** Bytes that an append takes in a frame. */
+/** Returns the encoded size of an append. */
 export function framedBytes({ shard, producer, ifEnd, recordBytes }: Omit<FramedAppend, 'appends'>): number {
   const named = producer ? producerBytes(producer) : NO_PRODUCER_BYTES;
   return FIXED_BYTES + 2 + Buffer.byteLength(shard) + named + 4 + (ifEnd === undefined ? 0 : 8) + recordBytes;
 }
 
-/** Writes one append; returns where it ends, which is framedBytes() further. */
+/** Writes one append, which takes framedBytes() bytes. Returns the end position. */
 export function writeAppend(into: Buffer, append: FramedAppend, place: { ordinal: number; at: number }): number {
   const start = place.at;
   assert(place.ordinal > 0, 'the appends of a stream are counted from 1');
@@ -98,7 +98,7 @@ function writeName(into: Buffer, text: string, at: number): number {
   return at + 2 + bytes;
 }
 
-/** The appends of a frame, in order. RangeError for bytes that are none. */
+/** Yields the appends of a frame in order. Throws RangeError on malformed input. */
 export function* readAppends(frame: Buffer): Iterable<ReceivedAppend> {
   for (let at = 0; at < frame.length; ) {
     if (frame.length - at < FIXED_BYTES) throw new RangeError(`${frame.length - at} bytes are no append`);
@@ -133,7 +133,7 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
   return { ordinal, shard, producer, ifEnd, records, bytes: end - start };
 }
 
-/** Outcomes on their way into one frame; `header` bytes are left free before them. */
+/** Encodes outcomes into one frame, after `header` reserved bytes. */
 export class OutcomeWriter {
   readonly #writer = new ByteWriter(256);
   #count = 0;
@@ -161,13 +161,13 @@ export class OutcomeWriter {
     }
   }
 
-  /** The writer must not be used after. */
+  /** Returns the frame. The writer must not be used afterwards. */
   finish(): Buffer {
     return this.#writer.finish();
   }
 }
 
-/** RangeError or UnexpectedEnd for bytes that are no outcomes. */
+/** Yields the outcomes of a frame. Throws RangeError or UnexpectedEnd on malformed input. */
 export function* readOutcomes(frame: Buffer): Iterable<Outcome> {
   const reader = new ByteReader(frame);
   while (reader.left > 0) {

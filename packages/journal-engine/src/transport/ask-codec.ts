@@ -1,5 +1,5 @@
-// Requests to replicas and their answers: JSON, and bytes for batches. Both ends are journal nodes of one cluster and
-// version; the node that stores batches checks their bytes.
+// Encodes replica requests and responses as JSON plus raw batches. Both ends are journal nodes of the same cluster and
+// protocol version, and the node that stores the batches verifies them.
 
 import type { AskRequest, AskResponse } from '../gen/robustmq/journal/v1/replica.js';
 import type { ReplicaAnswer, ReplicaRequest } from '../model/replica-transport.js';
@@ -32,9 +32,9 @@ export function requestToWire(request: ReplicaRequest): AskRequest {
   return { request: json(rest), batches: [...batches] };
 }
 
-/** RangeError for what is no request. */
+/** Decodes a request. Throws RangeError on malformed input. */
 export function requestFromWire({ request, batches }: AskRequest): ReplicaRequest {
-  const parsed = parse(request, REQUESTS) as ReplicaRequest; // of the kinds there are
+  const parsed = parse(request, REQUESTS) as ReplicaRequest; // parse() has checked the kind
   return parsed.kind === 'copy' ? { ...parsed, batches } : parsed;
 }
 
@@ -44,9 +44,9 @@ export function answerToWire(answer: ReplicaAnswer): AskResponse {
   return { answer: json(rest), batches };
 }
 
-/** RangeError for what is no answer. */
+/** Decodes a response. Throws RangeError on malformed input. */
 export function answerFromWire({ answer, batches }: AskResponse): ReplicaAnswer {
-  const parsed = parse(answer, ANSWERS) as ReplicaAnswer; // of the kinds there are
+  const parsed = parse(answer, ANSWERS) as ReplicaAnswer; // parse() has checked the kind
   return parsed.kind === 'batches' ? { ...parsed, batches } : parsed;
 }
 
@@ -59,7 +59,7 @@ function parse(bytes: Buffer, kinds: ReadonlySet<string>): object {
   } catch (cause) {
     throw new RangeError('no JSON between journal nodes', { cause });
   }
-  const kind = (value as { kind?: unknown } | null)?.kind; // whatever was parsed
+  const kind = (value as { kind?: unknown } | null)?.kind; // any JSON value
   if (typeof kind !== 'string' || !kinds.has(kind)) throw new RangeError(`nothing of this version is of kind ${kind}`);
-  return value as object; // it has a kind
+  return value as object; // it has a kind, so it is an object
 }

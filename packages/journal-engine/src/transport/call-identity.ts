@@ -1,4 +1,4 @@
-// The names of caller and receiver, in the metadata of every call.
+// The gRPC call metadata that identifies the caller, the target and the caller's claim.
 
 import { type ChannelCredentials, Metadata, status } from '@grpc/grpc-js';
 import type { Claim } from '@robustmq/storage-adapter';
@@ -17,12 +17,12 @@ const KEYS = {
 } as const;
 
 export interface CallIdentity {
-  /** The cluster's name: any text, so it travels in binary. */
+  /** The cluster name. It may be any text, so it is sent as binary metadata. */
   readonly clusterName: string;
   readonly secret?: string | undefined;
-  /** The grpc-js channel credentials for TLS between nodes; plain text by default. */
+  /** The grpc-js channel credentials for TLS between nodes. Defaults to plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
-  /** The epoch with which the caller has claimed the journal, and its name if it is one of several writers. */
+  /** The epoch of the caller's claim, and its writer name if it is one of several writers. */
   readonly epoch?: number | undefined;
   readonly writer?: string | undefined;
 }
@@ -43,7 +43,7 @@ export function callMetadata({ clusterName, secret, epoch, writer }: CallIdentit
   return metadata;
 }
 
-/** Adds to a call between journal nodes which one calls, and which disk of the other one is meant. */
+/** Adds the calling node and the target disk to a call between journal nodes. */
 export function withDisk(
   metadata: Metadata,
   { from, to }: { readonly from: number; readonly to: { readonly incarnation: string } },
@@ -53,7 +53,7 @@ export function withDisk(
   return metadata;
 }
 
-/** The journal node that calls. Earlier versions do not say it. */
+/** Returns the calling journal node. Earlier versions do not send it. */
 export function senderOf(metadata: Metadata): number | undefined {
   const from = metadata.get(KEYS.from)[0]?.toString();
   return from === undefined ? undefined : Number(from);
@@ -63,7 +63,7 @@ export function diskOf(metadata: Metadata): string {
   return metadata.get(KEYS.disk)[0]?.toString() ?? '';
 }
 
-/** The claim of the caller; undefined for one that has made none. */
+/** Returns the caller's claim, if any. */
 export function claimOf(metadata: Metadata): Claim | undefined {
   const epoch = metadata.get(KEYS.epoch)[0]?.toString();
   const writer = metadata.get(KEYS.writer)[0]?.toString();
@@ -72,8 +72,8 @@ export function claimOf(metadata: Metadata): Claim | undefined {
 }
 
 /**
- * The abilities that a node states at the beginning of an Append stream. A node of an earlier version states none, and
- * would not read `ifEnd`.
+ * Returns the capabilities that a node announces when an Append stream opens. Earlier versions announce none and cannot
+ * parse `ifEnd`.
  */
 export function appendAbilities(): Metadata {
   const metadata = new Metadata();
@@ -85,7 +85,7 @@ export function takesIfEnd(abilities: Metadata): boolean {
   return abilities.get(KEYS.takesIfEnd).length > 0;
 }
 
-/** Why a call is refused; undefined when it is not. The server has checked the secret before. */
+/** Returns the reason to reject a call, if any. The server has already checked the cluster secret. */
 export function checkCall(
   metadata: Metadata,
   self: { readonly clusterName: string; readonly nodeId: number },

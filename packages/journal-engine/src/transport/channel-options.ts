@@ -1,27 +1,26 @@
 import { RPC_LIMITS } from './rpc-limits.js';
 
-/** How connections between nodes behave, whatever travels on them. */
+/** The gRPC channel options for all connections between nodes. */
 export const CHANNEL_OPTIONS = {
-  // grpc-js waits 1 s to 120 s between attempts by default: far longer than a restart takes.
+  // The grpc-js default of 1 s to 120 s between attempts is far longer than a restart.
   'grpc.initial_reconnect_backoff_ms': 50,
   /** @deprecated grpc-js ignores it. */
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
-  // A dead node is noticed within six seconds; a stalled one that answers within five is kept.
+  // Detects a dead node within six seconds, and tolerates a stall of up to five.
   'grpc.keepalive_time_ms': 1000,
   'grpc.keepalive_timeout_ms': 5000,
   'grpc.keepalive_permit_without_calls': 1,
   'grpc.max_receive_message_length': RPC_LIMITS.messageBytesMax,
   'grpc.max_send_message_length': RPC_LIMITS.messageBytesMax,
-  // Retries are ours: only we know what is safe to repeat.
+  // The application retries, because only it knows which calls are safe to retry.
   'grpc.enable_retries': 0,
-  // Nodes speak to each other directly, whatever http_proxy says in the environment: a proxy would read the shared
-  // secret.
+  // Ignores http_proxy, because a proxy could read the shared secret.
   'grpc.enable_http_proxy': 0,
-  // Without this option each look for an address also asks DNS for a TXT record with settings, which does not exist.
+  // Avoids a useless DNS query for a service config TXT record on every name resolution.
   'grpc.service_config_disable_resolution': 1,
-  // A node may come back under its name with another address; grpc-js looks again every 30 s by default.
+  // A node may restart with a new address under the same name. The grpc-js default is 30 s.
   'grpc.dns_min_time_between_resolutions_ms': 1000,
-  // No two clients share a connection: closing one must not be felt by the other.
+  // Gives each client its own connection, so that closing one does not affect another.
   'grpc.use_local_subchannel_pool': 1,
 };

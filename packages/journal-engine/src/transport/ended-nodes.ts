@@ -1,17 +1,17 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { findListener, stillListens, type Taken } from '@robustmq/stdx/still-listening';
 
-/** After this time the lease of an ended node has run out. A node that is still there is not taken for dead again. */
+/** By then the lease of an exited node has expired. A node that still holds one is not declared dead again. */
 const REFUSES_MS_MAX = 10_000;
 
 interface Reached {
-  /** host:port, as the node is registered. */
+  /** The node's registered host:port. */
   readonly address: string;
   readonly at: Taken;
   refusesSinceMs?: number | undefined;
 }
 
-/** Tells the journal nodes whose process has ended from those that this node never reached. */
+/** Detects journal nodes whose process has exited, as opposed to nodes that this node has never reached. */
 export class EndedNodes {
   readonly #clock: Clock;
   readonly #addressOf: (node: number) => Promise<string | undefined>;
@@ -22,7 +22,7 @@ export class EndedNodes {
     this.#addressOf = addressOf;
   }
 
-  /** Notes that the node lives. To be called when a connection to or from it begins. */
+  /** Records that the node is listening. Call it when a connection to or from the node is established. */
   async lives(node: number): Promise<void> {
     const address = await this.#addressOf(node).catch(() => undefined);
     const known = this.#reached.get(node);
@@ -33,7 +33,7 @@ export class EndedNodes {
     if (at !== undefined) this.#reached.set(node, { address, at });
   }
 
-  /** False when that cannot be said. */
+  /** Returns whether the node's process has exited, or false if that is unknown. */
   async has(node: number): Promise<boolean> {
     const known = this.#reached.get(node);
     if (known === undefined || known.address !== (await this.#addressOf(node).catch(() => undefined))) return false;

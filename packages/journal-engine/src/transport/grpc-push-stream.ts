@@ -1,10 +1,10 @@
-// The sending end of the Push stream to one disk.
+// The sending side of the Push stream to one disk.
 //
 // Invariants:
-//   - Messages leave in the order they were given; what was given before the connection stands waits.
-//   - The receiver hears of the end once, in a turn of its own, and of nothing after it.
-//   - Until the other side has said its first word nothing is sent: it may turn this node away. Nothing is encoded
-//     either: the copying of large batches would take from the time that the connection has.
+//   - Messages are sent in order, and are queued until the stream is established.
+//   - The receiver is notified of the end once, asynchronously, and gets no calls afterwards.
+//   - Nothing is sent before the peer's welcome message, because the peer may reject this node. Nothing is encoded
+//     either, because copying large batches would eat into the connect timeout.
 
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
@@ -13,7 +13,7 @@ import { JournalError } from '../model/errors.js';
 import type { PushFrame, PushReceiver, PushStream } from '../model/replica-transport.js';
 import { decodeAnswers, encodePush, pushFrameBytes } from './push-frame.js';
 
-/** How long the connection and the first word of the other side may take, in milliseconds. */
+/** Timeout for connecting and receiving the peer's welcome message. */
 const CONNECT_TIMEOUT_MS = 3_000;
 
 interface OpenCall {
@@ -72,7 +72,7 @@ export class GrpcPushStream implements PushStream {
     for (const frame of frames) bytes += pushFrameBytes(frame);
     this.#bufferedBytes += bytes;
     if (this.#phase.kind === 'connected') this.#write(this.#phase.open, { frames, bytes });
-    else this.#waiting.push({ frames, bytes }); // in the order they came
+    else this.#waiting.push({ frames, bytes });
   }
 
   close(): void {
@@ -81,7 +81,7 @@ export class GrpcPushStream implements PushStream {
 
   #opened(open: OpenCall): void {
     if (this.#phase.kind === 'over') {
-      open.call.on('error', () => {}); // cancelled by the next line
+      open.call.on('error', () => {}); // expected from cancel() below
       open.call.cancel();
       open.close();
       return;
@@ -100,7 +100,7 @@ export class GrpcPushStream implements PushStream {
       this.#phase = { kind: 'connected', open };
       for (const message of this.#waiting.splice(0)) this.#write(open, message);
     }
-    if (frame.length === 0) return; // the welcome
+    if (frame.length === 0) return; // the welcome message
     try {
       this.#init.receiver.answered(decodeAnswers(frame));
     } catch (error) {
@@ -110,17 +110,18 @@ export class GrpcPushStream implements PushStream {
 
   #write({ call }: OpenCall, { frames, bytes }: PushMessage): void {
     call.write(encodePush(frames, bytes), () => {
-      if (this.#phase.kind === 'over') return; // nothing is counted any more
+      if (this.#phase.kind === 'over') return; // the counter has been reset
       this.#bufferedBytes -= bytes;
       assert(this.#bufferedBytes >= 0, 'what was accepted leaves once');
     });
   }
 
   #end(reason: unknown): void {
-    if (this.#over()) this.#init.receiver.ended(reason); // gRPC tells in a turn of its own, and so does a failed open()
+    // always asynchronous, both for gRPC events and for a failed open()
+    if (this.#over()) this.#init.receiver.ended(reason);
   }
 
-  /** Ends the stream; false when it was over before. */
+  /** Ends the stream. Returns false if it had already ended. */
   #over(): boolean {
     const before = this.#phase;
     if (before.kind === 'over') return false;

@@ -1,9 +1,9 @@
-// ReplicaTransport over gRPC: a stream to each disk that is written to, and `service`, which the node's gRPC server
-// mounts, for those of the peers.
+// The gRPC implementation of ReplicaTransport. It opens a stream to each follower disk, and provides `service` for the
+// node's gRPC server to mount.
 //
-// Invariants, besides what replica-transport.ts asks for:
-//   - A call of another cluster, of another protocol version, or for another node touches no replica.
-//   - What a stream accepted goes out, in order, or the stream ends.
+// Invariants, in addition to those of replica-transport.ts:
+//   - A call for another cluster, protocol version or node never reaches a replica.
+//   - A stream sends all accepted messages in order, or ends.
 
 import {
   Client,
@@ -45,11 +45,11 @@ export interface GrpcReplicaTransportOptions extends CallIdentity {
 
 export interface GrpcReplicaTransportDeps {
   readonly clock: Clock;
-  /** host:port of a node's gRPC server, as it is registered now; undefined when it is not. */
+  /** Returns the registered host:port of a node's gRPC server, or undefined if it is not registered. */
   readonly addressOf: (node: number) => Promise<string | undefined>;
 }
 
-/** Declared by the server before the transport is there to be mounted. */
+/** The services that the server must declare before the transport is mounted. */
 export const REPLICA_SERVICES: readonly ServiceDefinition[] = [REPLICA_SERVICE];
 
 interface Peer {
@@ -72,7 +72,8 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     this.#deps = deps;
     this.#ended = new EndedNodes(deps.clock, deps.addressOf);
     this.service = {
-      push: (call) => this.#push(call as unknown as ServerDuplexStream<Buffer, Buffer>), // raw: journal-rpc.ts
+      // raw frames; see journal-rpc.ts
+      push: (call) => this.#push(call as unknown as ServerDuplexStream<Buffer, Buffer>),
       ask: (call, answer) => {
         const to = { node: options.nodeId, incarnation: diskOf(call.metadata) };
         const refusal = checkCall(call.metadata, options);
@@ -141,7 +142,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     this.#peers.clear();
   }
 
-  /** The connection for requests; another one when the node has another address now. */
+  /** Returns the connection for requests to a node. Reconnects if the node's address has changed. */
   async #peer(node: number): Promise<Peer> {
     const address = await this.#addressOf(node);
     const known = this.#peers.get(node);
@@ -161,7 +162,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     return found;
   }
 
-  /** A stream on a connection of its own: pushes must not stand behind the copy of a whole segment. */
+  /** Opens a push stream on its own connection, so that segment copies cannot delay it. */
   async #open(to: Replica): Promise<{ readonly call: ClientDuplexStream<Buffer, Buffer>; close(): void }> {
     const address = await this.#addressOf(to.node);
     const client = new Client(address, channelCredentials(this.#options.credentials), CHANNEL_OPTIONS);

@@ -5,8 +5,8 @@ import { openMessage } from './raw-message.js';
 const asIs = (message: Buffer): Buffer => message;
 
 /**
- * The service as both sides speak it: its messages by ts-proto, but those of Append as sealed messages in and frames
- * out.
+ * The journal service definition. Uses ts-proto codecs, except for Append, which writes sealed messages and reads raw
+ * frames.
  */
 export const JOURNAL_SERVICE = {
   ...JournalServiceService,
@@ -19,7 +19,7 @@ export const JOURNAL_SERVICE = {
   },
 } as const;
 
-/** The service of journal nodes for each other. The messages of Push are raw. */
+/** The service between journal nodes. Push uses raw frames. */
 export const REPLICA_SERVICE = {
   ...ReplicaServiceService,
   push: {

@@ -1,19 +1,19 @@
-// The frames of the Push stream. All integers are big-endian.
+// The wire format of the Push stream. All integers are big-endian.
 //
-//   request: frames one behind the other, each
-//     0  u32  CRC-32 of the 28 bytes behind this field
-//     4  u32  bytes of the batches behind the header
-//     8  u32  batches
+//   request: a sequence of frames, each
+//     0  u32  CRC-32 of the next 28 bytes
+//     4  u32  size of the batches after the header
+//     8  u32  batch count
 //    12  u32  shardUid
 //    16  u32  epoch of the segment
 //    20  u32  writerEpoch
 //    24  u64  committedBytes
-//    32       the batches, each u32 bytes and the batch as it lies in the WAL; its own checksums cover it
+//    32       per batch: u32 size, then the batch as stored in the WAL, covered by its own checksums
 //
-//   response: answers one behind the other, 17 bytes each
+//   response: a sequence of 17-byte entries, each
 //     0  u32  shardUid
 //     4  u32  epoch
-//     8  u8   0 durable; 1 fenced, 2 gap, 3 busy, 4 unknown, 5 invalid: refused for that reason
+//     8  u8   0 durable, or a rejection: 1 fenced, 2 gap, 3 busy, 4 unknown, 5 invalid
 //     9  u64  bytes
 
 import { assert } from '@robustmq/stdx/assert';
@@ -26,7 +26,7 @@ const FRAME_HEADER_BYTES = 32;
 const ANSWER_BYTES = 17;
 const REASONS = ['fenced', 'gap', 'busy', 'unknown', 'invalid'] as const satisfies RefusalReason[];
 
-/** Bytes that a frame takes in a message. */
+/** Returns the encoded size of a frame. */
 export function pushFrameBytes({ batches }: PushFrame): number {
   let bytes = FRAME_HEADER_BYTES;
   for (const batch of batches) bytes += 4 + batch.length;
@@ -59,7 +59,7 @@ function writeFrame(into: Buffer, frame: PushFrame, start: number): number {
   return at;
 }
 
-/** Batches are views of the bytes. RangeError for bytes that are no frames. */
+/** Decodes frames. The batches are views of the input. Throws RangeError on malformed input. */
 export function decodePush(bytes: Buffer): PushFrame[] {
   const frames: PushFrame[] = [];
   for (let at = 0; at < bytes.length; ) {
@@ -107,7 +107,7 @@ export function encodeAnswers(answers: readonly PushAnswer[]): Buffer {
   return sealMessage(message);
 }
 
-/** RangeError for bytes that are no answers. */
+/** Decodes responses. Throws RangeError on malformed input. */
 export function decodeAnswers(bytes: Buffer): PushAnswer[] {
   if (bytes.length % ANSWER_BYTES !== 0) throw new RangeError(`${bytes.length} bytes are no answers`);
   const answers: PushAnswer[] = [];

@@ -1,8 +1,8 @@
-// A protobuf message whose only field is `bytes frame = 1`, written and read without copying the frame. Any other
-// protobuf codec understands it.
+// A zero-copy codec for a protobuf message whose only field is `bytes frame = 1`. It is compatible with any protobuf
+// implementation.
 //
 //   0  u8   0x0a: field 1, bytes
-//   1  5 B  the length of the frame as a varint, always in five bytes
+//   1  5 B  the length of the frame as a varint, padded to five bytes
 //   6       the frame
 
 import { assert } from '@robustmq/stdx/assert';
@@ -11,7 +11,7 @@ export const MESSAGE_HEADER_BYTES = 6;
 const FIELD = 0x0a;
 const VARINT_BYTES_MAX = 5;
 
-/** Writes the header over the first bytes of a message whose frame is complete. */
+/** Writes the header into the first bytes of a message. The frame must be complete. */
 export function sealMessage(message: Buffer): Buffer {
   assert(message.length >= MESSAGE_HEADER_BYTES, 'a message has room for its header');
   let length = message.length - MESSAGE_HEADER_BYTES;
@@ -24,9 +24,9 @@ export function sealMessage(message: Buffer): Buffer {
   return message;
 }
 
-/** The frame of a message, as a view. RangeError for anything else than one field. */
+/** Returns a view of the message's frame. Throws RangeError unless the message is exactly that one field. */
 export function openMessage(message: Buffer): Buffer {
-  if (message.length === 0) return message; // a codec leaves an empty field out
+  if (message.length === 0) return message; // protobuf omits an empty field
   let length = 0;
   for (let i = 1; i <= VARINT_BYTES_MAX && message[0] === FIELD; i++) {
     const byte = message[i] ?? 0x80;

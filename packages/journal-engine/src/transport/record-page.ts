@@ -1,13 +1,13 @@
-// The answer to a read, as bytes: runs of records that were appended at one time. All integers are big-endian.
+// The wire format of a read response: runs of records with the same timestamp. All integers are big-endian.
 //
-//   run, one behind the other:
-//     0  u32  bytes of this run behind this field
-//     4  u32  CRC-32 of everything of this run behind this field
+//   a sequence of runs, each
+//     0  u32  size of the rest of this run
+//     4  u32  CRC-32 of the rest of this run
 //     8  u64  baseOffset
 //    16  u64  timestampMs
-//    24  u32  records, and then as many records as they stand in a batch; offset = baseOffset + offsetDelta
+//    24  u32  record count, then the records, encoded as in a batch; offset = baseOffset + offsetDelta
 //
-// Bytes that are not what was sent are noticed before a record of their run is returned.
+// A run's checksum is verified before any of its records is returned.
 
 import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
@@ -56,7 +56,7 @@ function writeRun(page: Buffer, run: readonly StoredRecord[], start: number): nu
   return at;
 }
 
-/** Payloads are views of the page. RangeError for bytes that are none. */
+/** Decodes a page. The payloads are views of it. Throws RangeError on malformed input. */
 export function decodePage(page: Buffer): StoredRecord[] {
   const records: StoredRecord[] = [];
   for (let at = 0; at < page.length; ) {
@@ -77,7 +77,7 @@ function readRun(page: Buffer, { start, end }: { start: number; end: number }, i
   const reader = new RecordReader(page, start + RUN_BYTES, end);
   for (let left = page.readUInt32BE(start + 24); left > 0; left--) {
     const { offsetDelta, key, tags, payload } = reader.next();
-    // what storage gave it
+    // The offset was assigned by storage.
     into.push({ offset: (baseOffset + offsetDelta) as Offset, timestampMs, key, tags, payload });
   }
   if (!reader.done) throw new RangeError('a run is longer than its records');

@@ -1,4 +1,4 @@
-// Errors across gRPC: every StorageError keeps its code and its message.
+// Maps errors to and from gRPC, preserving the code and message of a StorageError.
 
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { reasonOf } from '@robustmq/meta-raft/client';
@@ -9,7 +9,7 @@ const CODE_KEY = 'robustmq-error';
 const MESSAGE_KEY = 'robustmq-message-bin';
 const GO_ON_KEY = 'robustmq-go-on-at';
 
-/** The status that people with a gRPC tool see; our client reads the code beside it. */
+/** The gRPC status for generic tools. This package's client reads the error code from the metadata instead. */
 const STATUS_OF_NEXT = {
   never: status.FAILED_PRECONDITION,
   later: status.UNAVAILABLE,
@@ -23,7 +23,7 @@ export interface RpcFailure {
   readonly metadata: Metadata;
 }
 
-/** The answer of a handler for an error; anything that is no StorageError is a fault of ours and says INTERNAL. */
+/** Converts a handler's error to a gRPC failure. Anything but a StorageError is a bug and becomes INTERNAL. */
 export function toRpcFailure(error: unknown): RpcFailure {
   const metadata = new Metadata();
   if (!(error instanceof StorageError)) return { code: status.INTERNAL, details: errorMessage(error), metadata };
@@ -33,18 +33,18 @@ export function toRpcFailure(error: unknown): RpcFailure {
   return { code: STATUS_OF_NEXT[error.next], details: error.code, metadata };
 }
 
-/** A failed call: its StorageError, and whether the call was done. */
+/** A failed call: its StorageError and whether it may have been executed. */
 export interface FailedCall {
   readonly error: StorageError;
   /**
-   *   refused  the other side answered: it did nothing
-   *   lost     nobody knows whether it was done
-   *   unsent   it reached nobody
+   *   refused  the server rejected the call and did nothing
+   *   lost     the outcome is unknown
+   *   unsent   the call never reached a server
    */
   readonly fate: 'refused' | 'lost' | 'unsent';
 }
 
-/** How grpc-js says that a call found no connection: then it cannot have reached anybody. */
+/** The grpc-js message for a call that had no connection, and so was never sent. */
 const NEVER_SENT = 'No connection established';
 
 export function fromRpcFailure(failure: ServiceError, where: string): FailedCall {
@@ -78,12 +78,12 @@ export function fromRpcFailure(failure: ServiceError, where: string): FailedCall
   }
 }
 
-/** A code of a newer version is none of ours: then nothing is known but the message. */
+/** Creates a StorageError from a received code. An unknown code from a newer version becomes FAILED. */
 export function storageError(
   code: string,
   message: string,
   options?: ConstructorParameters<typeof StorageError>[2],
 ): StorageError {
-  const known = code in STORAGE_ERRORS ? (code as StorageErrorCode) : 'FAILED'; // `in` just checked it
+  const known = code in STORAGE_ERRORS ? (code as StorageErrorCode) : 'FAILED'; // checked with `in`
   return new StorageError(known, message, options);
 }

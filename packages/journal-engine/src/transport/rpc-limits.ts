@@ -2,25 +2,27 @@ import { assert } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { STORAGE_LIMITS } from '@robustmq/storage-adapter';
 
-/** Limits that both sides of the journal's gRPC service keep to. */
+/** Limits that both sides of the journal's gRPC service observe. */
 export const RPC_LIMITS = {
-  /** Bytes of one message: as much as a node's gRPC server takes. A batch of the largest record and its frame fit. */
+  /** Maximum message size, the same as the node's gRPC server accepts. Fits a framed batch with the largest record. */
   messageBytesMax: 72 * MiB,
-  /** Bytes of one encoded append: the largest record with its key and tags. */
+  /** Maximum size of an encoded append. Fits the largest record with its key and tags. */
   appendBytesMax: 68 * MiB,
-  /** Payload bytes of one page of a read: a few round trips for a large read, and no long stall of the event loop. */
+  /**
+   * Maximum payload bytes per page. A large read takes a few round trips but does not block the event loop for long.
+   */
   pagePayloadBytesMax: 4 * MiB,
-  /** A page as encoded, in bytes: keys and tags count here. */
+  /** Maximum encoded page size, including keys and tags. */
   pageBytesMax: 70 * MiB,
-  /** Records of one page: as many as one batch may hold. */
+  /** Maximum records per page, the same as per batch. */
   pageRecordsMax: 65_536,
-  /** Appends of one stream that may be unanswered, in bytes: 60 ms of a disk that takes 127 MB/s. */
+  /** Maximum in-flight bytes per Append stream: about 60 ms of writes at 127 MB/s. */
   windowBytes: 8 * MiB,
-  /** Credit for records of one subscription, in bytes, at most. */
+  /** Maximum credit per subscription. */
   tailCreditBytesMax: 16 * MiB,
-  /** Records are sent in pages of so many payload bytes. */
+  /** Payload bytes per page on a Tail stream. */
   tailPageBytes: 256 * KiB,
-  /** Subscriptions of one stream. */
+  /** Maximum subscriptions per stream. */
   subscriptionsMax: 65_536,
 } as const;
 

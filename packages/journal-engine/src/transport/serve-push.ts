@@ -1,4 +1,5 @@
-// The serving end of a Push stream: frames to the replicas of this node, their answers back, one message a turn.
+// The server side of a Push stream. Passes frames to the local replicas, and sends their responses as one message per
+// event-loop iteration.
 
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
@@ -50,5 +51,5 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
     over();
     call.end();
   });
-  call.write(encodeAnswers([])); // the welcome
+  call.write(encodeAnswers([])); // the welcome message
 }

@@ -1,7 +1,7 @@
 import { boundsOf, SHARD_BOUNDS, type ShardConfig, StorageError } from '@robustmq/storage-adapter';
 import type { ShardConfig as WireConfig } from '../gen/robustmq/journal/v1/journal.js';
 
-/** The message has a field for every bound. */
+/** Checks at compile time that the message has a field for every shard limit. */
 SHARD_BOUNDS satisfies readonly (keyof WireConfig)[];
 const CLEANUPS: readonly string[] = ['delete', 'compact', 'keep'] satisfies ShardConfig['cleanup'][];
 
@@ -12,14 +12,14 @@ export function configToWire(config: ShardConfig): WireConfig {
 }
 
 /**
- * Reads the configuration of a shard. INVALID_ARGUMENT for an unknown cleanup. The storage that gets the numbers checks
- * them.
+ * Decodes a shard configuration. Throws INVALID_ARGUMENT for an unknown cleanup policy. The storage validates the
+ * numbers.
  */
 export function configFromWire(wire: WireConfig | undefined): ShardConfig {
   const { cleanup = '', relaxed, ...bounds } = wire ?? {};
   if (!CLEANUPS.includes(cleanup)) throw new StorageError('INVALID_ARGUMENT', `"${cleanup}" is no cleanup of a shard`);
   return {
-    cleanup: cleanup as ShardConfig['cleanup'], // just checked
+    cleanup: cleanup as ShardConfig['cleanup'], // checked above
     ...boundsOf(bounds),
     ...(relaxed === undefined ? {} : { durability: { kind: 'relaxed', ms: relaxed.ms, bytes: relaxed.bytes } }),
   };

@@ -1,8 +1,8 @@
-// The payload of a checkpoint frame: how far every open segment's file was durable. Replay begins at or before
-// the newest such frame, so recovery knows exactly which bytes a file must hold: fewer, or other ones, are
-// damage and never taken for a torn tail.
+// The payload of a checkpoint frame: the durable end of each open segment's file. Replay starts at or before the latest
+// such frame, so recovery knows exactly which bytes a file must hold. Missing or different bytes are corruption, never
+// a torn tail.
 //
-//   u32 segments; each u32 shardUid, u32 epoch, u64 endOffset, u64 bytes, u32 digest
+//   u32 segment count; per segment: u32 shardUid, u32 epoch, u64 endOffset, u64 bytes, u32 digest
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';

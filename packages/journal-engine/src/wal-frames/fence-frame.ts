@@ -1,7 +1,7 @@
-// The payload of a fence frame: by which epoch replicas of segments are fenced. A fence counts once its frame is
-// durable; a checkpoint writes those that still matter again.
+// The payload of a fence frame: the epochs with which replicas are fenced. A fence is acknowledged once its frame is
+// durable, and each checkpoint rewrites the fences that still matter.
 //
-//   u32 fences; each u32 shardUid, u32 epoch of the segment, u32 fencedEpoch, u64 baseOffset of the segment
+//   u32 fence count; per fence: u32 shardUid, u32 segment epoch, u32 fencedEpoch, u64 segment baseOffset
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader } from '@robustmq/stdx/byte-reader';

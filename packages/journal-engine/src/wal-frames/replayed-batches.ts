@@ -12,7 +12,7 @@ export class ReplayedBatches {
   readonly #fences = new Map<string, ReplicaFence>();
   frames = 0;
 
-  /** Takes a frame. To be called with every one in order; their checksums hold. */
+  /** Adds a verified frame. Call it for every frame, in order. */
   readonly take = ({ kind, payload, sequence }: WalFrame): void => {
     this.frames++;
     if (kind === WAL_KIND.checkpoint) {
@@ -39,12 +39,12 @@ export class ReplayedBatches {
     return [...this.#batches.values()].flatMap(([first]) => (first && readHeader(first)) ?? []);
   }
 
-  /** Returns the batches of a segment in order of position. */
+  /** Returns a segment's batches in position order. */
   of(segment: { readonly shardUid: number; readonly epoch: number }): readonly Buffer[] {
     return this.#batches.get(keyOf(segment)) ?? [];
   }
 
-  /** How much of the segment's file was durable at the newest checkpoint; undefined when nothing was. */
+  /** Returns the segment's durable end at the latest checkpoint, if it had one. */
   floorOf(segment: { readonly shardUid: number; readonly epoch: number }): DurableSegment | undefined {
     return this.#floors.get(keyOf(segment));
   }

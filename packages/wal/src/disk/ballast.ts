@@ -1,5 +1,5 @@
-// Bytes that are held on the disk to be given up when it is full. Who fills a disk leaves nothing: then metadata could
-// keep neither a vote nor the first entry of a term, and no log could be opened again, until somebody makes room.
+// A ballast file reserves disk space that is released when the disk is full. Without it, a node on a full disk could
+// not persist a Raft vote or the first entry of a term, or reopen a log, until an operator frees space.
 
 import { randomBytes } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -16,13 +16,13 @@ export interface BallastOptions {
 }
 
 /**
- * A file that takes up room until it is given up. None of the calls rejects: a node without ballast is as good as any
- * until its disk is full.
+ * A file that occupies space until it is released. No method rejects, because a node works without ballast until its
+ * disk is full.
  */
 export class Ballast {
   readonly #options: BallastOptions;
   readonly #deps: { readonly disk: Disk; readonly logger: Logger };
-  /** `zeros`: held by an earlier version, which wrote zeros. */
+  /** `zeros`: an earlier version created the file and filled it with zeros. */
   #state: 'unknown' | 'held' | 'zeros' | 'given-up' = 'unknown';
 
   constructor(options: BallastOptions, deps: { readonly disk: Disk; readonly logger: Logger }) {
@@ -35,7 +35,7 @@ export class Ballast {
     return this.#options.bytes;
   }
 
-  /** Resolves with whether the file is there, whichever life of the node made it. */
+  /** Returns whether the file exists, even if an earlier process created it. */
   async isHeld(): Promise<boolean> {
     if (this.#state === 'unknown') this.#state = await this.#find();
     return this.#state !== 'given-up';
@@ -47,7 +47,7 @@ export class Ballast {
     try {
       const file = await this.#deps.disk.open(path, 'read-write');
       try {
-        await file.write(incompressible(bytes), 0); // the blocks are to be there
+        await file.write(incompressible(bytes), 0); // forces the blocks to be allocated
         await file.datasync();
       } finally {
         await file.close();
@@ -79,7 +79,7 @@ export class Ballast {
         await file.close();
       }
     } catch {
-      return 'given-up'; // hold() tries again
+      return 'given-up'; // hold() retries
     }
   }
 
@@ -92,9 +92,9 @@ export class Ballast {
 }
 
 /**
- * File systems that compress, such as ZFS and Btrfs, keep a hole in the place of zeros. They look at blocks of 1 MiB at
- * most, so one chunk may come again and again: a buffer of the whole size would stay in memory until the heap is
- * collected, which an idle node never does.
+ * Returns random data, because compressing file systems such as ZFS and Btrfs store zeros as a hole. They compress
+ * blocks of at most 1 MiB, so one chunk can be repeated. A full-size buffer would stay in memory until the next garbage
+ * collection, which an idle node never runs.
  */
 function incompressible(bytes: number): Buffer[] {
   const chunk = randomBytes(Math.min(bytes, CHUNK_BYTES));

@@ -2,10 +2,10 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Disk } from './disk.js';
 
 const CHUNK_BYTES = MiB;
-/** The names of files that a running process leaves, which are no part of the data. */
+/** Matches lock files, which are not part of the data. */
 const NOT_DATA = /^LOCK/;
 
-/** Copies the files of a directory, not those below. They are durable when it resolves. */
+/** Durably copies the files of a directory, without subdirectories. */
 export async function copyFiles(
   disk: Disk,
   { from, to, only }: { readonly from: string; readonly to: string; readonly only?: readonly string[] },

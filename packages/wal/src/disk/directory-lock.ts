@@ -1,24 +1,24 @@
-// One process per directory, by a file in it whose name says who holds it:
+// An exclusive lock on a directory, held through a file whose name identifies the holder:
 //
 //   LOCK-<pid>-<start>-<boot>-<count>
 //
-//   pid    of the holder
-//   start  when it was started, in clock ticks since boot (field 22 of /proc/<pid>/stat); 0 where there is no /proc
-//   boot   the first part of the kernel's boot id; 0 where there is none
+//   pid    the holder's process id
+//   start  its start time in clock ticks since boot (field 22 of /proc/<pid>/stat); 0 without /proc
+//   boot   the first part of the kernel's boot id; 0 if there is none
 //   count  makes the name unique within the process
 //
-// Node has no flock(). Instead the file is a Unix socket that the holder listens on: the kernel connects to it as long
-// as that process exists, also when it stands still, and refuses from the moment it is gone. That holds between
-// containers that share a directory, where a pid of one means nothing to the other.
+// Node.js has no flock(), so the file is a Unix socket on which the holder listens. The kernel accepts connections as
+// long as the process exists, even if it is paused, and refuses them once it has exited. This also works between
+// containers that share the directory but not their pids.
 //
-// Where a file system has no sockets, and for holders of earlier versions, it is an empty file, and the next one looks
-// whether pid, start and boot together name a process that lives.
+// On file systems without sockets, and in earlier versions, the file is empty. A contender then checks whether pid,
+// start and boot identify a live process.
 //
-// A process that wants the directory first makes its own file, then looks for those of others; when a living one has a
-// file, it removes its own and is refused. Of two that both made theirs, the one that looks last sees the other. So
-// there is never more than one holder; two that come at the same moment may both be refused.
+// A contender first creates its own file and then looks for others. If a live process has one, the contender removes
+// its own file and fails. Of two contenders, the one that looks last sees the other, so there is never more than one
+// holder. Simultaneous contenders may both fail.
 //
-// Not covered: two machines on one shared directory; two containers on one whose file system has no sockets.
+// Not covered: two machines that share a directory, and two containers on a file system without sockets.
 
 import fs from 'node:fs';
 import net from 'node:net';
@@ -35,13 +35,13 @@ interface Holder {
 }
 
 const NAME = /^LOCK-(\d+)-(\d+)-([0-9a-f]+)-\d+$/;
-/** Two that come at the same moment rarely meet again at the next. */
+/** Two contenders that collide once rarely collide again. */
 const ATTEMPTS = 3;
 /** Threads share a pid, so each numbers its locks in a range of its own. */
 let count = threadId * 2 ** 24;
 let turn: Promise<unknown> = Promise.resolve();
 
-/** Takes the directory for this process. Callers within one process take turns, so that one of them wins. */
+/** Locks the directory for this process. Calls within a process are serialized, so that one of them wins. */
 export function takeDirectoryLock(directory: string): Promise<DiskLock> {
   const mine = turn.then(() => attemptSeveralTimes(directory));
   turn = mine.catch(() => {});
@@ -59,10 +59,10 @@ async function attemptSeveralTimes(directory: string): Promise<DiskLock> {
   }
 }
 
-/** Makes one attempt; exported for the test that two processes never both hold the directory. */
+/** Makes one attempt. Exported for the test that two processes never both hold the lock. */
 export async function contendForDirectory(directory: string): Promise<DiskLock> {
   const start = await startOf(process.pid);
-  // A name is never used twice: removing the file of a dead process cannot hit a living one.
+  // Names are never reused, so removing a dead process's file cannot affect a live process.
   const name = `LOCK-${process.pid}-${start === 'gone' ? 0 : start}-${await bootId()}-${count++}`;
   assert(parseHolder(name)?.pid === process.pid, 'others can read who holds the directory');
   const release = await makeOwnFile(directory, name);
@@ -82,10 +82,7 @@ export async function contendForDirectory(directory: string): Promise<DiskLock> 
   return { release };
 }
 
-/**
- * Resolves with the pid of the live process that holds the directory; with undefined when nobody does, or it does not
- * exist.
- */
+/** Returns the pid of the live process that holds the lock, or undefined if the directory is unlocked or missing. */
 export async function directoryHolder(directory: string): Promise<number | undefined> {
   const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
   for (const name of names) {
@@ -95,10 +92,7 @@ export async function directoryHolder(directory: string): Promise<number | undef
   return undefined;
 }
 
-/**
- * Whether a live process holds the directory whose pid means nothing here: one of a container that shares it. Rejects
- * when the directory may not be read.
- */
+/** Returns whether a live process in another container holds the lock. Rejects if the directory is not readable. */
 export async function isHeldElsewhere(directory: string): Promise<boolean> {
   const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
   for (const name of names) {
@@ -108,7 +102,7 @@ export async function isHeldElsewhere(directory: string): Promise<boolean> {
   return false;
 }
 
-/** Makes the file that says who holds the directory. Resolves with a function that removes it. */
+/** Creates this process's lock file and returns a function that removes it. */
 async function makeOwnFile(directory: string, name: string): Promise<() => Promise<void>> {
   const own = path.join(directory, name);
   const remove = () => fs.promises.rm(own, { force: true });
@@ -124,7 +118,7 @@ async function makeOwnFile(directory: string, name: string): Promise<() => Promi
   };
 }
 
-/** Listens on a socket of that name. Resolves with undefined where there are no sockets. */
+/** Listens on a Unix socket with that name. Returns undefined if sockets are not supported. */
 async function listenOn(directory: string, name: string): Promise<net.Server | undefined> {
   const place = await shortPath(directory, name);
   if (!place) return undefined;
@@ -133,18 +127,18 @@ async function listenOn(directory: string, name: string): Promise<net.Server | u
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      // Every user that may read the directory may ask, whichever user this process runs as.
+      // Any user who can read the directory may probe the socket.
       server.listen({ path: place.path, readableAll: true, writableAll: true }, resolve);
     });
     return server;
   } catch {
-    return undefined; // the plain file is tried next, and says what is wrong with the directory
+    return undefined; // the plain file is tried next, and reports any problem with the directory
   } finally {
     await place.close();
   }
 }
 
-/** Resolves with whether the process behind the file exists. */
+/** Returns whether the process that owns the lock file still exists. */
 async function holds(directory: string, name: string, holder: Holder): Promise<boolean> {
   const stat = await fs.promises.lstat(path.join(directory, name)).catch(() => undefined);
   if (!stat?.isSocket()) return stat !== undefined && (await lives(holder));
@@ -154,7 +148,7 @@ async function holds(directory: string, name: string, holder: Holder): Promise<b
     return await new Promise<boolean>((resolve) => {
       const socket = net.connect(place.path);
       socket.once('connect', () => resolve(true));
-      // Any other failure than these two, such as a full queue of connections, comes from a socket that is listened on.
+      // Any other error, such as a full backlog, means that the socket has a listener.
       socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'ECONNREFUSED' && code !== 'ENOENT'));
       socket.once('connect', () => socket.destroy());
     });
@@ -163,7 +157,7 @@ async function holds(directory: string, name: string, holder: Holder): Promise<b
   }
 }
 
-/** How many bytes the path of a socket may have, on every system. */
+/** The socket path length that every system supports. */
 const SOCKET_PATH_MAX = 100;
 
 interface ShortPath {
@@ -171,7 +165,7 @@ interface ShortPath {
   close(): Promise<void>;
 }
 
-/** Resolves with a path that fits a socket: for a long one Linux has the directory under the number of an open file. */
+/** Returns a path short enough for a socket. On Linux, a long directory path is replaced with /proc/self/fd/N. */
 async function shortPath(directory: string, name: string): Promise<ShortPath | undefined> {
   const whole = path.resolve(directory, name);
   if (process.platform === 'win32') return undefined;
@@ -200,14 +194,14 @@ function answersSignals(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    // Node's errors carry a code; this one is somebody else's process
+    // EPERM means that the process exists but belongs to another user.
     return (error as { code?: unknown }).code === 'EPERM';
   }
 }
 
 /**
- * Resolves with the time the process was started; with `0` where the system cannot tell, and `gone` when it is dead or
- * a zombie.
+ * Returns the process's start time, `0` if the system does not provide it, or `gone` if the process is dead or a
+ * zombie.
  */
 async function startOf(pid: number): Promise<string> {
   let stat: string;
@@ -216,10 +210,11 @@ async function startOf(pid: number): Promise<string> {
   } catch {
     return fs.existsSync('/proc/self/stat') ? 'gone' : '0';
   }
-  // The second field is the name in parentheses and may hold anything; what follows the last one is numbers.
+  // The second field is the command name in parentheses and may contain anything, so parse after the last parenthesis.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const [state] = fields;
-  return state === 'Z' || state === 'X' ? 'gone' : (fields[19] ?? '0'); // the third field is first here, so 22 is at 19
+  // the array starts at field 3, so field 22 is at index 19
+  return state === 'Z' || state === 'X' ? 'gone' : (fields[19] ?? '0');
 }
 
 async function bootId(): Promise<string> {
@@ -232,7 +227,7 @@ async function bootId(): Promise<string> {
 
 async function inUse(directory: string, holder: Holder): Promise<WalError> {
   const { pid } = holder;
-  const isHere = await lives(holder); // elsewhere the same number is another process
+  const isHere = await lives(holder); // in another container, the same pid is a different process
   const who = isHere && pid === process.pid ? 'this process' : 'process';
   return new WalError(
     'DIRECTORY_IN_USE',

@@ -1,24 +1,25 @@
-// The seam to the file system. Everything of ours that must survive goes through a Disk, so that the
-// simulated one can lose, tear and refuse exactly what a real one may.
+// The file system abstraction. All persistent data goes through a Disk, so that the simulated disk can lose, tear and
+// reject writes exactly as a real one may.
 //
-// A write is not durable until a datasync() of the same file that began after it has resolved. A new name, a rename or
-// a removal is not durable until syncDirectory() of its parent has resolved.
+// A write is durable only after a later datasync() of the same file has resolved. A creation, rename or removal is
+// durable only after syncDirectory() of the parent directory has resolved.
 
 export interface DiskFile {
   readonly path: string;
-  /** Fills `into` from `position`; resolves with the bytes read, fewer only at the end of the file. */
+  /**
+   * Fills `into` from `position` and returns the number of bytes read, which is smaller only at the end of the file.
+   */
   read(into: Uint8Array, position: number): Promise<number>;
-  /** Writes all parts, one after the other, from `position` on. Rejects when it did not write everything. */
+  /** Writes all parts consecutively from `position`. Rejects unless everything was written. */
   write(parts: readonly Uint8Array[], position: number): Promise<void>;
   /**
-   * Makes earlier writes durable, and the size if it changed (fdatasync). A rejection is final: it is not tried again,
-   * because nothing about earlier writes of the file may be assumed then.
+   * Makes earlier writes and the file size durable (fdatasync). Never retry after a rejection, because the state of the
+   * earlier writes is then unknown.
    */
   datasync(): Promise<void>;
   /**
-   * Does write() and datasync() of what it wrote in one step, where the system has one; absent where it has not. Only
-   * within the bytes the file has, and only while every earlier write was synced: then a rejection says nothing about
-   * those.
+   * Writes and syncs in one step, if the platform supports that. Use it only within the file's current size and only
+   * when all earlier writes are synced, so that a rejection does not affect them.
    */
   readonly writeThrough?: ((parts: readonly Uint8Array[], position: number) => Promise<void>) | undefined;
   truncate(bytes: number): Promise<void>;
@@ -26,24 +27,24 @@ export interface DiskFile {
   close(): Promise<void>;
 }
 
-/** A directory that belongs to this process until it releases it or is gone, however it went. */
+/** A directory lock, held until it is released or the process exits for any reason. */
 export interface DiskLock {
   release(): Promise<void>;
 }
 
 export interface Disk {
-  /** Opens a file; `read-write` creates it when it is missing. */
+  /** Opens a file. `read-write` creates it if it is missing. */
   open(path: string, mode: 'read' | 'read-write'): Promise<DiskFile>;
   exists(path: string): Promise<boolean>;
-  /** Resolves with the names in a directory, sorted; with none when the directory is missing. */
+  /** Returns the sorted names in a directory, or an empty list if the directory is missing. */
   list(directory: string): Promise<string[]>;
-  /** Makes the directory and its parents, whose new names are durable when this resolves. */
+  /** Durably creates a directory and its parents. */
   makeDirectory(directory: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   syncDirectory(directory: string): Promise<void>;
-  /** Resolves with the bytes that this process may still write on the file system that holds `path`. */
+  /** Returns the bytes available to this process on the file system that holds `path`. */
   freeBytes(path: string): Promise<number>;
-  /** Takes the directory for this process; rejects with DIRECTORY_IN_USE naming the holder. */
+  /** Locks the directory for this process. Rejects with DIRECTORY_IN_USE, naming the holder. */
   lock(directory: string): Promise<DiskLock>;
 }

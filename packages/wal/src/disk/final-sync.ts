@@ -1,8 +1,6 @@
 import type { Disk, DiskFile } from './disk.js';
 
-/**
- * A sync failed. Whatever the reason, a full disk included, it is not tried again: nobody knows what is on the disk.
- */
+/** A failed sync. It is never retried, even if the disk was only full, because the state on disk is unknown. */
 export class SyncFailure extends Error {
   override readonly name = 'SyncFailure';
 }

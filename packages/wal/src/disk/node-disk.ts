@@ -3,18 +3,18 @@ import path from 'node:path';
 import { takeDirectoryLock } from './directory-lock.js';
 import type { Disk, DiskFile, DiskLock } from './disk.js';
 
-/** Returns the file system of this machine. */
+/** Returns a Disk backed by the real file system. */
 export function nodeDisk(): Disk {
   return new NodeDisk();
 }
 
 const THROUGH = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
-/** Linux takes at most this many parts in one writev. */
+/** Linux accepts at most this many buffers in one writev. */
 const PARTS_MAX = 1024;
 
 class NodeDisk implements Disk {
   async open(name: string, mode: 'read' | 'read-write'): Promise<DiskFile> {
-    // absent on Windows
+    // O_CLOEXEC is absent on Windows.
     const { O_RDONLY, O_RDWR, O_CREAT, O_CLOEXEC = 0 } = fs.constants as { O_CLOEXEC?: number } & typeof fs.constants;
     const flags = mode === 'read' ? O_RDONLY : O_RDWR | O_CREAT;
     const fd = await call<number>((done) => fs.open(name, flags | O_CLOEXEC, 0o640, done));
@@ -41,8 +41,8 @@ class NodeDisk implements Disk {
   }
 
   async makeDirectory(directory: string): Promise<void> {
-    // One by one: asked for all at once, Node tries for ever where a file system, such as /proc, says that the parent
-    // is missing.
+    // Create one level at a time. A recursive mkdir loops forever if a file system such as /proc reports a missing
+    // parent.
     const missing: string[] = [];
     for (let at = path.resolve(directory); !(await this.exists(at)); at = path.dirname(at)) missing.unshift(at);
     for (const each of missing) {
@@ -63,7 +63,7 @@ class NodeDisk implements Disk {
   }
 
   async syncDirectory(directory: string): Promise<void> {
-    // Windows has no handle of a directory to sync; NTFS journals names by itself.
+    // Windows cannot sync a directory, and NTFS journals directory changes itself.
     if (process.platform === 'win32') return;
     const file = await fs.promises.open(directory, 'r');
     try {
@@ -83,7 +83,7 @@ class NodeDisk implements Disk {
 }
 
 interface FileSystemStats extends Pick<fs.StatsFs, 'type' | 'bavail' | 'bsize'> {
-  /** From Node 26 on. */
+  /** Available since Node.js 26. */
   readonly frsize?: number;
 }
 
@@ -91,21 +91,21 @@ const FUSE = 0x65735546;
 const FUSE_BLOCK_BYTES_MAX = 4_096;
 
 /**
- * Blocks are counted in `frsize`. `bsize` is how much the file system likes to be asked for at once: FUSE and virtiofs
- * say 1 MiB there for folders of the host in a container, and everybody else the size of a block.
+ * Returns the available bytes. Block counts are in units of `frsize`, while `bsize` is the preferred I/O size. The two
+ * are usually equal, but FUSE and virtiofs report a `bsize` of 1 MiB for host directories in a container.
  */
 export function availableBytes({ type, bavail, bsize, frsize }: FileSystemStats): number {
   return bavail * (frsize ?? (type === FUSE ? Math.min(bsize, FUSE_BLOCK_BYTES_MAX) : bsize));
 }
 
 /**
- * Works on descriptors and callbacks: a FileHandle costs more promises, and one that is forgotten closes under our
- * hands.
+ * Uses raw descriptors and callbacks, because a FileHandle allocates more promises and is closed when
+ * garbage-collected.
  */
 class NodeDiskFile implements DiskFile {
   readonly path: string;
   readonly #fd: number;
-  /** A descriptor of the same file with O_DSYNC, opened when first used. */
+  /** A second descriptor with O_DSYNC, opened on first use. */
   #throughFd: Promise<number> | undefined;
 
   constructor(name: string, fd: number) {
@@ -137,8 +137,8 @@ class NodeDiskFile implements DiskFile {
   }
 
   /**
-   * Takes one trip to a thread instead of two. It exists on Linux only: elsewhere O_DSYNC is less than what
-   * fs.fdatasync does.
+   * Needs one thread pool round trip instead of two. Linux only, because elsewhere O_DSYNC guarantees less than
+   * fs.fdatasync.
    */
   get writeThrough(): DiskFile['writeThrough'] {
     return process.platform === 'linux' ? this.#writeThrough : undefined;
@@ -146,7 +146,7 @@ class NodeDiskFile implements DiskFile {
 
   readonly #writeThrough = async (parts: readonly Uint8Array[], position: number): Promise<void> => {
     this.#throughFd ??= call<number>((done) => fs.open(this.path, THROUGH, done)).catch((error: unknown) => {
-      this.#throughFd = undefined; // there may be a descriptor to be had the next time
+      this.#throughFd = undefined; // a descriptor may be available next time
       throw error;
     });
     const fd = await this.#throughFd;
@@ -172,8 +172,8 @@ class NodeDiskFile implements DiskFile {
 }
 
 /**
- * Writes everything, however little the system takes at a time: a short count is success to Node, and the reason
- * for it (no space, say) comes only with the next call.
+ * Writes all parts, continuing after short writes. Node.js reports a short write as success, and its cause (such as a
+ * full disk) surfaces only in the next call.
  */
 export async function writeFully(
   parts: readonly Uint8Array[],
@@ -185,7 +185,7 @@ export async function writeFully(
   while (rest.length > 0) {
     const some = rest.slice(0, PARTS_MAX);
     let written = await writeSome(some, at);
-    // an errno, as fs throws
+    // Carries an errno code, like an fs error.
     if (written === 0) throw Object.assign(new Error('the system wrote nothing'), { code: 'ENOSPC' });
     at += written;
     let whole = 0;
@@ -206,5 +206,5 @@ function call<T>(start: (done: (error: Error | null, value: T) => void) => void)
 }
 
 function codeOf(error: unknown): unknown {
-  return (error as { code?: unknown }).code; // Node's errors carry one
+  return (error as { code?: unknown }).code; // Node.js errors have a code
 }

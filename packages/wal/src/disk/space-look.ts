@@ -1,13 +1,13 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 
-/** Bytes per millisecond: no disk of today is filled faster. */
+/** An upper bound on how fast a disk can fill. */
 const FILLED_PER_MS = 8 * MiB;
-/** Files may also grow without being written (fallocate); then whoever writes meets a full disk first. */
+/** Files can also grow without writes (fallocate). A writer then hits the full disk before the next check. */
 const LONGEST_MS = 2_000;
 
 /**
- * Returns in how many milliseconds to look at the free space again: each look costs every client of the node up to a
- * millisecond, and none is needed before the reserve could be reached. At least `shortestMs`.
+ * Returns the delay until the next free-space check, at least `shortestMs`. A check can block the node for up to a
+ * millisecond, so none runs before the reserve could be reached.
  */
 export function nextSpaceLookMs(
   disk: { readonly freeBytes: number; readonly reserveBytes: number },

@@ -4,8 +4,8 @@ import type { Prng } from '@robustmq/stdx/prng';
 export const SECTOR_BYTES = 512;
 
 /**
- * The content of one simulated file twice: as the page cache shows it, and as the medium holds it. They differ in the
- * sectors written since the last sync; a sector is written whole or not at all.
+ * The content of a simulated file, both in the page cache and on the medium. The two differ in the sectors written
+ * since the last sync. Sector writes are atomic.
  */
 export class SimContent {
   #cached: Buffer = Buffer.alloc(0);
@@ -49,7 +49,7 @@ export class SimContent {
     this.#cachedBytes = bytes;
   }
 
-  /** What the cache shows reaches the medium. */
+  /** Writes the dirty sectors to the medium. */
   sync(): void {
     this.#stored = grown(this.#stored, this.#cachedBytes);
     for (const sector of this.#dirty) this.#store(sector);
@@ -57,12 +57,12 @@ export class SimContent {
     this.#dirty.clear();
   }
 
-  /** A sync that failed the way Linux fails: the pages count as clean from now on, the medium has nothing of them. */
+  /** Simulates a failed sync on Linux: the pages are marked clean without reaching the medium. */
   dropDirty(): void {
     this.#dirty.clear();
   }
 
-  /** Power is lost: each dirty sector reached the medium with the given probability, the new size as well. */
+  /** Simulates a power loss. Each dirty sector, and the new size, survives with probability `keep`. */
   crash(prng: Prng, keep: number): void {
     const kept = [...this.#dirty].filter(() => prng.chance(keep));
     const sizes = [this.#storedBytes, this.#cachedBytes];
@@ -76,7 +76,7 @@ export class SimContent {
     this.#dirty.clear();
   }
 
-  /** Damage of the medium, seen by every later read. */
+  /** Corrupts a bit on the medium and in the cache. */
   flipBit(position: number, bit: number): void {
     for (const side of [this.#cached, this.#stored]) {
       if (position < side.length) side[position] = (side[position] ?? 0) ^ (1 << bit);

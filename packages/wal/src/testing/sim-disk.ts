@@ -1,9 +1,10 @@
-// A disk in memory that loses, tears and refuses what a real one may, and nothing else.
+// An in-memory disk that loses, tears and rejects writes in exactly the ways a real disk may.
 //
-//   crash()  power is lost: any subset of the sectors written since the last sync of their file survives, and any
-//            subset (or prefix) of the names changed since the last sync of their directory
-//   kill()   the process is killed: everything that was written is there, synced or not
-// After both, open files are dead, locks are free, and the disk serves the next life.
+//   crash()  power loss: any subset of each file's unsynced sectors survives, and any subset or prefix of each
+//            directory's unsynced changes
+//   kill()   process kill: all writes survive, whether synced or not
+//
+// After either, open files are invalid, locks are released, and the disk can be used again.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -27,7 +28,7 @@ export interface SimOperation {
   readonly path: string;
 }
 
-/** How a simulated disk refuses; `code` is what Node would say. */
+/** An error from the simulated disk. `code` is the Node.js error code. */
 export class SimDiskFault extends Error {
   override readonly name = 'SimDiskFault';
   readonly code: string;
@@ -39,18 +40,18 @@ export class SimDiskFault extends Error {
 }
 
 export interface SimFault {
-  /** The code of the error, as in Node: `EIO`, `ENOSPC`… */
+  /** The Node.js error code, such as `EIO` or `ENOSPC`. */
   readonly code: string;
-  /** How many bytes of a write arrive before it fails. 0 unless given. */
+  /** The bytes that a write stores before it fails. Default: 0. */
   readonly writtenBytes?: number;
   /**
-   * With `dropped`, the pages of a failed sync count as written although they are not, as on Linux. They stay dirty
-   * unless given.
+   * With `dropped`, a failed sync marks the pages clean without writing them, as Linux does. By default they stay
+   * dirty.
    */
   readonly pages?: 'dropped';
 }
 
-/** Which names one operation changes in a directory; undefined removes the name. */
+/** The directory entries that one operation changes. Undefined removes an entry. */
 type NameChange = readonly (readonly [name: string, content: SimContent | undefined])[];
 
 interface SimDirectory {
@@ -68,16 +69,16 @@ export class SimDisk implements Disk {
   #operations = 0;
   #haltsAfter = Number.POSITIVE_INFINITY;
 
-  /** All files together may hold this many bytes; a write beyond it arrives in part and fails with ENOSPC. */
+  /** The capacity for all files. A write beyond it is partially stored and fails with ENOSPC. */
   capacityBytes = Number.POSITIVE_INFINITY;
-  /** Awaited before each operation takes place: a slow disk, or a place to stop the world. It may throw a fault. */
+  /** A hook awaited before each operation, to delay or pause it. It may throw a fault. */
   before: ((operation: SimOperation) => void | Promise<void>) | undefined;
 
   constructor(prng: Prng) {
     this.#prng = prng;
   }
 
-  /** How many operations have taken place, over all lives. */
+  /** The total number of operations, across crashes. */
   get operations(): number {
     return this.#operations;
   }
@@ -87,7 +88,7 @@ export class SimDisk implements Disk {
     return contents.reduce((used, { bytes }) => used + bytes, 0);
   }
 
-  /** Lets the disk answer nothing but errors after this many more operations, until crash() or kill(). */
+  /** Fails all operations after this many more, until crash() or kill(). */
   haltAfter(operations: number): void {
     assert(operations >= 0, 'what has taken place is not taken back');
     this.#haltsAfter = this.#operations + operations;
@@ -97,22 +98,22 @@ export class SimDisk implements Disk {
     return this.#operations >= this.#haltsAfter;
   }
 
-  /** The next operation of this kind fails. */
+  /** Fails the next operation of this kind. */
   failNext(kind: SimOperationKind, fault: SimFault): void {
     this.#faults.push({ kind, fault });
   }
 
-  /** What failNext() asked for and did not happen yet never does. */
+  /** Cancels the pending faults from failNext(). */
   cancelFaults(): void {
     this.#faults.length = 0;
   }
 
-  /** Damages one bit of a file. */
+  /** Flips one bit of a file. */
   flipBit(path: string, position: number, bit: number): void {
     this.#contentOf(path)?.flipBit(position, bit);
   }
 
-  /** What a read of the whole file gives, for tests that look at bytes. */
+  /** Returns a file's content, for tests that inspect bytes. */
   contentOf(path: string): Buffer | undefined {
     const content = this.#contentOf(path);
     if (!content) return undefined;
@@ -121,7 +122,7 @@ export class SimDisk implements Disk {
     return bytes;
   }
 
-  /** Power is lost and comes back. */
+  /** Simulates a power loss. */
   crash(): void {
     const keep = this.#prng.pick([0, 0.1, 0.5, 0.9, 1]);
     const order = this.#prng.pick(['prefix', 'subset'] as const);
@@ -138,7 +139,7 @@ export class SimDisk implements Disk {
     this.kill();
   }
 
-  /** The process is gone; the page cache is not. */
+  /** Simulates a killed process. The page cache survives. */
   kill(): void {
     this.#life++;
     this.#locks.clear();
@@ -172,7 +173,7 @@ export class SimDisk implements Disk {
     }
   }
 
-  /** Within one directory; a move between two is nothing we do. */
+  /** Renames within one directory. Moves between directories are not supported. */
   async rename(from: string, to: string): Promise<void> {
     await this.#take({ kind: 'rename', path: from });
     const content = this.#contentOf(from);
@@ -235,7 +236,7 @@ export class SimDisk implements Disk {
         return content.read(into, position);
       },
       write: async (parts, position) => {
-        const bytes = Buffer.concat(parts); // as they are when the operation begins
+        const bytes = Buffer.concat(parts); // copied when the operation starts
         const fault = await take('write');
         this.#write(content, { bytes, position, fault, path });
       },
@@ -269,7 +270,10 @@ export class SimDisk implements Disk {
     if (arriving < bytes.length) throw new SimDiskFault('ENOSPC', { kind: 'write', path });
   }
 
-  /** Counts the operation; gives the fault it is to meet. Faults that have no shades are thrown at once. */
+  /**
+   * Counts the operation and returns its injected fault, if any. Throws the fault directly for operations without
+   * partial effects.
+   */
   async #take(operation: SimOperation): Promise<SimFault | undefined> {
     await this.before?.(operation);
     if (this.halted) throw new SimDiskFault('EIO', operation);

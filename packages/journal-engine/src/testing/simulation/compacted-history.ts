@@ -1,19 +1,19 @@
-// What the clients of a compacted shard were told.
+// The client-visible history of a compacted shard.
 //
-//   - who reads the whole shard finds of every key the newest record that was acknowledged before, or a newer one
+// Invariant: for each key, a full read returns the latest record acknowledged before the read, or a newer one.
 
 import { assert } from '@robustmq/stdx/assert';
 import { type SeenRecord, ShardHistory, type WholeShard } from './shard-history.js';
 
 export class CompactedHistory extends ShardHistory {
-  /** Where the newest acknowledged record of each key is. */
+  /** The offset of each key's latest acknowledged record. */
   readonly #newest = new Map<string, number>();
-  /** Where the newest acknowledged tombstone of each key is. */
+  /** The offset of each key's latest acknowledged tombstone. */
   readonly #deletedAt = new Map<string, number>();
-  /** How many tombstones of each key were sent and not acknowledged: it may be deleted by now. */
+  /** The number of unacknowledged tombstones per key. Such a key may already be deleted. */
   readonly #deleting = new Map<string, number>();
 
-  /** These are on their way. */
+  /** Records that these records are in flight. */
   send(records: readonly SeenRecord[]): void {
     for (const { key, value } of records) if (value === '') this.#countDeleting(key, 1);
   }
@@ -29,14 +29,14 @@ export class CompactedHistory extends ShardHistory {
     });
   }
 
-  /** What a reader that begins now has to find: taken before it begins. */
+  /** Returns a check for a full read. Call it before the read starts. */
   expectNow(): (whole: WholeShard) => void {
     const newest = new Map(this.#newest);
     return ({ found, start }) => {
       const last = new Map<string, number>();
       for (const [offset, { key }] of found) if (key !== undefined) last.set(key, Math.max(offset, last.get(key) ?? 0));
       for (const [key, offset] of newest) {
-        // Also by one that was acknowledged while the reader was on its way: the key and its tombstone may be gone.
+        // Include tombstones acknowledged during the read, because both the key and its tombstone may be gone.
         const isDeleted = (this.#deletedAt.get(key) ?? -1) >= offset || (this.#deleting.get(key) ?? 0) > 0;
         if (offset < Math.max(start, this.trimmedTo) || isDeleted) continue;
         assert((last.get(key) ?? -1) >= offset, `${this.name} lost ${key} of ${offset}, has ${last.get(key)}`);

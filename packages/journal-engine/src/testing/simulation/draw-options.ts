@@ -2,7 +2,10 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { JournalOptions } from '../../model/options.js';
 
-/** Small, so that everything happens within seconds: rolls, checkpoints, drops, refusals. */
+/**
+ * Returns random options with small limits, so that rolls, checkpoints, dropped followers and rejections happen within
+ * seconds.
+ */
 export function drawOptions(prng: Prng, replicationFactor: number): Omit<JournalOptions, 'directory' | 'nodeId'> {
   return {
     clusterName: 'simulated',
@@ -38,7 +41,7 @@ export function drawOptions(prng: Prng, replicationFactor: number): Omit<Journal
   };
 }
 
-/** Segments move while they are young, and whatever is not needed leaves the disks. */
+/** Returns random tiering options that upload young segments and retain little on disk. */
 export function drawTierOptions(prng: Prng): Partial<JournalOptions> {
   return {
     tierAfterMs: prng.pick([0, 0, 1_000]),

@@ -1,5 +1,5 @@
-// What goes wrong in a simulated journal cluster, and how often. Each seed draws its own weather: most faults are
-// absent in most seeds, so that rare combinations are not drowned (swarm testing).
+// Injects faults into a simulated journal cluster. Each seed enables a random subset of the faults, so that common
+// faults do not mask rare combinations (swarm testing).
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -31,7 +31,7 @@ export const JOURNAL_FAULTS = [
   'drain',
 ] as const;
 
-/** Faults of the object store; they happen only where there is one. */
+/** Object store faults, used only in runs with an object store. */
 const STORE_FAULTS = ['store away', 'store slow', 'rotten object'] as const;
 
 export type JournalFault = (typeof JOURNAL_FAULTS)[number] | (typeof STORE_FAULTS)[number];
@@ -44,12 +44,12 @@ export interface JournalNemesisDeps {
   readonly meta: SimMeta;
   readonly objects: SimObjects | undefined;
   readonly oracle: JournalOracle;
-  /** Mean of the time between two faults, in milliseconds. */
+  /** The mean time between faults. */
   readonly meanMs: number;
   readonly crash: (node: SimJournalNode, what: 'power' | 'process', downMs: number) => void;
 }
 
-/** How long after a node went down its lease has surely run out, in milliseconds. */
+/** The time after which the lease of a crashed node has certainly expired. */
 const NOTICED_MS = 2_000;
 
 export class JournalNemesis {
@@ -57,7 +57,7 @@ export class JournalNemesis {
   readonly #chosen: readonly JournalFault[];
   readonly counts = new Map<JournalFault, number>();
   #stopped = false;
-  /** Disks that were replaced by empty ones. */
+  /** The number of disks replaced with empty ones. */
   swaps = 0;
   #nextSwapMs = 0;
 
@@ -188,10 +188,11 @@ export class JournalNemesis {
   }
 
   #setMode(node: SimJournalNode, mode: NodeMode): void {
-    node.running?.engine.replication.setMode(mode).catch(() => {}); // meta is away: it stays as it was
+    // the mode stays unchanged if the metadata service is unavailable
+    node.running?.engine.replication.setMode(mode).catch(() => {});
   }
 
-  /** One of its disks is not mounted when the machine starts again; later it is. */
+  /** Restarts a node with one disk unmounted, and later restarts it with the disk. */
   #startWithout(node: SimJournalNode, mount: SimMount, forMs: number): void {
     const { crash, world } = this.#deps;
     crash(node, 'power', 100);
@@ -217,7 +218,7 @@ export class JournalNemesis {
 
   async #swap(node: SimJournalNode, downMs: number): Promise<void> {
     const { oracle, meta, crash, prng } = this.#deps;
-    await oracle.refresh(meta.memory); // no event of the world comes in between
+    await oracle.refresh(meta.memory); // no simulated event runs in between
     const { nowMs } = this.#deps.world;
     const mount = prng.pick(node.disks);
     if (this.#stopped || nowMs < this.#nextSwapMs || !this.#maySwap(mount)) return;
@@ -225,19 +226,19 @@ export class JournalNemesis {
     this.swaps++;
     crash(node, 'power', downMs);
     node.swapDisk(mount);
-    // One disk lost for good and one node away for a while: what both had must be found on the third.
+    // With one disk lost and another node down, their data must be found on the third replica.
     const others = this.#deps.nodes.filter((other) => other !== node && other.running);
     if (prng.chance(0.6) && others.length > 0) crash(prng.pick(others), 'power', downMs + 200 + prng.next() * 2_000);
   }
 
   /**
-   * No more disks are lost for good than the protocol bears: of every open segment fewer than Qa in all, of every
-   * closed one not the last, unless the object store has it.
+   * Returns whether the protocol tolerates losing the disk. Every open segment must keep a quorum, and every closed
+   * segment a replica or its objects.
    */
   #maySwap({ incarnation }: SimMount): boolean {
     const { nodes, oracle } = this.#deps;
     const present = new Set(nodes.flatMap(({ disks }) => disks.map((disk) => disk.incarnation)));
-    // A disk of which meta does not know yet that it is gone may be chosen for a segment.
+    // A segment could be placed on a replaced disk that the metadata still lists.
     if (incarnation === undefined || present.has(undefined)) return false;
     for (const { segments } of oracle.chains.values()) {
       for (const { state, replicas, tier } of segments) {

@@ -1,16 +1,17 @@
-// Looks into every node of the simulated cluster and holds what it finds against what must hold at any moment:
+// Inspects every node of the simulated cluster and checks these invariants:
 //
-//   - committed is durable on Qa disks
-//   - fenced epoch and durable end of a copy never go down while its disk lives
-//   - segments tile the offsets
-//   - one open segment per shard, of an epoch no higher than the shard's
-//   - a reader's end is what is committed
-//   - an acknowledged append is durable on Qa disks at that moment
-//   - an index entry names a batch that is durable
-//   - logStart never goes down and does not pass the end
-//   - budgets hold
-//   - what compaction made is on as many disks as acknowledge an append when it takes the place of what was there
-// What clients were told is held against the history of their shard (shard-history.ts).
+//   - Committed data is durable on Qa disks.
+//   - A replica's fenced epoch and durable end never decrease while its disk exists.
+//   - Segments are contiguous.
+//   - Each shard has one open segment, whose epoch does not exceed the shard's.
+//   - Readers see the committed end.
+//   - An append is durable on Qa disks when it is acknowledged.
+//   - An index entry points to a durable batch.
+//   - logStart never decreases and never exceeds the log end.
+//   - Memory budgets are respected.
+//   - A compacted segment is on a quorum of disks when it replaces its sources.
+//
+// shard-history.ts checks the responses to clients.
 
 import type { KeyValue } from '@robustmq/meta-raft/client';
 import type { MemoryMeta } from '@robustmq/meta-raft/testing';
@@ -29,7 +30,7 @@ import type { ReplicaAnswer, ReplicaRequest } from '../../model/replica-transpor
 import type { LocalReplica } from '../../replica/local-replica.js';
 import type { JournalLife, SimJournalNode } from './sim-journal-node.js';
 
-/** The last that was seen of a copy. */
+/** The last observed state of a replica. */
 interface Sighting {
   readonly bytes: number;
   readonly endOffset: number;
@@ -46,16 +47,16 @@ export interface Budgets {
   readonly inflightBytesMax: number;
   readonly followerBytesMax: number;
   readonly replicaBytesMax: number;
-  /** One append may be larger than what is left. */
+  /** The amount by which one append may exceed a budget. */
   readonly appendBytesMax: number;
 }
 
 export class JournalOracle {
   readonly #budgets: Budgets;
-  /** The last sighting of each segment on each disk: by disk, then by segment. */
+  /** The last observed state of each replica, by disk and then by segment. */
   readonly #sightings = new Map<string, Map<string, Sighting>>();
   readonly #logStarts = new Map<string, number>();
-  /** What compaction made and was seen before. */
+  /** The compacted segments that have already been checked. */
   readonly #merged = new Set<string>();
   chains: ReadonlyMap<string, Chain> = new Map();
   checks = 0;
@@ -66,7 +67,7 @@ export class JournalOracle {
     this.#budgets = budgets;
   }
 
-  /** All that holds at any moment. */
+  /** Checks all invariants. */
   async check(nodes: readonly SimJournalNode[], meta: MemoryMeta): Promise<void> {
     this.checks++;
     await this.refresh(meta);
@@ -74,7 +75,7 @@ export class JournalOracle {
     for (const { running } of nodes) if (running) this.#checkQuorums(running);
   }
 
-  /** What meta has now. */
+  /** Reloads the shards and segments from the metadata. */
   async refresh(meta: MemoryMeta): Promise<void> {
     const kvs = (await meta.range({ prefix: 'journal/s' })).kvs; // shards and segments
     const revision = Math.max(0, ...kvs.map(({ modRevision }) => modRevision));
@@ -86,12 +87,12 @@ export class JournalOracle {
     }
   }
 
-  /** A process is about to end: what it has durable now it must have when it comes back. */
+  /** Records the durable state of a process that is about to crash, which must survive the restart. */
   observeEnd(life: JournalLife): void {
     this.#observe(life);
   }
 
-  /** Checks that a disk that votes has all that was durable on it. */
+  /** Checks that a vote includes everything that was durable on the disk. */
   checkAnswer(to: Replica, request: ReplicaRequest, answer: ReplicaAnswer): void {
     if (request.kind !== 'fence' || answer.kind !== 'vote' || !this.#isOpen(request)) return;
     const before = this.#sightings.get(to.incarnation)?.get(`${request.shardUid}/${request.epoch}`);
@@ -101,10 +102,10 @@ export class JournalOracle {
     );
   }
 
-  /** Called when a client hears that an append was acknowledged: as many disks as acknowledge have it durable. */
+  /** Checks that an append just acknowledged to a client is durable on a quorum of disks. */
   checkAcknowledged(nodes: readonly SimJournalNode[], shard: string, lastOffset: number): void {
     const chain = this.chains.get(shard);
-    // Repeated records may lie in a segment that has lost a copy since.
+    // The original of a duplicate append may be in a segment that has since lost a replica.
     if (!chain || lastOffset < (chain.segments.at(-1)?.base ?? 0)) return;
     for (const { running } of nodes) if (running) this.#observe(running);
     const uid = `${chain.record.uid}/`;
@@ -130,7 +131,7 @@ export class JournalOracle {
       assert(end === undefined || segment.base === end, `${name} has ${segment.base} behind ${end}`);
       end = segment.end ?? segment.base;
       const nodes = new Set(segment.replicas.map(({ node }) => node));
-      // While a segment is being closed the node of a lost disk may have another one in its set.
+      // While a segment is being closed, its replica set may contain both a lost disk and that disk's replacement.
       const isBeingClosed = segment.state === 'open' && segment.epoch < epoch;
       assert(
         isBeingClosed || nodes.size === segment.replicas.length,
@@ -170,7 +171,7 @@ export class JournalOracle {
     }
   }
 
-  /** What a disk had of an open segment it still has after a restart. */
+  /** Checks that the replicas of open segments survive a restart. */
   #checkKept({ engine }: JournalLife): void {
     for (const { record, segments } of this.chains.values()) {
       const open = segments.at(-1);
@@ -185,8 +186,8 @@ export class JournalOracle {
   }
 
   /**
-   * Notes how far every copy of this node is. What it had before it still has, and its index names durable batches
-   * only.
+   * Records the state of the node's replicas. Checks that none has regressed and that their indexes point only to
+   * durable batches.
    */
   #observe({ engine }: JournalLife): void {
     for (const disk of engine.disks.all) this.#observeDisk(disk);
@@ -197,7 +198,7 @@ export class JournalOracle {
     this.#sightings.set(incarnation, known);
     for (const replica of store.all()) {
       const { segment, durableFencedEpoch: fencedEpoch } = replica;
-      if (segment.generation > 0) continue; // of a segment that is closed since long
+      if (segment.generation > 0) continue; // compacted segments were closed long ago
       const name = `${segment.shardUid}/${segment.epoch}`;
       const before = known.get(name);
       if (before && !replica.isClosed && this.#isOpen(segment)) {
@@ -214,15 +215,15 @@ export class JournalOracle {
   }
 
   /**
-   * As far as meta was seen: of a closed or dropped segment a copy may be cut, removed, or begun again by what comes
-   * late.
+   * Returns whether the segment is open in the last loaded metadata. Replicas of other segments may be truncated,
+   * removed or re-created by late messages.
    */
   #isOpen({ shardUid, epoch }: { readonly shardUid: number; readonly epoch: number }): boolean {
     const chain = [...this.chains.values()].find(({ record }) => record.uid === shardUid);
     return chain?.segments.at(-1)?.epoch === epoch;
   }
 
-  /** What a writer holds for committed is durable on as many disks as acknowledge. */
+  /** Checks that each writer's committed bytes are durable on a quorum of disks. */
   #checkQuorums({ engine }: JournalLife): void {
     for (const quorum of engine.replication.replicator.quorums) {
       const { segment, committedBytes, replicas } = quorum;
@@ -239,7 +240,7 @@ export class JournalOracle {
   }
 }
 
-/** More than a copy gets between two looks, nearly always. */
+/** Nearly always more entries than a replica gains between two checks. */
 const NEWEST_ENTRIES = 8;
 
 function checkIndex({ segment }: LocalReplica): void {

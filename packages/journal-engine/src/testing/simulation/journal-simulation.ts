@@ -1,11 +1,11 @@
-// The whole journal under chaos: several nodes in one thread, and one seed that decides everything.
+// A deterministic chaos simulation of a journal cluster. All nodes run in one thread, driven by one seed.
 //
-//   chaos    clients append and read while things go wrong; the oracle looks every step (journal-oracle.ts)
-//   healing  nothing goes wrong any more: every shard must take appends again, every closed segment must be whole again
-//   hanging  the disk of one node neither writes nor fails: the others must write its shards; then it goes on
-//   verdict  everything that was acknowledged or seen is read back and compared, and every copy is read byte by byte
-//   later    with an object store: a day has passed, all nodes start again, the store must come to have what meta names and
-//            no more; and the verdict once more
+//   chaos    Clients append and read while faults are injected. The oracle checks every step (journal-oracle.ts).
+//   healing  Faults stop. Every shard must accept appends again, and every closed segment must be fully replicated.
+//   hanging  One node's disk hangs. Peers must take over its shards, and then the disk recovers.
+//   verdict  All acknowledged or observed records are read back, and every replica is verified.
+//   later    With an object store: a day passes and all nodes restart. The store must converge to exactly the objects
+//            that the metadata lists, and the verdict is repeated.
 
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { AssertionFailure } from '@robustmq/stdx/assert';
@@ -28,32 +28,32 @@ import { TierOracle } from './tier-oracle.js';
 
 export interface JournalSimulationOptions {
   readonly seed: number;
-  /** How long faults happen, in simulated seconds. */
+  /** The duration of the chaos phase, in simulated seconds. */
   readonly seconds: number;
 }
 
 export interface JournalSimulationReport {
   readonly seed: number;
-  /** The hash of everything that happened: the same seed gives the same. */
+  /** A hash of all events. The same seed gives the same hash. */
   readonly trace: number;
-  /** Undefined when everything held. */
+  /** The first violated invariant, if any. */
   readonly violation: string | undefined;
   readonly nodes: number;
-  /** How many each node has. */
+  /** Disks per node. */
   readonly disks: number;
   readonly replication: number;
   readonly simulatedMs: number;
   readonly events: number;
   readonly checks: number;
   readonly calls: SimClients['calls'];
-  /** Calls of the writers that write side by side; undefined without them. */
+  /** The call counts of the concurrent named writers, if the run has them. */
   readonly writers: SimWriters['calls'] | undefined;
-  /** Segments in meta at the end, and the highest epoch any shard reached. */
+  /** The final number of segments in the metadata, and the highest epoch of any shard. */
   readonly segments: number;
   readonly epochs: number;
   readonly takeOvers: number;
   readonly repaired: number;
-  /** Segments that were in the object store; 0 without one. */
+  /** The number of segments uploaded to the object store. */
   readonly tiered: number;
   readonly compactions: number;
   readonly restarts: number;
@@ -65,18 +65,18 @@ const STEP_MS = 100;
 const SWEEP_STEPS = 5;
 const HEALING_MS = 60_000;
 const COMPACTION_MS = 30_000;
-/** For a disk that hangs to be noticed, and its shards to be taken over. */
+/** Time allowed to detect a hung disk and take over its shards. */
 const REPLACED_MS = 15_000;
 const SETUP_MS = 10_000;
-/** For all of a shard: each of a few hundred segments may cost several requests to the object store. */
+/** Time allowed to read a whole shard. Each of a few hundred segments may need several object store requests. */
 const READING_MS = 60_000;
-/** By then what nobody names is old enough to be removed from the object store. */
+/** Long enough for orphaned objects to become eligible for deletion. */
 const DAY_MS = 25 * 3_600_000;
 const RECORD_BYTES_MAX = 120;
-/** Short, so that what deletes a key goes as well. */
+/** Short, so that tombstones expire during the run. */
 const TOMBSTONE_MS = 1_000;
 
-/** Resolves with the report whatever happened. Never run two at once in a process. */
+/** Runs a simulation and always resolves with a report. Do not run two concurrently in one process. */
 export function simulateJournal(options: JournalSimulationOptions): Promise<JournalSimulationReport> {
   return new JournalSimulation(options).run();
 }
@@ -94,17 +94,17 @@ class JournalSimulation {
   readonly #tierOracle: TierOracle | undefined;
   readonly #seen = new HistoryRecorder();
   readonly #clients: SimClients;
-  /** In every other seed. */
+  /** Present in about half of the runs. */
   readonly #writers: SimWriters | undefined;
   readonly #nemesis: JournalNemesis;
   readonly #verdict: JournalVerdict;
   readonly #shards: readonly SimShard[];
   readonly #replication: number;
-  /** How many each node has. */
+  /** Disks per node. */
   readonly #disks: number;
   readonly #attention: Prng;
   #phase: 'setup' | 'chaos' | 'healing' | 'hanging' | 'later' | 'verdict' = 'setup';
-  /** By the clock of the object store, when a day was passed over. */
+  /** The object store's time when the clocks were advanced by a day. */
   #dayBeganMs = Number.NEGATIVE_INFINITY;
   #violation: { readonly error: unknown; readonly phase: string; readonly atMs: number } | undefined;
   #restarts = 0;
@@ -243,7 +243,7 @@ class JournalSimulation {
   async #check(): Promise<void> {
     for (const node of this.#nodes) {
       const status = node.running?.engine.disks.status;
-      // A journal that failed ends its process, and somebody starts it again.
+      // A failed journal exits its process and is restarted.
       if (status?.kind === 'failed') this.#failed(node, status.cause);
       else if (node.isDegraded && this.#isNoticed()) this.#crash(node, 'process', 300);
       for (const why of node.running?.engine.replication.queue.lost.values() ?? [])
@@ -251,7 +251,7 @@ class JournalSimulation {
     }
     if (this.#network.tooLarge > 0) this.#violate(new AssertionFailure('a stream is given a message it cannot take'));
     const sweeping = this.#oracle.checks % SWEEP_STEPS === 0 ? this.#prng.pick(this.#nodes) : undefined;
-    sweeping?.running?.engine.replication.removal.sweep().catch(() => {}); // of meta, or of a process that died
+    sweeping?.running?.engine.replication.removal.sweep().catch(() => {}); // metadata errors and crashes are expected
     try {
       await this.#oracle.check(this.#nodes, this.#meta.memory);
       await this.#tierOracle?.check(this.#oracle.chains.values());
@@ -260,7 +260,7 @@ class JournalSimulation {
     }
   }
 
-  /** Whether an operator notices that a node works without one of its disks, and restarts the node. */
+  /** Returns whether the simulated operator notices a failed disk and restarts the node. */
   #isNoticed(): boolean {
     return this.#phase === 'healing' || this.#attention.chance(STEP_MS / 3000);
   }
@@ -299,7 +299,7 @@ class JournalSimulation {
     }
   }
 
-  /** Lets the disk of one node hang without an error, and nobody restarts the node. */
+  /** Hangs the disk of one node, without an error and without a restart. */
   async #hangOne(): Promise<void> {
     if (this.#violation !== undefined) return;
     this.#phase = 'hanging';
@@ -315,11 +315,11 @@ class JournalSimulation {
     await this.#converge();
   }
 
-  /** What a cut-off upload left is found by its age, and by a process that has not looked yet. */
+  /** Restarts all nodes a day later. The orphan collector needs old objects, and runs once after a restart. */
   async #passDay(objects: SimObjects): Promise<void> {
     this.#phase = 'later';
     for (const node of this.#nodes) this.#crash(node, 'process', 1_000);
-    await this.#pass(500); // what was on its way to the store is there
+    await this.#pass(500); // lets in-flight uploads arrive
     this.#dayBeganMs = this.#world.clock(objects.host).wallTime();
     for (const host of [objects.host, ...this.#hosts.values()]) host.wallOffsetMs += DAY_MS;
     await this.#pass(1_000);
@@ -329,7 +329,7 @@ class JournalSimulation {
   async #converge(): Promise<void> {
     const untilMs = this.#world.nowMs + HEALING_MS;
     while (this.#world.nowMs < untilMs && this.#violation === undefined) {
-      // asked again
+      // Errors are ignored, because the loop retries.
       for (const { running } of this.#nodes) running?.engine.replication.setMode('serves').catch(() => {});
       if ((await this.#takesAppends()) && this.#isWhole() && this.#orphans.length === 0)
         return await this.#awaitCompaction();
@@ -339,7 +339,7 @@ class JournalSimulation {
       this.#violate(new AssertionFailure(`all heals and nothing works again: ${this.#picture()}`));
   }
 
-  /** Waits until all replaced records are gone, also in shards that nobody writes any more. */
+  /** Waits until compaction has removed all superseded records, even in idle shards. */
   async #awaitCompaction(): Promise<void> {
     const untilMs = this.#world.nowMs + COMPACTION_MS;
     while (!this.#isCompacted() && this.#violation === undefined) {
@@ -372,7 +372,7 @@ class JournalSimulation {
     return taking === this.#shards.length;
   }
 
-  /** Every closed segment is on as many disks as it should, and they are there. */
+  /** Returns whether every closed segment is fully replicated on existing disks. */
   #isWhole(): boolean {
     const present = new Set(this.#nodes.flatMap(({ disks }) => disks.map(({ incarnation }) => incarnation)));
     return [...this.#oracle.chains.values()].every(({ record, segments }) =>
@@ -384,7 +384,7 @@ class JournalSimulation {
     );
   }
 
-  /** Objects that nobody will ever read, a day after they were stored. */
+  /** The unreferenced objects that are more than a day old. */
   get #orphans(): readonly string[] {
     return this.#tierOracle?.strangers(this.#oracle.chains.values(), this.#dayBeganMs) ?? [];
   }
@@ -395,7 +395,7 @@ class JournalSimulation {
     await this.#verdict.judge();
   }
 
-  /** The world goes on meanwhile. Undefined: it did not settle. */
+  /** Advances the simulation until the promise settles. Returns undefined if it does not. */
   async #awaited<T>(asked: Promise<T>): Promise<T | undefined> {
     let settled: { readonly value: T | undefined } | undefined;
     asked.then(

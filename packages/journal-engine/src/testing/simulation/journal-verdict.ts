@@ -1,5 +1,5 @@
-// What must hold of a simulated journal when all has healed: every record that was acknowledged is there, every copy
-// that meta lists is whole, and nothing else is left on the disks.
+// The final checks of a simulation after healing: every acknowledged record is present, every listed replica is intact,
+// and the disks hold no other files.
 
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import type { ShardId } from '@robustmq/storage-adapter';
@@ -15,19 +15,19 @@ import type { SimReplicaNetwork } from './sim-replica-network.js';
 import type { SimWriters } from './sim-writers.js';
 
 const REMOVAL_MS = 10_000;
-/** Longer than meta is away. */
+/** Longer than a metadata outage. */
 const COMPACTION_HEARD_MS = 5_000;
 
-/** The run that is judged; it notes the first violation and goes on to its report. */
+/** The run being checked. It records the first violation and continues to its report. */
 export interface JudgedRun {
   readonly nowMs: () => number;
   readonly hasFailed: () => boolean;
   readonly violate: (error: unknown) => void;
-  /** Notes what `check` throws. */
+  /** Runs `check` and records what it throws. */
   readonly guard: (check: () => void) => void;
-  /** Lets so much time pass. */
+  /** Advances the simulated time. */
   readonly pass: (forMs: number) => Promise<void>;
-  /** The world goes on meanwhile. Undefined: it did not settle. */
+  /** Advances the simulation until the promise settles. Returns undefined if it does not. */
   readonly awaited: <T>(asked: Promise<T>) => Promise<T | undefined>;
 }
 
@@ -66,7 +66,7 @@ export class JournalVerdict {
     await this.#judgeFiles();
   }
 
-  /** What meta does not list for a disk leaves it. */
+  /** Checks that unlisted files are eventually deleted. */
   async #judgeFiles(): Promise<void> {
     const untilMs = this.#run.nowMs() + REMOVAL_MS;
     for (;;) {
@@ -103,8 +103,8 @@ export class JournalVerdict {
   }
 
   /**
-   * In what compaction made a key stands once. Its writer hears of that a little after meta, and reads what was before
-   * until then.
+   * Checks that each key appears only once in a compacted segment. The writer switches to that segment slightly after
+   * the metadata, so a failed check is repeated once.
    */
   async #judgeCompaction(shard: ShardId, read: WholeShard): Promise<void> {
     if (this.#replacedIn(shard, read) === undefined) return;
@@ -114,7 +114,7 @@ export class JournalVerdict {
     this.#run.guard(() => assert(!replaced, `${shard} still has what replaced ${replaced} and what was replaced`));
   }
 
-  /** A key of which compaction left more than its newest record. */
+  /** Returns a key that appears more than once in the compacted segment. */
   #replacedIn(shard: string, { found }: WholeShard): string | undefined {
     const [merged] = this.#deps.oracle.chains.get(shard)?.segments ?? [];
     if (!merged?.generation) return undefined;
@@ -127,13 +127,13 @@ export class JournalVerdict {
     return undefined;
   }
 
-  /** Every byte of it is there, as long as meta lists it. */
+  /** Checks that a replica is intact, if the metadata still lists it. */
   async #judgeCopy({ name, uid }: ShardRecord, segment: SegmentRecord, replica: Replica): Promise<void> {
     const service = this.#deps.network.service(replica.node);
     const asked = service?.handle(replica, { kind: 'verify', shardUid: uid, record: segment });
     const answer = asked && (await this.#run.awaited(asked));
     if (answer?.kind === 'done') return;
-    // The last repairs may have moved it meanwhile, or compaction rewritten it.
+    // A late repair may have moved the replica, or compaction may have rewritten it.
     await this.#deps.oracle.refresh(this.#deps.meta.memory);
     const now = this.#deps.oracle.chains
       .get(name)

@@ -1,17 +1,16 @@
-// What the clients of one shard were told: every later answer is held to it, so that a contradiction is found when it
-// happens. What was acknowledged and is missing shows itself at the end: see record-history.ts, and
-// compacted-history.ts for shards that may have gaps.
+// The client-visible history of one shard. Each response is checked against it immediately. Missing acknowledged
+// records are detected at the end, by record-history.ts or, for compacted shards, compacted-history.ts.
 
 import { assert } from '@robustmq/stdx/assert';
 
-/** A record as far as clients tell them apart. */
+/** The fields by which clients identify a record. */
 export interface SeenRecord {
-  /** Distinct over all sends; empty for what deletes a key. */
+  /** Unique across all sends, or empty for a tombstone. */
   readonly value: string;
   readonly key: string | undefined;
 }
 
-/** Everything that one reader found from `start` to `end`. */
+/** The records that one reader found from `start` to `end`. */
 export interface WholeShard {
   readonly found: ReadonlyMap<number, SeenRecord>;
   readonly start: number;
@@ -20,7 +19,7 @@ export interface WholeShard {
 
 export class ShardHistory {
   readonly name: string;
-  /** Seen by anybody, acknowledged or read: never changes. */
+  /** The value acknowledged or read at each offset, which must never change. */
   protected readonly values = new Map<number, string>();
   readonly #offsets = new Map<string, number>();
   trimmedTo = 0;
@@ -45,7 +44,7 @@ export class ShardHistory {
     this.acknowledgedEnd = Math.max(this.acknowledgedEnd, firstOffset + records.length);
   }
 
-  /** Against everything that is stored. */
+  /** Checks the history against the shard's final content. */
   checkComplete({ found, start, end }: WholeShard): void {
     assert(end >= this.acknowledgedEnd, `${this.name} ends at ${end}, ${this.acknowledgedEnd} was acknowledged`);
     assert(start <= this.trimmedTo, `${this.name} begins at ${start}, it was trimmed to ${this.trimmedTo}`);

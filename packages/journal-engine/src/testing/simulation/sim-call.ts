@@ -9,7 +9,7 @@ export interface SimCallDeps {
   readonly violated: (error: unknown) => void;
 }
 
-/** `silence`: it may have been done, or may yet be. */
+/** `silence`: the call timed out, and may have been executed or may be executed later. */
 export type SimAnswer<T> =
   | { readonly kind: 'answer'; readonly value: T }
   | { readonly kind: 'error'; readonly error: StorageError }
@@ -17,7 +17,7 @@ export type SimAnswer<T> =
 
 const CALL_TIMEOUT_MS = 3_000;
 
-/** A call over the network to the life that is there when it arrives. */
+/** Calls a node over the simulated network. The instance that is running on arrival handles the call. */
 export function callNode<T>(
   node: SimJournalNode,
   act: (life: JournalLife) => Promise<T>,
@@ -45,7 +45,7 @@ export function callNode<T>(
   });
 }
 
-/** The node with the newest epoch of a shard: clients find it by asking around. */
+/** Returns the node with the shard's newest epoch, standing in for a client's writer lookup. */
 export function writerOf(shard: ShardId, nodes: readonly SimJournalNode[]): SimJournalNode | undefined {
   const epochOf = ({ running }: SimJournalNode) => running?.engine.shards.find(shard)?.log.active.epoch ?? 0;
   return [...nodes].sort((a, b) => epochOf(b) - epochOf(a)).find((node) => epochOf(node) > 0);

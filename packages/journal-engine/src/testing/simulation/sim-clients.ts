@@ -1,7 +1,7 @@
-// Clients of the simulated journal: they append, with and without a producer, read (sim-reader.ts), and trim a little.
-// Every answer is held against the history of its shard at once, and all of them are judged together at the end
-// (record-history.ts). In shards that are compacted they replace and delete a few keys again and again, and read the
-// whole shard meanwhile: what must be there then, compacted-history.ts knows.
+// The clients of the simulated journal. They append with and without a producer, read (sim-reader.ts) and occasionally
+// trim. Each response is checked against the shard's history immediately, and all responses together at the end
+// (record-history.ts). In compacted shards, they repeatedly overwrite and delete a few keys while reading the whole
+// shard (compacted-history.ts).
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import { assert } from '@robustmq/stdx/assert';
@@ -35,13 +35,13 @@ export interface SimClientsDeps {
   readonly pauseMs: number;
   readonly recordBytesMax: number;
   readonly acknowledged: (shard: string, lastOffset: number) => void;
-  /** What all who use the shards did and heard. */
+  /** The recorded operations of all clients. */
   readonly seen: HistoryRecorder;
   readonly violated: (error: unknown) => void;
 }
 
 const KEYS = 6;
-/** Shards move to nodes that write fewer also when nothing goes wrong. */
+/** Errors that occur even without faults, because writers are rebalanced. */
 const MOVING: ReadonlySet<string> = new Set(['NOT_LEADER', 'UNAVAILABLE']);
 const READ_ATTEMPTS = 10;
 const READ_PAUSE_MS = 500;
@@ -78,20 +78,20 @@ export class SimClients {
       this.#living.push(this.#live(`c${i}`).catch((error: unknown) => this.#deps.violated(error)));
   }
 
-  /** Resolves when what was under way has come back, or nobody waits for it any more. */
+  /** Resolves when all in-flight calls have completed or timed out. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#living);
   }
 
-  /** Tries once to append on whatever node writes the shard; true when it was acknowledged. */
+  /** Attempts one append on the shard's writer. Returns whether it was acknowledged. */
   async probe(shard: ShardId): Promise<boolean> {
     const records = this.#newRecords(shard, 'probe');
     const node = writerOf(shard, this.#deps.nodes);
     return (await this.#append(shard, { client: 'probe', records, node })) === 'acknowledged';
   }
 
-  /** Everything the shard's writer has, asked for again while the shard moves; undefined when nobody writes it. */
+  /** Reads the whole shard from its writer, retrying while the shard moves. Returns undefined if it has no writer. */
   async readAll(shard: ShardId): Promise<WholeShard | undefined> {
     for (let attempt = 1; ; attempt++) {
       const isLast = attempt === READ_ATTEMPTS;
@@ -118,7 +118,7 @@ export class SimClients {
     return { found, start, end };
   }
 
-  /** All that clients were told, against all that is there: of every shard. */
+  /** Checks all responses against the final content of every shard. */
   judge(whole: ReadonlyMap<ShardId, WholeShard>): void {
     for (const [shard, all] of whole) this.#history(shard).checkComplete(all);
     const kept = new Set<string>(this.#deps.shards.filter(({ cleanup }) => cleanup === 'keep').map(({ name }) => name));
@@ -162,7 +162,7 @@ export class SimClients {
     return outcome.kind;
   }
 
-  /** Until it is acknowledged, by whoever answers: the same sequence is one append. Returns the next sequence. */
+  /** Retries an append with the same sequence, on any node, until it is acknowledged. Returns the next sequence. */
   async #appendOnce(shard: ShardId, client: string, given: { sequence: number; prng: Prng }): Promise<number> {
     const { sequence, prng } = given;
     const { nodes, world } = this.#deps;
@@ -217,7 +217,7 @@ export class SimClients {
     }
   }
 
-  /** Reads a compacted shard from its beginning to its end, while others write and compaction goes on. */
+  /** Reads a whole compacted shard during concurrent writes and compaction. */
   async #scan(shard: ShardId, history: CompactedHistory): Promise<void> {
     const check = history.expectNow();
     const found = new Map<number, SeenRecord>();
@@ -225,14 +225,14 @@ export class SimClients {
     let end = start + 1;
     for (let from = start; from < end; ) {
       const node = writerOf(shard, this.#deps.nodes);
-      const options = { from: from as Offset, maxRecords: 20, maxBytes: 3000 }; // where a page ended
+      const options = { from: from as Offset, maxRecords: 20, maxBytes: 3000 }; // the end of the previous page
       const page = node && (await callNode(node, ({ storage }) => storage.read(shard, options), this.#deps));
       if (page?.kind !== 'answer') return;
       for (const record of page.value.records) found.set(record.offset, seenOf(record));
       from = page.value.next;
       end = page.value.end;
     }
-    if (end < acknowledgedEnd) return; // a node that does not know yet that it was replaced
+    if (end < acknowledgedEnd) return; // a deposed writer that has not noticed yet
     this.calls.scans++;
     check({ found, start, end });
   }
@@ -242,8 +242,8 @@ export class SimClients {
     const history = this.#history(shard);
     const before = prng.between(history.trimmedTo, Math.floor((history.trimmedTo + history.acknowledgedEnd) / 2));
     if (!node || before <= history.trimmedTo) return;
-    history.trimmedTo = before; // whatever comes of it: it may have happened
-    await callNode(node, ({ storage }) => storage.trim(shard, before as Offset), this.#deps); // below the end
+    history.trimmedTo = before; // the trim may take effect even if the call fails
+    await callNode(node, ({ storage }) => storage.trim(shard, before as Offset), this.#deps); // below the log end
     this.calls.trims++;
   }
 

@@ -1,4 +1,5 @@
-// One machine of the simulated cluster, and the real journal on it. Only disk, network, meta and clock are simulated.
+// One machine of the simulated cluster, running the real journal. Only the disks, network, metadata service and clock
+// are simulated.
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -17,11 +18,11 @@ export interface JournalLife {
   readonly storage: JournalShardStorage;
 }
 
-/** One disk of the machine, and where it is mounted. */
+/** A disk of the machine and its mount point. */
 export interface SimMount {
   readonly path: string;
   readonly disk: SimDisk;
-  /** Undefined until a journal has started with it. */
+  /** Undefined until a journal has started on the disk. */
   readonly incarnation: string | undefined;
 }
 
@@ -29,17 +30,17 @@ export interface SimJournalNodeDeps {
   readonly world: SimWorld;
   readonly network: SimReplicaNetwork;
   readonly meta: SimMeta;
-  /** Undefined: everything stays on the disks. */
+  /** The object store. If undefined, all segments stay on disk. */
   readonly objects: SimObjects | undefined;
   readonly prng: Prng;
-  /** How many it has. */
+  /** The number of disks. */
   readonly disks: number;
   readonly options: Omit<JournalOptions, 'directory' | 'nodeId'>;
-  /** The process could not start, or cannot go on. */
+  /** Called when the process fails to start or cannot continue. */
   readonly failed: (node: SimJournalNode, error: unknown) => void;
 }
 
-/** How soon a disk that hung goes on. */
+/** How often a hung operation checks whether the disk has recovered. */
 const HANG_STEP_MS = 50;
 
 export class SimJournalNode {
@@ -52,7 +53,7 @@ export class SimJournalNode {
   #running: JournalLife | undefined;
   #stalledUntilMs = 0;
   slowness = 1;
-  /** Whether no operation of its disks returns. */
+  /** Whether all disk operations hang. */
   hangs = false;
 
   constructor(host: SimHost, deps: SimJournalNodeDeps) {
@@ -70,17 +71,17 @@ export class SimJournalNode {
     return this.#disks;
   }
 
-  /** Whether it works without a disk it has: one that failed, or is not mounted. */
+  /** Whether the node runs with a failed or unmounted disk. */
   get isDegraded(): boolean {
     return this.#running?.engine.disks.reports.some(({ status }) => status.kind === 'failed') === true;
   }
 
-  /** Undefined while the process is down or reads its disk. */
+  /** Undefined while the process is down or recovering. */
   get running(): JournalLife | undefined {
     return this.#running;
   }
 
-  /** `options`: of this life. */
+  /** Starts the process. `options` apply to this instance only. */
   start(options: Partial<JournalOptions> = {}): void {
     const { life } = this.host;
     this.#boot(options).catch((error: unknown) => {
@@ -88,7 +89,7 @@ export class SimJournalNode {
     });
   }
 
-  /** `power`: what was not synced may be lost. `process`: the page cache is still there. */
+  /** Crashes the node. `power` may lose unsynced data, while `process` preserves the page cache. */
   crash(what: 'power' | 'process'): void {
     this.host.life++;
     this.host.pausedUntilMs = 0;
@@ -103,12 +104,12 @@ export class SimJournalNode {
     }
   }
 
-  /** Of a machine that is down: one of its disks is replaced by an empty one. */
+  /** Replaces a disk of a stopped machine with an empty one. */
   swapDisk(swapped: SimMount): void {
     this.#disks = this.#disks.map((mount) => (mount.path === swapped.path ? this.#newMount(mount.path) : mount));
   }
 
-  /** Of a machine that is down: it starts without one of its disks, until it is down again. */
+  /** Unmounts a disk of a stopped machine until its next crash. */
   unmount({ path }: SimMount): void {
     this.#mounts.unmount(path);
   }
@@ -149,7 +150,7 @@ export class SimJournalNode {
     return { path, disk, incarnation: undefined };
   }
 
-  /** Every operation takes a turn of the world, so that a process that died does nothing more. */
+  /** Delays a disk operation by at least one simulated event, so that a crashed process makes no further progress. */
   async #diskAnswers({ kind }: SimOperation): Promise<void> {
     const { world } = this.#deps;
     const prng = this.#latency;

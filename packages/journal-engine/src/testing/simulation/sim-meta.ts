@@ -1,5 +1,4 @@
-// The metadata service as a journal node of a simulated cluster sees it: far away, away for a time, and now and then
-// without an answer to what it did.
+// The simulated metadata service, with network latency, outages and lost responses.
 
 import type { MetaClient, WatchBatch } from '@robustmq/meta-raft/client';
 import { createMemoryMeta, type MemoryMeta, type SimHost, type SimWorld } from '@robustmq/meta-raft/testing';
@@ -11,7 +10,7 @@ export class SimMeta {
   readonly #world: SimWorld;
   readonly #prng: Prng;
   readonly #unreachable = new Set<number>();
-  /** How often the answer of a call that was carried out is lost. */
+  /** The probability that the response to an executed call is lost. */
   answerLoss = 0;
 
   constructor(world: SimWorld, prng: Prng, seed: number) {
@@ -26,7 +25,7 @@ export class SimMeta {
     else this.#unreachable.delete(node);
   }
 
-  /** For the present life of a node: a process that died asks nothing more and hears nothing more. */
+  /** Returns a client for the node's current instance. After a crash, its calls never complete. */
   connect(host: SimHost): MetaClient {
     const client = this.memory.connect();
     const { life } = host;
@@ -54,7 +53,7 @@ export class SimMeta {
     };
   }
 
-  /** Never resolves when that life is over. */
+  /** Simulates one network hop. Never resolves if the instance has crashed. */
   async #hop(host: SimHost, life: number): Promise<void> {
     await this.#world.passed(0.2 - Math.log(1 - this.#prng.next()) * 0.5, { host, life, source: 'wire' });
     if (!this.#unreachable.has(host.id)) return;

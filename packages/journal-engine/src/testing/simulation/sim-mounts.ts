@@ -1,11 +1,11 @@
-// Several simulated disks of one machine, each mounted somewhere. A path below none of them does not exist.
+// The simulated disks of one machine with their mount points. Paths outside them do not exist.
 
 import type { Disk, DiskFile, DiskLock } from '@robustmq/wal';
 import type { SimDisk } from '@robustmq/wal/testing';
 
 export class SimMounts implements Disk {
   readonly #mounts = new Map<string, SimDisk>();
-  /** The free space reported for a mount point, in place of what its disk says. */
+  /** Overrides the free space reported for a mount point. */
   readonly saidFreeBytes = new Map<string, number>();
 
   constructor(mounts: Readonly<Record<string, SimDisk>>) {
@@ -24,7 +24,7 @@ export class SimMounts implements Disk {
     return this.#on(path, (disk) => disk.open(path, mode));
   }
 
-  /** A mount point is there whatever is on its disk. */
+  /** A mount point always exists. */
   async exists(path: string): Promise<boolean> {
     return this.#mounts.has(path) || (await this.#find(path)?.exists(path)) === true;
   }
@@ -64,7 +64,7 @@ export class SimMounts implements Disk {
 
   async #on<T>(path: string, act: (disk: SimDisk) => Promise<T>): Promise<T> {
     const disk = this.#find(path);
-    // as fs throws
+    // The same error as fs.
     if (!disk) throw Object.assign(new Error(`ENOENT: simulated, nothing is mounted at ${path}`), { code: 'ENOENT' });
     return await act(disk);
   }

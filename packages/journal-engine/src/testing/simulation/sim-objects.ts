@@ -1,13 +1,12 @@
-// The object store as a journal node of a simulated cluster sees it: far away, slow or away for a time, now and then
-// without an answer. What it is sent arrives also when the sender is gone, may come twice, may be damaged on its way,
-// and may rot.
+// The simulated object store, with latency, outages and lost responses. A request arrives even if its sender has
+// crashed, and may be duplicated or corrupted in transit. Stored objects may suffer bit rot.
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ObjectStore } from '../../segment/object-store.js';
 import { MemoryObjects } from '../memory-objects.js';
 
-/** What goes wrong with the store in one run: the shares of the requests that it happens to. */
+/** The store's fault rates for one run. */
 interface StoreWeather {
   readonly lostPercent: number;
   readonly repeat: number;
@@ -15,18 +14,18 @@ interface StoreWeather {
 }
 
 const CALM: StoreWeather = { lostPercent: 0, repeat: 0, damage: 0 };
-/** A request that was sent twice arrives again within this time, in milliseconds. */
+/** The maximum delay of a duplicated request. */
 const REPEATED_WITHIN_MS = 3_000;
 
 export class SimObjects {
-  /** The clock of the object store, which says when an object was stored. */
+  /** The host whose clock sets the objects' modification times. */
   readonly host: SimHost = { id: 0, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 };
   readonly memory: MemoryObjects;
   readonly #world: SimWorld;
   readonly #prng: Prng;
   #weather: StoreWeather;
   #slowness = 1;
-  /** What objects were before they rotted. */
+  /** The original content of the corrupted objects. */
   readonly #sound = new Map<string, Buffer>();
 
   constructor(world: SimWorld, prng: Prng) {
@@ -41,7 +40,7 @@ export class SimObjects {
     this.memory.lostPercent = this.#weather.lostPercent;
   }
 
-  /** For the present life of a node. */
+  /** Returns a client for the node's current instance. */
   connect(host: SimHost): ObjectStore {
     const store = this.memory.connect(this.#world.clock(this.host));
     const { life } = host;
@@ -71,7 +70,7 @@ export class SimObjects {
     };
   }
 
-  /** The object as it was stored, whatever became of it since. */
+  /** Returns the object as it was stored, ignoring bit rot. */
   stored(key: string): Buffer | undefined {
     const object = this.memory.objects.get(key);
     return object && (this.#sound.get(key) ?? object.bytes);
@@ -92,7 +91,7 @@ export class SimObjects {
     });
   }
 
-  /** One bit of one object, until heal(). */
+  /** Flips one bit of one object until heal(). */
   rot(): void {
     const { objects, keys } = this.memory;
     const key = keys.length > 0 ? this.#prng.pick(keys) : '';
@@ -102,7 +101,7 @@ export class SimObjects {
     flipBit(object.bytes, this.#prng);
   }
 
-  /** Nothing goes wrong any more, and what rotted was brought back from a copy. */
+  /** Stops all faults and restores the corrupted objects. */
   heal(): void {
     this.#answers();
     this.#slowness = 1;
@@ -117,7 +116,7 @@ export class SimObjects {
   }
 
   #repeat(act: () => Promise<void>): void {
-    const fire = () => void act().catch(() => {}); // nobody waits for it
+    const fire = () => void act().catch(() => {}); // a duplicate has no caller
     this.#world.schedule(this.#prng.next() * REPEATED_WITHIN_MS, { source: 'wire', fire });
   }
 

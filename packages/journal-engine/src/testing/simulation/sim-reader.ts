@@ -1,5 +1,5 @@
-// A client that reads one shard: on from where it was, or from somewhere else. It commits how far it has come, and asks
-// whether that is still known.
+// A client that reads one shard, sequentially or from random offsets. It commits its offset and checks that the commit
+// is preserved.
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
@@ -17,7 +17,7 @@ export class SimReader {
   readonly #client: string;
   readonly #shard: ShardId;
   readonly #deps: SimReaderDeps;
-  /** Where it goes on; undefined: nowhere yet, or what was there is gone. */
+  /** The next offset to read. Undefined before the first read and after a trim has passed it. */
   #next: number | undefined;
   #group: string;
   #groups = 0;
@@ -30,13 +30,13 @@ export class SimReader {
     this.#group = `${client}-0`;
   }
 
-  /** True when it was answered. */
+  /** Reads one page. Returns whether the read succeeded. */
   async poll(node: SimJournalNode, prng: Prng): Promise<boolean> {
     const { seen, history } = this.#deps;
     const goesOn = this.#next !== undefined && prng.chance(0.6);
     const { trimmedTo, acknowledgedEnd } = history;
     const position = goesOn ? this.#next : prng.between(trimmedTo, Math.max(trimmedTo, acknowledgedEnd));
-    // it was one, or is within
+    // A previously returned offset, or one within the log.
     const bounds = { from: position as Offset, maxRecords: prng.between(1, 30), maxBytes: 3000 };
     const who = { client: this.#client, shard: this.#shard, began: seen.begin() };
     const page = await callNode(node, ({ storage }) => storage.read(this.#shard, bounds), this.#deps);
@@ -51,7 +51,7 @@ export class SimReader {
     return true;
   }
 
-  /** Rising offsets only. A commit that nobody answered may still come: it is left with its group. */
+  /** Commits increasing offsets only. After a failed commit, which may still take effect, switches to a new group. */
   async commit(node: SimJournalNode): Promise<void> {
     const { seen } = this.#deps;
     const offset = this.#next ?? 0;
@@ -77,7 +77,7 @@ export class SimReader {
   }
 }
 
-/** What a client sent: the rest of the payload fills it up. */
+/** Returns the value in a payload, without the padding. */
 export function textOf(payload: Uint8Array): string {
   return payload.toString().split('|')[0] ?? '';
 }

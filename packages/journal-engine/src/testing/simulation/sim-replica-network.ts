@@ -1,6 +1,6 @@
-// The network between the journal nodes of a simulated cluster: it loses, repeats, delays and reorders, and is cut in
-// one direction or both. Requests that nobody waits for any more still arrive. On a stream messages arrive once and in
-// order, up to the first one that is lost.
+// The simulated network between journal nodes. It loses, duplicates, delays and reorders messages, and can be
+// partitioned in one or both directions. A request can arrive after its caller has timed out. Stream messages arrive
+// once and in order, up to the first lost one.
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { KiB } from '@robustmq/stdx/byte-size';
@@ -22,17 +22,17 @@ import type {
 export interface Weather {
   readonly loss: number;
   readonly repeat: number;
-  /** Mean of the delay beyond the least, in milliseconds. */
+  /** The mean delay in addition to the minimum. */
   readonly delayMs: number;
 }
 
 export const FAIR_WEATHER: Weather = { loss: 0, repeat: 0, delayMs: 0.5 };
 const LEAST_DELAY_MS = 0.1;
-/** A connection that lost something is noticed to be broken after about this, in milliseconds. */
+/** The maximum time to detect a broken connection. */
 const NOTICED_MS = 200;
 /**
- * Bytes of batches in one message, unless it is a single batch: as small as the batches of a simulation are. A message
- * with more ends its stream, as with gRPC.
+ * Maximum bytes of batches per message, unless it is a single batch. Scaled to the simulation's small batches. A larger
+ * message breaks its stream, as in gRPC.
  */
 const MESSAGE_BYTES = 1 * KiB;
 
@@ -40,7 +40,7 @@ export interface SimReplicaNetworkDeps {
   readonly world: SimWorld;
   readonly prng: Prng;
   readonly hosts: ReadonlyMap<number, SimHost>;
-  /** Sees every answer that leaves a node. */
+  /** Called with every response that a node sends. */
   readonly answered: (to: Replica, request: ReplicaRequest, answer: ReplicaAnswer) => void;
 }
 
@@ -50,7 +50,7 @@ export class SimReplicaNetwork {
   #cut: (from: number, to: number) => boolean = () => false;
   weather = FAIR_WEATHER;
   messages = 0;
-  /** Messages that were too large for their stream. */
+  /** The number of messages that exceeded the size limit. */
   tooLarge = 0;
 
   constructor(deps: SimReplicaNetworkDeps) {
@@ -66,7 +66,7 @@ export class SimReplicaNetwork {
     this.weather = FAIR_WEATHER;
   }
 
-  /** The process is gone: its sockets are. */
+  /** Closes the sockets of a crashed process. */
   detach(node: number): void {
     this.#services.delete(node);
   }
@@ -75,7 +75,7 @@ export class SimReplicaNetwork {
     return this.#services.get(node);
   }
 
-  /** Makes the transport for the present life of a node. */
+  /** Creates the transport for the node's current instance. */
   transport(host: SimHost): ReplicaTransport {
     return {
       messageBytes: MESSAGE_BYTES,
@@ -85,7 +85,8 @@ export class SimReplicaNetwork {
       },
       call: (to, request, { timeoutMs }) => this.#call(host, to, { request, timeoutMs }),
       connect: (to, receiver) => new SimPushStream(this, { host, to, receiver, deps: this.#deps }),
-      // Also said of a node that only begins to listen: who is wrongly taken for gone must lose nothing but its shards.
+      // Also true for a node that is still starting. A node that is wrongly declared dead must lose only its role as
+      // writer.
       isDown: async (node) => {
         await this.#deps.world.passed(LEAST_DELAY_MS, { host, source: 'wire' });
         return !this.#services.has(node);
@@ -94,7 +95,7 @@ export class SimReplicaNetwork {
     };
   }
 
-  /** Sends one message of a stream; calls `arrived` or `lost`, unless it is lost at once. */
+  /** Sends one message. Later calls `arrived` or `lost`, unless it returns `lost` immediately. */
   carry(from: number, to: number, { arrived, lost }: Carried): 'sent' | 'lost' {
     const { prng, hosts } = this.#deps;
     const host = hosts.get(to);
@@ -104,7 +105,7 @@ export class SimReplicaNetwork {
     return 'sent';
   }
 
-  /** `arrive` happens once, never or twice; whoever is there then has it. */
+  /** Calls `arrive` zero, one or two times, for whichever instance is running then. */
   #deliver(from: number, to: number, arrive: () => void): void {
     const copies = this.#deps.prng.chance(this.weather.repeat) ? 2 : 1;
     for (let i = 0; i < copies; i++) this.carry(from, to, { arrived: arrive, lost: () => {} });
@@ -148,7 +149,7 @@ interface Carried {
 class SimLane {
   readonly #carry: (carried: Carried) => 'sent' | 'lost';
   readonly #broke: () => void;
-  /** In the order they were sent, whichever of them has taken its time first. */
+  /** The in-flight messages. They are delivered in send order, whichever delay expires first. */
   #underWay: (() => void)[] = [];
   #isBroken = false;
 
@@ -225,7 +226,7 @@ class SimPushStream implements PushStream {
     this.#open = false;
   }
 
-  /** One sink per stream and life of the other side; a new life knows nothing of the stream. */
+  /** Returns the stream's sink. The stream is unknown to a restarted receiver. */
   #accepted(): PushSink | undefined {
     const { to } = this.#parts;
     const service = this.#network.service(to.node);

@@ -1,10 +1,9 @@
-// Two writers that use the shards side by side. Each lives many lives: a later one claims the shard under the name of
-// the one before, which knows nothing of it and writes on until it is refused. Half of what they append depends on the
-// end of the shard.
+// Simulates two concurrent named writers on a shard. Each runs as a series of instances: a new instance claims the
+// writer's name, while the old one keeps writing until it is fenced. Half of the appends are conditional (`ifEnd`).
 //
-// What a record is to show stands in it, so that whoever reads the shard at the end can say:
-//   - a life appends when it has claimed, so in the order of offsets the lives of a writer follow each other;
-//   - a record that depends on an end lies there.
+// Each record contains its writer, epoch and condition, so the final read can check that:
+//   - the epochs of a writer never decrease in offset order;
+//   - a conditional record is stored at its expected offset.
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import { assert } from '@robustmq/stdx/assert';
@@ -40,7 +39,7 @@ interface WrittenRecord {
 }
 
 const PAUSE_MS = 30;
-/** A life is followed by the next one after so many steps, on average. */
+/** The average number of steps before the next instance starts. */
 const LIFE_STEPS = 15;
 const WRITTEN = /^writer ([ab]) of epoch (\d+)(?: at (\d+))?, /;
 
@@ -60,13 +59,13 @@ export class SimWriters {
     for (const writer of ['a', 'b']) this.#begin(writer);
   }
 
-  /** Resolves when nothing of theirs is under way. */
+  /** Resolves when no call is in flight. */
   async stop(): Promise<void> {
     this.#stopped = true;
     while (this.#living.length > 0) await this.#living.pop();
   }
 
-  /** What they appended, as it lies in the shard. */
+  /** Checks the writers' records in the final read. */
   judge(whole: ReadonlyMap<ShardId, WholeShard>): void {
     const found = whole.get(this.#deps.shard)?.found ?? [];
     const lives = new Map<string, number>();
@@ -116,8 +115,8 @@ export class SimWriters {
   }
 
   /**
-   * As the client of the journal does it: in the metadata first, then where the shard is written. False: it is too
-   * late.
+   * Claims like the real client: first in the metadata, then on the shard's writer. Returns false if the claim is
+   * fenced or the run has stopped.
    */
   async #claim(claim: WriterClaim, prng: Prng): Promise<boolean> {
     const { shard } = this.#deps;
@@ -134,10 +133,10 @@ export class SimWriters {
     return true;
   }
 
-  /** The end, as some node knows it. */
+  /** Returns the log end according to some node. */
   async #look(prng: Prng): Promise<Offset> {
     const answer = await this.#ask(prng, ({ storage }) => storage.describeShard(this.#deps.shard));
-    return answer.kind === 'answer' ? answer.value.end : (0 as Offset); // the first one of any shard
+    return answer.kind === 'answer' ? answer.value.end : (0 as Offset); // the first offset of any shard
   }
 
   #ask<T>(prng: Prng, act: (life: JournalLife) => Promise<T>): Promise<SimAnswer<T>> {

@@ -1,8 +1,9 @@
-// Holds what meta says of tiered segments against what is in the object store (tier/tierer.ts):
+// Checks the metadata of tiered segments against the object store (tier/tierer.ts):
 //
-//   - a place in a record has all its objects, and they are the segment, from the moment it stands there until it goes
-//   - a day later nothing else is in the store
-// Readers of what only the store has are for the history (shard-history.ts).
+//   - As long as a record lists a location, all its objects exist and match the segment.
+//   - After a day, the store holds no other objects.
+//
+// shard-history.ts checks the reads from the object store.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SegmentRecord } from '../../model/records.js';
@@ -14,25 +15,25 @@ import type { SimObjects } from './sim-objects.js';
 
 export class TierOracle {
   readonly #objects: SimObjects;
-  /** Places whose objects were compared with their record: nobody changes them since. */
+  /** The locations whose objects have been verified. They never change afterwards. */
   readonly #compared = new Set<string>();
 
   constructor(objects: SimObjects) {
     this.#objects = objects;
   }
 
-  /** Segments that were in the store at any time. */
+  /** The number of segments that were ever in the store. */
   get tiered(): number {
     return this.#compared.size;
   }
 
-  /** Every place in a record has all its objects. No event of the world comes in between. */
+  /** Checks that every listed location has all its objects. No simulated event runs in between. */
   async check(chains: Iterable<Chain>): Promise<void> {
     for (const { record, segments } of chains)
       for (const segment of segments) if (segment.tier) await this.#checkPlace(record.uid, segment);
   }
 
-  /** Keys of objects that were stored before a time, and that no record names. */
+  /** Returns the keys of unreferenced objects that were stored before a time. */
   strangers(chains: Iterable<Chain>, storedBeforeMs: number): readonly string[] {
     const named = new Set<string | undefined>();
     for (const { segments } of chains) for (const { tier } of segments) named.add(tier?.objects);
@@ -48,7 +49,7 @@ export class TierOracle {
     const found = parts.filter((part) => part !== undefined);
     assert(found.length === parts.length, `${found.length} of ${parts.length} objects of ${tier.objects} are there`);
     if (this.#compared.has(tier.objects)) return;
-    const file = Buffer.concat(found.slice(0, -1)); // the last one is the index
+    const file = Buffer.concat(found.slice(0, -1)); // the last object is the sidecar
     const there = { read: async (_name: string, into: Uint8Array, at: number) => file.copy(into, 0, at) };
     const name = new Segment({ shardUid, epoch, generation }, base);
     assert(await holdsAll(there, name, segment), `the objects of ${tier.objects} are not the segment`);
