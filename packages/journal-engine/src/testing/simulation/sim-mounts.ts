@@ -64,7 +64,7 @@ export class SimMounts implements Disk {
 
   async #on<T>(path: string, act: (disk: SimDisk) => Promise<T>): Promise<T> {
     const disk = this.#find(path);
-    // The same error as fs.
+    // Carries an errno code, like an fs error.
     if (!disk) throw Object.assign(new Error(`ENOENT: simulated, nothing is mounted at ${path}`), { code: 'ENOENT' });
     return await act(disk);
   }

@@ -26,17 +26,17 @@ export const protobufPackage = "robustmq.journal.v1";
 export const protobufFileName = "robustmq/journal/v1/journal.proto";
 
 /**
- * The journal for nodes that do not carry it.
+ * The journal API for nodes that do not run the journal role.
  *
- * Every call carries the metadata robustmq-cluster-bin (the cluster's name), robustmq-to (the id of the node that is
- * meant), robustmq-protocol (1), and `authorization: Bearer <secret>` where the cluster has a shared secret. A call whose
- * metadata does not fit is refused with FAILED_PRECONDITION or UNAUTHENTICATED before anything is read.
+ * Every call carries the metadata robustmq-cluster-bin (the cluster name), robustmq-to (the target node id) and
+ * robustmq-protocol (1), plus `authorization: Bearer <secret>` if the cluster has a shared secret. A call with
+ * mismatched metadata is rejected with FAILED_PRECONDITION or UNAUTHENTICATED before it is processed.
  *
- * A client that has claimed the journal sends robustmq-claimed-epoch as well, the epoch in decimal: what it writes is refused
- * with CLAIM_FENCED once a higher one was claimed.
+ * A client that has claimed the journal also sends robustmq-claimed-epoch, the epoch in decimal. Its writes fail with
+ * CLAIM_FENCED once a higher epoch is claimed.
  *
- * A call that fails carries the metadata robustmq-error (a code of docs/reference/errors.md, "StorageError") and
- * robustmq-message-bin (its message).
+ * A failed call carries the metadata robustmq-error (a code from docs/reference/errors.md, "StorageError") and
+ * robustmq-message-bin (the message).
  */
 
 export interface DescribeRequest {
@@ -56,8 +56,8 @@ export interface DescribeResponse {
 
 export interface ClaimRequest {
   /**
-   * One that this node writes: it is claimed when all it accepted for lower epochs is settled. Empty: all that this node
-   * writes, new shards, and group offsets; this call comes first.
+   * A shard that this node writes. The claim completes when all appends accepted under lower epochs have settled. If
+   * empty, the claim covers all of this node's shards, new shards and group offsets; clients make that call first.
    */
   shard: string;
 }
@@ -83,11 +83,11 @@ export interface ShardConfig {
   tombstoneMs?:
     | number
     | undefined;
-  /** Absent: strict. */
+  /** If absent, appends are synced before they are acknowledged. */
   relaxed?: RelaxedDurability | undefined;
 }
 
-/** An append is acknowledged at once, and flushed when so many milliseconds have passed or so many bytes wait. */
+/** Appends are acknowledged immediately, and synced after `ms` milliseconds or `bytes` bytes, whichever comes first. */
 export interface RelaxedDurability {
   ms: number;
   bytes: number;
@@ -128,14 +128,14 @@ export interface DescribeShardResponse {
 
 export interface AppendRequest {
   /**
-   * Appends one behind the other: docs/contributing/formats.md, "Between processes". Raw, so that no record is copied by a
-   * codec on its way.
+   * A sequence of appends; see docs/contributing/formats.md, "Between processes". Raw bytes, so that no codec copies
+   * the records.
    */
   frame: Buffer;
 }
 
 export interface AppendResponse {
-  /** Outcomes one behind the other; the first one of a stream says how many bytes may be unanswered. */
+  /** A sequence of outcomes. The first outcome of a stream announces the maximum in-flight bytes. */
   frame: Buffer;
 }
 
@@ -173,13 +173,13 @@ export interface ReadByKeyRequest {
 }
 
 export interface ReadByKeyResponse {
-  /** A page of one record, or of none. */
+  /** A page with at most one record. */
   page: Buffer;
 }
 
 export interface FindOffsetRequest {
   shard: string;
-  /** Milliseconds since 1970 UTC; may lie before. */
+  /** Milliseconds since the Unix epoch; may be negative. */
   timestampMs: number;
 }
 
@@ -195,14 +195,14 @@ export interface TailRequest {
 }
 
 export interface TailSubscribe {
-  /** Chosen by the client; names the subscription on this stream. */
+  /** A client-chosen id for the subscription on this stream. */
   subscription: number;
   shard: string;
-  /** With records: from this offset on. Without: ends only. */
+  /** The offset from which to stream records. If absent, only log ends are sent. */
   from?:
     | number
     | undefined;
-  /** How many bytes of records may be sent before more credit is given; one page is sent as soon as there is any. */
+  /** The initial flow-control credit, in record bytes. A page is sent as long as any credit remains. */
   creditBytes: number;
 }
 
@@ -216,13 +216,13 @@ export interface TailUnsubscribe {
 }
 
 export interface TailResponse {
-  /** Everything one turn of the server had for this client. */
+  /** The output of one event-loop iteration of the server. */
   ends: TailEnd[];
   records: TailRecords[];
   failures: TailFailure[];
 }
 
-/** Everything below is committed and can be read. Sent once after subscribing, and each time it has moved. */
+/** The log end, below which all records are committed and readable. Sent after subscribing and whenever it advances. */
 export interface TailEnd {
   subscription: number;
   end: number;
@@ -235,7 +235,7 @@ export interface TailRecords {
   end: number;
 }
 
-/** The subscription is over. */
+/** Ends a subscription with an error. */
 export interface TailFailure {
   subscription: number;
   code: string;
@@ -2348,7 +2348,7 @@ export const TrimResponse: MessageFns<TrimResponse> = {
 
 export type JournalServiceService = typeof JournalServiceService;
 export const JournalServiceService = {
-  /** What this journal can do. */
+  /** Returns the journal's capabilities. */
   describe: {
     path: "/robustmq.journal.v1.JournalService/Describe" as const,
     requestStream: false as const,
@@ -2358,7 +2358,7 @@ export const JournalServiceService = {
     responseSerialize: (value: DescribeResponse): Buffer => Buffer.from(DescribeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DescribeResponse => DescribeResponse.decode(value),
   },
-  /** Makes the epoch of the call the one that writes. */
+  /** Makes the caller's epoch the exclusive writer. */
   claim: {
     path: "/robustmq.journal.v1.JournalService/Claim" as const,
     requestStream: false as const,
@@ -2368,7 +2368,7 @@ export const JournalServiceService = {
     responseSerialize: (value: ClaimResponse): Buffer => Buffer.from(ClaimResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ClaimResponse => ClaimResponse.decode(value),
   },
-  /** Refuses lower epochs of one of several writers that write side by side, for itself or for one that is gone. */
+  /** Fences the lower epochs of one of several concurrent writers: either the caller or a stopped writer. */
   claimWriter: {
     path: "/robustmq.journal.v1.JournalService/ClaimWriter" as const,
     requestStream: false as const,
@@ -2396,7 +2396,7 @@ export const JournalServiceService = {
     responseSerialize: (value: DeleteShardResponse): Buffer => Buffer.from(DeleteShardResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteShardResponse => DeleteShardResponse.decode(value),
   },
-  /** The shards this node writes. */
+  /** Lists the shards that this node writes. */
   listShards: {
     path: "/robustmq.journal.v1.JournalService/ListShards" as const,
     requestStream: false as const,
@@ -2417,8 +2417,8 @@ export const JournalServiceService = {
     responseDeserialize: (value: Buffer): DescribeShardResponse => DescribeShardResponse.decode(value),
   },
   /**
-   * One long-lived stream per client and node: appends one way, their outcomes the other. Outcomes of one shard come in
-   * the order of its appends.
+   * A long-lived stream per client and node that carries appends and their outcomes. A shard's outcomes arrive in the
+   * order of its appends.
    */
   append: {
     path: "/robustmq.journal.v1.JournalService/Append" as const,
@@ -2465,7 +2465,10 @@ export const JournalServiceService = {
     responseSerialize: (value: FindOffsetResponse): Buffer => Buffer.from(FindOffsetResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): FindOffsetResponse => FindOffsetResponse.decode(value),
   },
-  /** One long-lived stream per client and node: what is wanted one way, ends and records the other. */
+  /**
+   * A long-lived stream per client and node. The client subscribes to shards, and the server sends their log ends and
+   * records.
+   */
   tail: {
     path: "/robustmq.journal.v1.JournalService/Tail" as const,
     requestStream: true as const,
@@ -2487,33 +2490,36 @@ export const JournalServiceService = {
 } as const;
 
 export interface JournalServiceServer extends UntypedServiceImplementation {
-  /** What this journal can do. */
+  /** Returns the journal's capabilities. */
   describe: handleUnaryCall<DescribeRequest, DescribeResponse>;
-  /** Makes the epoch of the call the one that writes. */
+  /** Makes the caller's epoch the exclusive writer. */
   claim: handleUnaryCall<ClaimRequest, ClaimResponse>;
-  /** Refuses lower epochs of one of several writers that write side by side, for itself or for one that is gone. */
+  /** Fences the lower epochs of one of several concurrent writers: either the caller or a stopped writer. */
   claimWriter: handleUnaryCall<ClaimWriterRequest, ClaimWriterResponse>;
   createShard: handleUnaryCall<CreateShardRequest, CreateShardResponse>;
   deleteShard: handleUnaryCall<DeleteShardRequest, DeleteShardResponse>;
-  /** The shards this node writes. */
+  /** Lists the shards that this node writes. */
   listShards: handleUnaryCall<ListShardsRequest, ListShardsResponse>;
   describeShard: handleUnaryCall<DescribeShardRequest, DescribeShardResponse>;
   /**
-   * One long-lived stream per client and node: appends one way, their outcomes the other. Outcomes of one shard come in
-   * the order of its appends.
+   * A long-lived stream per client and node that carries appends and their outcomes. A shard's outcomes arrive in the
+   * order of its appends.
    */
   append: handleBidiStreamingCall<AppendRequest, AppendResponse>;
   read: handleUnaryCall<ReadRequest, ReadResponse>;
   readByTag: handleUnaryCall<ReadByTagRequest, ReadByTagResponse>;
   readByKey: handleUnaryCall<ReadByKeyRequest, ReadByKeyResponse>;
   findOffset: handleUnaryCall<FindOffsetRequest, FindOffsetResponse>;
-  /** One long-lived stream per client and node: what is wanted one way, ends and records the other. */
+  /**
+   * A long-lived stream per client and node. The client subscribes to shards, and the server sends their log ends and
+   * records.
+   */
   tail: handleBidiStreamingCall<TailRequest, TailResponse>;
   trim: handleUnaryCall<TrimRequest, TrimResponse>;
 }
 
 export interface JournalServiceClient extends Client {
-  /** What this journal can do. */
+  /** Returns the journal's capabilities. */
   describe(
     request: DescribeRequest,
     callback: (error: ServiceError | null, response: DescribeResponse) => void,
@@ -2529,7 +2535,7 @@ export interface JournalServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DescribeResponse) => void,
   ): ClientUnaryCall;
-  /** Makes the epoch of the call the one that writes. */
+  /** Makes the caller's epoch the exclusive writer. */
   claim(
     request: ClaimRequest,
     callback: (error: ServiceError | null, response: ClaimResponse) => void,
@@ -2545,7 +2551,7 @@ export interface JournalServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ClaimResponse) => void,
   ): ClientUnaryCall;
-  /** Refuses lower epochs of one of several writers that write side by side, for itself or for one that is gone. */
+  /** Fences the lower epochs of one of several concurrent writers: either the caller or a stopped writer. */
   claimWriter(
     request: ClaimWriterRequest,
     callback: (error: ServiceError | null, response: ClaimWriterResponse) => void,
@@ -2591,7 +2597,7 @@ export interface JournalServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteShardResponse) => void,
   ): ClientUnaryCall;
-  /** The shards this node writes. */
+  /** Lists the shards that this node writes. */
   listShards(
     request: ListShardsRequest,
     callback: (error: ServiceError | null, response: ListShardsResponse) => void,
@@ -2623,8 +2629,8 @@ export interface JournalServiceClient extends Client {
     callback: (error: ServiceError | null, response: DescribeShardResponse) => void,
   ): ClientUnaryCall;
   /**
-   * One long-lived stream per client and node: appends one way, their outcomes the other. Outcomes of one shard come in
-   * the order of its appends.
+   * A long-lived stream per client and node that carries appends and their outcomes. A shard's outcomes arrive in the
+   * order of its appends.
    */
   append(): ClientDuplexStream<AppendRequest, AppendResponse>;
   append(options: Partial<CallOptions>): ClientDuplexStream<AppendRequest, AppendResponse>;
@@ -2686,7 +2692,10 @@ export interface JournalServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: FindOffsetResponse) => void,
   ): ClientUnaryCall;
-  /** One long-lived stream per client and node: what is wanted one way, ends and records the other. */
+  /**
+   * A long-lived stream per client and node. The client subscribes to shards, and the server sends their log ends and
+   * records.
+   */
   tail(): ClientDuplexStream<TailRequest, TailResponse>;
   tail(options: Partial<CallOptions>): ClientDuplexStream<TailRequest, TailResponse>;
   tail(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<TailRequest, TailResponse>;

@@ -26,32 +26,32 @@ export const protobufPackage = "robustmq.journal.v1";
 export const protobufFileName = "robustmq/journal/v1/replica.proto";
 
 /**
- * Between journal nodes: what a writer, a recovering node and the auditor ask of the replicas on another node.
+ * The API through which a writer, a recovering node and the auditor access the replicas on another journal node.
  *
- * Every call carries the metadata of journal.proto, and robustmq-disk: the incarnation of the disk that is meant.
+ * Every call carries the metadata described in journal.proto, plus robustmq-disk, the incarnation of the target disk.
  */
 
 export interface PushRequest {
   /**
-   * Frames one behind the other: docs/contributing/formats.md, "Between processes". Raw, so that no batch is copied by a
-   * codec on its way.
+   * A sequence of frames; see docs/contributing/formats.md, "Between processes". Raw bytes, so that no codec copies the
+   * batches.
    */
   frame: Buffer;
 }
 
 export interface PushResponse {
-  /** Answers one behind the other. */
+  /** A sequence of acknowledgements and rejections. */
   frame: Buffer;
 }
 
 export interface AskRequest {
-  /** The request without its batches, as JSON: it holds records as they stand in the metadata, which are JSON too. */
+  /** The request without its batches. It is JSON because it embeds metadata records, which are JSON too. */
   request: Buffer;
   batches: Buffer[];
 }
 
 export interface AskResponse {
-  /** The answer without its batches, as JSON. */
+  /** The response without its batches, as JSON. */
   answer: Buffer;
   batches: Buffer;
 }
@@ -265,8 +265,8 @@ export const AskResponse: MessageFns<AskResponse> = {
 export type ReplicaServiceService = typeof ReplicaServiceService;
 export const ReplicaServiceService = {
   /**
-   * One long-lived stream from each writer's node to each disk it writes to: batches one way, cumulative answers the
-   * other. The receiver says Welcome, an empty message, once.
+   * A long-lived stream from a writer's node to each follower disk. It carries batches and cumulative acknowledgements.
+   * The receiver first sends one empty welcome message.
    */
   push: {
     path: "/robustmq.journal.v1.ReplicaService/Push" as const,
@@ -277,7 +277,7 @@ export const ReplicaServiceService = {
     responseSerialize: (value: PushResponse): Buffer => Buffer.from(PushResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PushResponse => PushResponse.decode(value),
   },
-  /** One request, one answer; rare, and never on the way of an append. */
+  /** A unary request to a replica. Never on the append path. */
   ask: {
     path: "/robustmq.journal.v1.ReplicaService/Ask" as const,
     requestStream: false as const,
@@ -291,23 +291,23 @@ export const ReplicaServiceService = {
 
 export interface ReplicaServiceServer extends UntypedServiceImplementation {
   /**
-   * One long-lived stream from each writer's node to each disk it writes to: batches one way, cumulative answers the
-   * other. The receiver says Welcome, an empty message, once.
+   * A long-lived stream from a writer's node to each follower disk. It carries batches and cumulative acknowledgements.
+   * The receiver first sends one empty welcome message.
    */
   push: handleBidiStreamingCall<PushRequest, PushResponse>;
-  /** One request, one answer; rare, and never on the way of an append. */
+  /** A unary request to a replica. Never on the append path. */
   ask: handleUnaryCall<AskRequest, AskResponse>;
 }
 
 export interface ReplicaServiceClient extends Client {
   /**
-   * One long-lived stream from each writer's node to each disk it writes to: batches one way, cumulative answers the
-   * other. The receiver says Welcome, an empty message, once.
+   * A long-lived stream from a writer's node to each follower disk. It carries batches and cumulative acknowledgements.
+   * The receiver first sends one empty welcome message.
    */
   push(): ClientDuplexStream<PushRequest, PushResponse>;
   push(options: Partial<CallOptions>): ClientDuplexStream<PushRequest, PushResponse>;
   push(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<PushRequest, PushResponse>;
-  /** One request, one answer; rare, and never on the way of an append. */
+  /** A unary request to a replica. Never on the append path. */
   ask(request: AskRequest, callback: (error: ServiceError | null, response: AskResponse) => void): ClientUnaryCall;
   ask(
     request: AskRequest,
