@@ -101,7 +101,7 @@ export const JOURNAL_PLANTED_FAULTS = [
     file: `${JOURNAL}/replication/quorum-writer.ts`,
     changes: [
       [
-        "if (this.#state !== 'open') return; // the end may be on its way to meta",
+        "if (this.#state !== 'open') return; // the end may be in flight to the metadata service",
         "if (this.#state === 'deposed') return;",
       ],
     ],
