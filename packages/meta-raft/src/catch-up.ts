@@ -1,32 +1,32 @@
-// A node that starts waits for a leader, and until it holds what the others have. However much that is: it waits as
-// long as more of it comes. What is written meanwhile may be much as well: a read right after the first barrier would
-// wait for all of that, and reads have a time limit.
+// Waits at startup for a leader, and until this node has caught up. The wait has no total limit as long as there is
+// progress. The read barrier is repeated until it completes quickly, because many writes may arrive meanwhile, and
+// ordinary reads would time out waiting for them.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { RaftGroup } from './driver/raft-group.js';
 import { MetaError } from './errors.js';
 
-/** Milliseconds between two looks at how far it is. */
+/** The interval between progress checks. */
 const LOOK_EVERY_MS = 1_000;
-/** After so many snapshots that broke off with nothing applied in between, a further one extends the wait no more. */
+/** After this many aborted snapshots with nothing applied in between, further snapshots do not count as progress. */
 const BROKEN_MAX = 3;
 
-/** A group, as far as it matters here. */
+/** The part of a Raft group that catching up uses. */
 export type LaggingGroup = Pick<RaftGroup<unknown>, 'readBarrier' | 'status' | 'snapshots'>;
 
 export interface CatchUpOptions {
   readonly clock: Clock;
-  /** The wait fails when nothing has come for so many milliseconds. */
+  /** The wait fails after this long without progress. */
   readonly silenceMsMax: number;
-  /** A node that answers a read within so many milliseconds has caught up. */
+  /** The node has caught up once a read barrier completes within this time. */
   readonly readMsMax: number;
   readonly signal: AbortSignal | undefined;
-  /** Called at most once a second with the progress in words, when more has come; undefined while no node leads. */
+  /** Called at most once a second with a progress message, or with undefined while there is no leader. */
   readonly onProgress: (text: string | undefined) => void;
 }
 
-/** Rejects with DEADLINE when nothing came for too long, with the signal's reason, or as readBarrier() does. */
+/** Rejects with DEADLINE if there is no progress, with the signal's reason, or like readBarrier(). */
 export async function catchUp(groups: readonly LaggingGroup[], options: CatchUpOptions): Promise<void> {
   const { clock, silenceMsMax, readMsMax, signal, onProgress } = options;
   const silence = new AbortController();
@@ -61,7 +61,7 @@ export async function catchUp(groups: readonly LaggingGroup[], options: CatchUpO
   }
 }
 
-/** How far a group is. */
+/** Tracks a group's progress. */
 class Position {
   readonly #group: LaggingGroup;
   #appliedIndex = -1;
@@ -71,12 +71,12 @@ class Position {
     this.#group = group;
   }
 
-  /** Snapshots that broke off since something was applied. */
+  /** The number of aborted snapshots since the applied index last advanced. */
   get broken(): number {
     return this.#group.snapshots.failed - this.#failedBefore;
   }
 
-  /** Returns a text that changes whenever entries or a part of a snapshot came, or were applied. */
+  /** Returns a fingerprint that changes whenever entries or snapshot data are received or applied. */
   read(): string {
     const { appliedIndex, lastLog } = this.#group.status();
     const { failed, incoming } = this.#group.snapshots;
@@ -105,7 +105,7 @@ function howFar(groups: readonly LaggingGroup[]): string | undefined {
     if (phase === 'arrives') return `the metadata comes from another node, ${size} so far`;
     if (phase === 'is installed') return `the metadata that came from another node is read, ${size} so far`;
   }
-  if (groups.some((group) => group.status().leader === undefined)) return undefined; // it applies what it has itself
+  if (groups.some((group) => group.status().leader === undefined)) return undefined; // replaying the local log
   const applied = groups.reduce((sum, group) => sum + group.status().appliedIndex, 0);
   return `changes of the metadata are taken over, ${applied} so far`;
 }

@@ -1,4 +1,4 @@
-// Finds out whose a directory is, and lets the node of a fresh one found or join a cluster.
+// Locks the metadata directory and verifies its identity. With a fresh directory, bootstraps or joins a cluster.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
@@ -26,15 +26,14 @@ const STRANGER =
 export interface ClaimedNode {
   readonly file: IdentityFile;
   readonly clusterId: string;
-  /** The addresses that the members told when this node joined, in this start. */
+  /** The member addresses that this node learned when it joined during this startup. */
   readonly learned: ReadonlyMap<NodeId, string>;
-  /** The service is mounted already; it takes Raft's streams when it is opened. */
+  /** The peer service, already mounted. It accepts Raft streams once it is opened. */
   readonly peerService: PeerService;
 }
 
 /**
- * Resolves when the node belongs to a cluster. Rejects with DIRECTORY_MISMATCH, DAMAGED, or with the error of founding
- * or joining.
+ * Resolves when the node belongs to a cluster. Rejects with DIRECTORY_MISMATCH, DAMAGED, or a bootstrap or join error.
  */
 export async function claimNode(
   options: ResolvedMetaOptions,
@@ -51,7 +50,7 @@ export async function claimNode(
   const founding = options.join ? undefined : new Founding(file, founders, deps.logger);
   const strangers = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
   const answer = async (other: Introduction) => {
-    // The other node learns from the answer that it does not belong here, and ends.
+    // The response tells the other node that it does not belong here, and it exits.
     if (file.identity.clusterId !== undefined && file.identity.founders.get(other.node) !== other.incarnation)
       strangers.say(
         { caller: other.node, cluster: other.cluster, founders: other.founders },
@@ -82,7 +81,7 @@ async function lockDirectory(disk: Disk, directory: string, closing: CloseStack)
   closing.push('directory lock', () => lock.release());
 }
 
-/** Refuses a directory whose log is gone: a node that has promised things must not begin with an empty one. */
+/** Throws if the log is missing. A node that has voted or acknowledged entries must not restart with an empty log. */
 async function refuseLostLog(disk: Disk, directory: string, { identity }: IdentityFile): Promise<void> {
   const log = logDirectoryIn(directory);
   if (!identity.begun || ((await disk.exists(log)) && (await disk.list(log)).length > 0)) return;
@@ -114,7 +113,7 @@ async function found(founding: Founding, options: ResolvedMetaOptions, deps: Met
   });
 }
 
-/** Refuses to found a cluster of this node alone when the others may have founded one with it. */
+/** Throws on a single-node bootstrap if the other founders may already have created a cluster with this node. */
 function refuseLateBootstrap(founding: Founding, { bootstrap, node }: ResolvedMetaOptions): void {
   if (!bootstrap || founding.introduction.standing !== 'agreed' || founding.founders.length === 1) return;
   const others = founding.founders.filter((id) => id !== node).join(', ');
@@ -133,8 +132,8 @@ async function join(
 }
 
 /**
- * Returns the names of the cluster in a handshake: clusters that share a name but were founded by other directories are
- * not the same.
+ * Returns the cluster's current and former names for handshakes. They include the cluster id, to distinguish clusters
+ * with the same name.
  */
 export function clusterNames({ identity }: IdentityFile): { readonly cluster: string; readonly formerly: string[] } {
   const { cluster, clusterId, founders, formerIds } = identity;

@@ -1,7 +1,7 @@
 /**
- * The metadata of a call that names its Raft group. Without it the call is for `metadata`: stock clients know of no
+ * The call metadata key that selects a Raft group. It defaults to `metadata`, because stock clients are unaware of
  * groups.
  */
 export const GROUP_KEY = 'robustmq-group';
-/** Set to `true`, it asks for a member that hears of changes: it knows a leader, and its state does not stand still. */
+/** If `true`, requires a member that has a leader and whose state is not stalled. */
 export const REQUIRE_LEADER_KEY = 'hasleader';

@@ -1,16 +1,12 @@
-// A process that stands still has its connections accepted by its system, and says nothing. grpc-js waits for it
-// without a limit: for ever, when the machine is reset, because nobody says so to a side that has sent all it had to
-// send. So a connection on which nothing comes is given up here.
+// Adds a timeout for the first bytes on a gRPC connection. The kernel accepts connections even for a stalled process,
+// and grpc-js waits for it indefinitely. If that machine is then reset, an idle client is never notified.
 
 import { type CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
 
-/** Milliseconds until the first bytes of the process there. */
+/** The timeout for the server's first bytes. */
 const ANSWER_MS_MAX = 2_000;
 
-/**
- * Returns the credentials of a channel to another node: those given or else plain text, with a limit for the first
- * answer.
- */
+/** Wraps the given credentials (plaintext by default) with the first-byte timeout. */
 export function channelCredentials(given: ChannelCredentials | undefined): ChannelCredentials {
   return new LimitedCredentials(given ?? ChannelCredentials.createInsecure());
 }
@@ -45,7 +41,7 @@ class LimitedCredentials extends ChannelCredentials {
     return {
       waitForReady: () => connector.waitForReady(),
       connect: (socket) => {
-        // grpc-js destroys the socket then.
+        // On rejection, grpc-js destroys the socket.
         if (phase === 'closed') return Promise.reject(new Error('the channel was closed'));
         connected = socket;
         socket.setTimeout(ANSWER_MS_MAX, () => {

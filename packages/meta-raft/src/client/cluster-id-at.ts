@@ -11,12 +11,12 @@ export interface AskedNode {
   readonly credentials?: ChannelCredentials | undefined;
 }
 
-/** A node that lives answers within milliseconds. */
+/** A healthy node responds within milliseconds. */
 const ANSWER_MS_MAX = 2_000;
 
 /**
- * Resolves with the id of the cluster that a node belongs to, majority or not. Undefined when it does not say: it is
- * still starting, or has no metadata.
+ * Resolves with a node's cluster id, even without a quorum. Undefined if the node does not respond, for example because
+ * it is starting or has no metadata role.
  */
 export async function clusterIdAt(
   { address, secret, credentials }: AskedNode,

@@ -1,6 +1,5 @@
-// Connects to an etcd that somebody else runs, with the same MetaClient, so whatever uses the metadata can use it too.
-// Several clusters, and strangers, may share an etcd: `namespace` keeps them apart. A token of its login expires
-// (etcd-login.ts).
+// Connects to an external etcd through the same MetaClient interface. `namespace` isolates clusters and other
+// applications that share the etcd. etcd-login.ts renews expired auth tokens.
 
 import { randomBytes } from 'node:crypto';
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
@@ -21,8 +20,8 @@ import { NamespacedMetaClient } from './namespaced-meta-client.js';
 import { tlsCredentials } from './tls-credentials.js';
 
 /**
- * etcd drops a connection that is pinged more often than every five seconds (--grpc-keepalive-min-time), or while no
- * call is under way.
+ * etcd drops connections that ping more often than every five seconds (--grpc-keepalive-min-time), or while no call is
+ * in flight.
  */
 const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.keepalive_time_ms': 10_000,
@@ -31,30 +30,30 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 };
 
 /**
- * Returns a client of an external etcd, 3.4 or later. It connects when first used; throws MetaError INVALID for options
+ * Returns a client for an external etcd 3.4 or later. It connects on first use. Throws MetaError INVALID for an option
  * out of range.
  */
 export function connectEtcd(options: ConnectEtcdOptions, deps: ConnectMetaDeps = {}): MetaClient {
   const { addresses, namespace, user, tls, limits, requestTimeoutMs, attemptTimeoutMs } = resolveEtcdOptions(options);
   const { clock = systemClock, prng = createPrng(randomBytes(8).toString('hex')), logger = nullLogger } = deps;
   const client = new GrpcMetaClient({
-    group: 'metadata', // a real etcd has one store
+    group: 'metadata', // etcd has only one store
     endpoints: new Endpoints({
       addresses,
       backend: 'etcd',
       secret: undefined,
       credentials: credentialsOf(tls),
       channelOptions: CHANNEL_OPTIONS,
-      // A member that lost its leader answers nothing to a watch. It refuses a call that wants a leader, and another is
-      // asked.
+      // A member without a leader would leave a watch silent. With this header it rejects the call, and the client
+      // tries another member.
       headers: { [REQUIRE_LEADER_KEY]: 'true' },
       ...(user ? { login: new EtcdLogin({ user, timeoutMs: attemptTimeoutMs, clock, logger }) } : {}),
     }),
     limits: { ...limits, keyBytesMax: limits.keyBytesMax + Buffer.byteLength(namespace) },
     requestTimeoutMs,
     attemptTimeoutMs,
-    // etcd remembers no requests: a write whose answer was lost is sent again only when a repeat cannot apply twice
-    // (repeatable.ts).
+    // etcd does not deduplicate requests, so a write with a lost response is retried only if it is idempotent
+    // (idempotent-writes.ts).
     writeRetries: 'when-safe',
     clock,
     prng,

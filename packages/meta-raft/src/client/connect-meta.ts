@@ -15,14 +15,14 @@ export interface ConnectMetaDeps {
   readonly prng?: Prng;
   readonly logger?: Logger;
   /**
-   * Called with the members of the cluster, and at every change: who keeps them gives them to its next start as
-   * `members`.
+   * Called with the cluster's members, initially and on every change. Persist them, and pass them as `members` at the
+   * next startup.
    */
   readonly onMembers?: (members: KnownMembers) => void;
 }
 
 /**
- * Returns a client of a metadata cluster. It connects when first used; throws MetaError INVALID for options out of
+ * Returns a client for a metadata cluster. It connects on first use. Throws MetaError INVALID for an option out of
  * range.
  */
 export function connectMeta(options: ConnectMetaOptions, deps: ConnectMetaDeps = {}): MetaClient {

@@ -1,4 +1,4 @@
-// The options of a client of the metadata: each with its default and the reason for it.
+// The metadata client's options, with their defaults and the reasons for them.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { GroupName } from '../driver/group-id.js';
@@ -8,51 +8,59 @@ import type { KnownMembers } from './member-watch.js';
 import type { RequestLimits } from './requests.js';
 
 export interface ConnectMetaOptions {
-  /** The Raft group of the cluster that the client is for. Default `metadata`. */
+  /** The Raft group to use. Default `metadata`. */
   readonly group?: GroupName;
-  /** host:port of the metadata nodes; any of them serves everything, and names the others: one that lives is enough. */
+  /**
+   * The host:port of metadata nodes. One live node is enough, because each serves all requests and lists the other
+   * members.
+   */
   readonly endpoints: readonly string[];
-  /** The members that an earlier client was told by `onMembers`: one of these that lives is enough as well. */
+  /** Members previously reported through `onMembers`. They are used as additional endpoints. */
   readonly members?: KnownMembers | undefined;
-  /** The shared secret, sent as `authorization: Bearer <secret>`; required when the cluster has one. */
+  /** The shared secret, sent as `authorization: Bearer <secret>`. Required if the cluster has one. */
   readonly secret?: string;
-  /** The grpc-js channel credentials, for TLS. Plain text by default. */
+  /** The grpc-js channel credentials for TLS. Default: plaintext. */
   readonly credentials?: RpcCredentials;
-  /** Milliseconds for a call with all its attempts. Default 10,000: longer than any election. From 1 to 600,000. */
+  /**
+   * The timeout for a call including retries, in milliseconds. Default 10,000, longer than any election; range 1 to
+   * 600,000.
+   */
   readonly requestTimeoutMs?: number;
-  /** Milliseconds for one attempt. Default 3,000: a member that hangs is left for the next. From 1 to 600,000. */
+  /**
+   * The timeout for one attempt, after which the next member is tried, in milliseconds. Default 3,000; range 1 to
+   * 600,000.
+   */
   readonly attemptTimeoutMs?: number;
   /**
-   * `deduplicated` (default) repeats a write whose outcome is unknown; our service applies it once. Puts, deletes and
-   * transactions then share one stream, where the service has it, and fall back to a call each. `when-safe` repeats
-   * only what surely was not applied or cannot be applied twice: for a service that remembers no requests. Every write
-   * is a call.
+   * `deduplicated` (default) retries writes with an unknown outcome, because the RobustMQ service applies them only
+   * once. Writes then share one stream if the service supports it. `when-safe` is for services without deduplication:
+   * it retries only writes that definitely failed or are idempotent, and uses one call per write.
    */
   readonly writeRetries?: 'deduplicated' | 'when-safe';
 }
 
 export interface ConnectEtcdOptions {
-  /** `host:port`, `http://host:port`, or `https://host:port` for TLS; all of one kind. */
+  /** `host:port`, `http://host:port`, or `https://host:port` for TLS. All endpoints must use the same scheme. */
   readonly endpoints: readonly string[];
-  /** A prefix of every key there, which users of the client do not see. Default none. At most 256 bytes. */
+  /** A key prefix that is invisible to users of the client. At most 256 bytes; default none. */
   readonly namespace?: string;
-  /** The login, where etcd has authentication enabled. Without it none is tried. */
+  /** The credentials, if etcd has authentication enabled. */
   readonly user?: { readonly name: string; readonly password: string };
-  /** PEM texts for https endpoints: trusted authorities (the system's when absent), and this client's certificate. */
+  /** PEM data for https endpoints: the trusted CAs (by default the system's), and the client certificate and key. */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
   /**
-   * Milliseconds for a call with all its attempts. Default 10,000: longer than etcd's own limit of 7 s. From 1 to
+   * The timeout for a call including retries, in milliseconds. Default 10,000, above etcd's own 7 s; range 1 to
    * 600,000.
    */
   readonly requestTimeoutMs?: number;
-  /** Milliseconds for one attempt of what may be repeated. Default 3,000. From 1 to 600,000. */
+  /** The timeout for one attempt of a retryable call, in milliseconds. Default 3,000; range 1 to 600,000. */
   readonly attemptTimeoutMs?: number;
 }
 
 /**
- * keyBytesMax      4 KiB: keys are names; they are held in memory by every replica and watcher.
- * requestBytesMax  1.5 MiB: etcd's limit, so that what fits there fits here. A larger entry would hold up heartbeats.
- * operationsMax    128: etcd's limit; one apply stays far below a heartbeat interval.
+ *   keyBytesMax      4 KiB: keys are names, and every replica and watcher holds them in memory
+ *   requestBytesMax  1.5 MiB, as in etcd: a larger entry would delay heartbeats
+ *   operationsMax    128, as in etcd: one apply stays far below a heartbeat interval
  */
 export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
   keyBytesMax: 4 * KiB,
@@ -60,9 +68,9 @@ export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
   operationsMax: 128,
 };
 
-/** The time of a call with all its attempts: longer than any election at the default timers. */
+/** The timeout for a call including retries. It exceeds any election at the default timing. */
 export const REQUEST_TIMEOUT_MS = 10_000;
-/** The time of one attempt: a member that hangs is left for the next. */
+/** The timeout for one attempt, after which the next member is tried. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const TIMEOUT_MS_MAX = 600_000;
 
@@ -73,7 +81,7 @@ export interface ResolvedConnectOptions {
   readonly limits: RequestLimits;
 }
 
-/** Fills in the defaults. Throws MetaError INVALID for options out of range. */
+/** Applies the defaults. Throws MetaError INVALID for an option out of range. */
 export function resolveConnectOptions(given: ConnectMetaOptions): ResolvedConnectOptions {
   const requestTimeoutMs = given.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
   return {
@@ -91,11 +99,11 @@ export interface ResolvedEtcdOptions extends Omit<ResolvedConnectOptions, 'write
   readonly addresses: readonly string[];
   readonly namespace: string;
   readonly user: { readonly name: string; readonly password: string } | undefined;
-  /** The certificates; undefined for plain text. */
+  /** Undefined for plaintext. */
   readonly tls: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer } | undefined;
 }
 
-/** Fills in the defaults. Throws MetaError INVALID for options out of range. */
+/** Applies the defaults. Throws MetaError INVALID for an option out of range. */
 export function resolveEtcdOptions(given: ConnectEtcdOptions): ResolvedEtcdOptions {
   const { writeRetries: _, ...connect } = resolveConnectOptions(given);
   const endpoints = given.endpoints.map((endpoint) => {

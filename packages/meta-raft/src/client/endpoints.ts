@@ -8,7 +8,7 @@ import { channelCredentials } from './channel-credentials.js';
 import type { EtcdLogin } from './etcd-login.js';
 import type { Backend } from './rpc-status.js';
 
-/** One address and the stubs that speak to it. They share one HTTP/2 connection. */
+/** An address and its gRPC stubs, which share one HTTP/2 connection. */
 export interface Endpoint {
   readonly address: string;
   readonly kv: KVClient;
@@ -17,7 +17,7 @@ export interface Endpoint {
   readonly auth: AuthClient;
   readonly cluster: ClusterClient;
   readonly proposals: MetaProposalServiceClient;
-  /** Closes the connection. Calls under way come to their end. */
+  /** Closes the connection. Calls in flight can still complete. */
   close(): void;
 }
 
@@ -26,7 +26,7 @@ export interface EndpointsOptions {
   readonly addresses: readonly string[];
   readonly secret: string | undefined;
   readonly credentials: ChannelCredentials | undefined;
-  /** Options of the channel that take the place of those in CHANNEL_OPTIONS. */
+  /** Overrides for CHANNEL_OPTIONS. */
   readonly channelOptions?: ChannelOptions;
   /** Headers that are sent with every call. */
   readonly headers?: Readonly<Record<string, string>>;
@@ -36,33 +36,32 @@ export interface EndpointsOptions {
 }
 
 export const CHANNEL_OPTIONS = {
-  // grpc-js waits 1 s to 120 s between attempts by default: far longer than a failover takes.
+  // The default grpc-js backoff of 1 s to 120 s is far longer than a failover.
   'grpc.initial_reconnect_backoff_ms': 50,
   /** @deprecated grpc-js ignores it. */
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
-  // A dead peer is noticed within six seconds; a stalled one that answers within five is kept.
+  // Detects a dead peer within six seconds, but tolerates a stall of up to five.
   'grpc.keepalive_time_ms': 1000,
   'grpc.keepalive_timeout_ms': 5000,
   'grpc.keepalive_permit_without_calls': 1,
   'grpc.max_receive_message_length': 64 * MiB,
   'grpc.max_send_message_length': 64 * MiB,
-  // Retries are ours: only we know what is safe to repeat.
+  // Only this client knows which calls are safe to retry.
   'grpc.enable_retries': 0,
-  // Nodes speak to each other directly, whatever http_proxy says in the environment: a proxy would read the shared
-  // secret.
+  // Ignore http_proxy, because a proxy could read the shared secret.
   'grpc.enable_http_proxy': 0,
-  // Without this, grpc-js also asks DNS for a TXT record with settings at each look-up; no installation has one.
+  // Otherwise grpc-js queries DNS for a service-config TXT record on each lookup.
   'grpc.service_config_disable_resolution': 1,
-  // A node may come back under its name with another address; grpc-js looks again every 30 s by default.
+  // A node may return with the same name and a new IP address. By default, grpc-js re-resolves at most every 30 s.
   'grpc.dns_min_time_between_resolutions_ms': 1000,
 };
 
 const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):([0-9]{1,5})$/;
 
-/** The addresses of a cluster and which of them is asked first: the one that answered last. */
+/** A cluster's endpoints. Calls go to the current endpoint until it fails. */
 export class Endpoints {
-  /** The endpoints, at least one: the addresses that were given stay. */
+  /** Never empty, because the configured addresses are never removed. */
   #list: readonly Endpoint[];
   #current: Endpoint;
   readonly #given: ReadonlySet<string>;
@@ -71,7 +70,7 @@ export class Endpoints {
   readonly login: EtcdLogin | undefined;
   readonly backend: Backend;
 
-  /** Throws INVALID when no address is given, or one is malformed. */
+  /** Throws INVALID if there is no address or one is malformed. */
   constructor(options: EndpointsOptions) {
     if (options.addresses.length === 0)
       throw new MetaError('INVALID', 'No endpoint is given. Give at least one host:port.');
@@ -91,7 +90,7 @@ export class Endpoints {
     };
     this.#given = new Set(options.addresses);
     this.#list = [...this.#given].map((address) => this.open(address));
-    this.#current = at(this.#list, 0); // there is one: checked above
+    this.#current = at(this.#list, 0);
   }
 
   get current(): Endpoint {
@@ -102,7 +101,7 @@ export class Endpoints {
     return this.#list.length;
   }
 
-  /** Lets the next endpoint be asked from now on, unless another caller has moved on already. */
+  /** Fails over to the next endpoint, unless another caller already has. */
   moveOn(from: Endpoint): void {
     if (this.#current !== from) return;
     const next = (this.#list.indexOf(from) + 1) % this.#list.length;
@@ -113,7 +112,7 @@ export class Endpoints {
     return this.#list.some((endpoint) => endpoint.address === address);
   }
 
-  /** Opens an endpoint that calls do not use until it is added; a caller that does not add it closes it. */
+  /** Opens an endpoint without using it for calls. The caller must add() or close it. */
   open(address: string): Endpoint {
     return openEndpoint(address, this.#opening.credentials, this.#opening.options);
   }
@@ -122,22 +121,22 @@ export class Endpoints {
     this.#list = [...this.#list, endpoint];
   }
 
-  /** Drops all but these and those that were given at the start. */
+  /** Removes all endpoints except these and the configured ones. */
   keepOnly(addresses: readonly string[]): void {
     const isKept = ({ address }: Endpoint) => this.#given.has(address) || addresses.includes(address);
     const left = this.#list.filter((endpoint) => !isKept(endpoint));
     if (left.length === 0) return;
     this.#list = this.#list.filter(isKept);
-    if (left.includes(this.#current)) this.#current = this.#list[0] as Endpoint; // those that were given stay
+    if (left.includes(this.#current)) this.#current = this.#list[0] as Endpoint; // the configured ones remain
     for (const endpoint of left) endpoint.close();
   }
 
-  /** Returns what has to be awaited before a call, if anything. It rejects with MetaError; nothing was done then. */
+  /** Returns the pending login to await before a call, if any. If it rejects, the call was not sent. */
   ready(): Promise<void> | undefined {
     return this.login?.ready(this.current);
   }
 
-  /** Lets an address be asked first from now on, if it is one of the endpoints. */
+  /** Makes an address the current endpoint, if it is known. */
   prefer(address: string): void {
     this.#current = this.#list.find((endpoint) => endpoint.address === address) ?? this.#current;
   }

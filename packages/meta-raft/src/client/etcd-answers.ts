@@ -1,4 +1,4 @@
-// Translates between the state's answers and the messages of the etcd API. etcd-requests.ts does it for the requests.
+// Converts between the state machine's results and etcd API responses. etcd-requests.ts converts the requests.
 
 import { unreachable } from '@robustmq/stdx/assert';
 import { MetaError } from '../errors.js';
@@ -20,7 +20,7 @@ export function versionToWire(version: LiveVersion): WireKeyValue {
   };
 }
 
-/** Reads a version. `sub` and the checksum do not travel: the client of a range has no use for them. */
+/** Decodes a version. `sub` and the checksum are not transmitted, because clients do not need them. */
 export function versionFromWire(kv: WireKeyValue): LiveVersion {
   return {
     key: keyFromBytes(kv.key),

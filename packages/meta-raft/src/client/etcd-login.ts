@@ -1,5 +1,5 @@
-// The login of an external etcd: a name and a password buy a token, every call shows the token, and a token that etcd
-// no longer takes (it was unused for five minutes, or users and roles have changed) is replaced by another login.
+// Authenticates with an external etcd. A user name and password are exchanged for a token that is sent with every call.
+// If etcd rejects the token (after five idle minutes, or a change to users or roles), the client logs in again.
 
 import { Metadata, status } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -16,13 +16,13 @@ export interface EtcdUser {
 
 export interface EtcdLoginInit {
   readonly user: EtcdUser;
-  /** An answer is waited for so many milliseconds. */
+  /** The login timeout in milliseconds. */
   readonly timeoutMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** The server to log in at. */
+/** The server to authenticate with. */
 export interface LoginServer {
   readonly address: string;
   readonly auth: AuthClient;
@@ -32,10 +32,10 @@ type LoginState =
   | { readonly kind: 'out' }
   | { readonly kind: 'under way'; readonly done: Promise<void> }
   | { readonly kind: 'in'; readonly token: string }
-  /** This etcd has authentication switched off. When it is switched on, calls are refused, and a login follows. */
+  /** Authentication is disabled. If it is enabled later, the next rejected call triggers a login. */
   | { readonly kind: 'not wanted' };
 
-/** The answers of etcd to a call whose token it does not take, or that came without one; it has done nothing then. */
+/** etcd's errors for a missing or invalid token. Such a call had no effect. */
 const TOKEN_REFUSED = [
   'etcdserver: invalid auth token',
   'etcdserver: revision of auth store is old',
@@ -56,8 +56,8 @@ export class EtcdLogin {
   }
 
   /**
-   * Logs in when that is due; returns undefined when there is nothing to wait for. Rejects with MetaError; the next
-   * caller tries again.
+   * Logs in if necessary, or returns undefined if there is nothing to wait for. After a rejection (MetaError), the next
+   * call tries again.
    */
   ready(server: LoginServer): Promise<void> | undefined {
     if (this.#state.kind === 'in' || this.#state.kind === 'not wanted') return undefined;
@@ -75,24 +75,21 @@ export class EtcdLogin {
     return done;
   }
 
-  /**
-   * Returns the error of a call that was refused for its token, which was `shown`, and for nothing else; undefined
-   * otherwise.
-   */
+  /** Returns a retryable error if the call failed only because its token was rejected; otherwise undefined. */
   expired(error: unknown, shown: string | undefined): MetaError | undefined {
     if (!(error instanceof MetaError) || error.code !== 'UNAUTHENTICATED') return undefined;
     if (!this.refused(errorMessage(error.cause), shown)) return undefined;
     return new MetaError('UNAVAILABLE', 'The login at etcd has expired; nothing was done.', { cause: error });
   }
 
-  /** Tells whether a call may be made again, after ready(), because etcd refused its token and nothing else. */
+  /** Returns whether etcd rejected only the token, so that the call can be retried after ready(). */
   refused(reason: string, shown: string | undefined): boolean {
     if (!TOKEN_REFUSED.some((text) => reason.includes(text))) return false;
     this.forget(shown);
     return true;
   }
 
-  /** Forgets the token that was shown: another login comes before the next call, unless it has come already. */
+  /** Invalidates a rejected token, unless it was already replaced. The next call then logs in again. */
   forget(shown: string | undefined): void {
     const current = this.#state.kind === 'not wanted' ? undefined : this.token;
     if (this.#state.kind !== 'under way' && current === shown) this.#state = { kind: 'out' };
@@ -116,9 +113,7 @@ export class EtcdLogin {
   }
 }
 
-/**
- * Returns the error of a failed login. A login changes nothing: whatever went wrong, nothing of the caller's was done.
- */
+/** Converts a login failure into a retryable error, because the caller's request was never sent. */
 function asLogin(error: MetaError): MetaError {
   if (error.next !== 'unknown') return error;
   return new MetaError('UNAVAILABLE', `The login at etcd was not answered: ${error.message}`, { cause: error });

@@ -1,5 +1,5 @@
-// Translates between the messages of the etcd API and the state's queries and transactions. The service uses one
-// direction, the client the other; etcd-answers.ts does it for the answers.
+// Converts between etcd API requests and the state machine's queries and transactions, for both server and client.
+// etcd-responses.ts converts the responses.
 
 import { unreachable } from '@robustmq/stdx/assert';
 import { MetaError } from '../errors.js';
@@ -66,7 +66,7 @@ export function queryFromWire(message: RangeRequest): RangeQuery {
   const returns = message.countOnly ? 'count' : message.keysOnly ? 'keys' : 'keys-and-values';
   const by = SORT_TARGETS.get(message.sortTarget);
   const descending = message.sortOrder === RangeRequest_SortOrder.DESCEND;
-  // etcd sorts ascending when a request names a sort target other than the key, and no order.
+  // etcd sorts ascending if a request has a sort target other than the key, but no order.
   const sorts = by !== undefined && (message.sortOrder !== RangeRequest_SortOrder.NONE || by !== 'key');
   return {
     range: rangeFromWire(message),
@@ -198,7 +198,7 @@ function conditionFromWire(message: Compare): Condition {
   const is = RELATIONS.get(message.result);
   const union = message.targetUnion;
   if (is === undefined) throw new MetaError('INVALID', `The comparison ${message.result} is not known.`);
-  // An absent value is the default of its type, as proto3 has it.
+  // As in proto3, an absent value is its type's default.
   switch (message.target) {
     case Compare_CompareTarget.VERSION:
       return { range, target: 'version', ...comparable(is, union?.$case === 'version' ? union.value : 0) };
@@ -220,8 +220,8 @@ function conditionFromWire(message: Compare): Condition {
 }
 
 /**
- * Returns a comparison the state can make. It counts from 0 on; one with less than that is always or never true, as
- * etcd has it.
+ * Converts a comparison with a negative number into one that is always or never true, as in etcd. The state has only
+ * unsigned numbers.
  */
 function comparable(is: Relation, than: number): { readonly is: Relation; readonly than: number } {
   if (than >= 0) return { is, than };
@@ -266,7 +266,7 @@ function conditionToWire(condition: Condition): Compare {
   }
 }
 
-/** Reads the range of a watch. An empty key means from the first key on, as in etcd. */
+/** Decodes a watch range. As in etcd, an empty key means the first key. */
 export function watchRangeFromWire(message: { readonly key: Buffer; readonly rangeEnd: Buffer }): KeyRange {
   const range = rangeFromWire(message);
   return range.key === '' ? { key: '\0' as KeyBytes, end: range.end } : range; // one char, one byte

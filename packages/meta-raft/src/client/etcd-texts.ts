@@ -1,6 +1,6 @@
-// The texts of etcd that our own service never uses, or uses with another meaning. They are looked at before the texts
-// that both share (rpc-status.ts). `next` decides whether a write may be sent again, so it is "unknown" wherever etcd
-// may have proposed the write before it said so.
+// etcd error texts that the RobustMQ service does not use, or uses differently. They take precedence over the shared
+// texts in rpc-status.ts. `next` determines whether a write may be retried, so it is "unknown" wherever etcd may
+// already have proposed the write.
 
 import type { NextStep } from '@robustmq/stdx/coded-error';
 import type { MetaErrorCode } from '../errors.js';
@@ -8,16 +8,16 @@ import type { MetaErrorCode } from '../errors.js';
 export interface EtcdText {
   readonly code: MetaErrorCode;
   readonly next?: NextStep;
-  /** A sentence that says what to do, where the code does not say it. */
+  /** Advice for the user, if the code does not imply it. */
   readonly hint?: string;
 }
 
 const TEXTS: Readonly<Record<string, EtcdText>> = {
-  // Said to calls that wait for an entry which is on its way, and to new ones.
+  // etcd returns this both for calls with a pending proposal and for new calls.
   'etcdserver: server stopped': { code: 'UNAVAILABLE', next: 'unknown' },
   'etcdserver: request timed out, possibly due to connection lost': { code: 'OUTCOME_UNKNOWN' },
   'etcdserver: leader changed': { code: 'UNAVAILABLE', next: 'unknown' },
-  // The call was refused before anything was done: the member has just started, or is a learner.
+  // The call had no effect, because the member is starting or is a learner.
   'etcdserver: not capable': { code: 'UNAVAILABLE', hint: 'The member is starting.' },
   'etcdserver: rpc not supported for learner': { code: 'UNAVAILABLE', hint: 'Give the addresses of voting members.' },
   'etcdserver: too many operations in txn request': {

@@ -1,8 +1,8 @@
-// The right to write, handed from one process to the next: whoever comes later raises the fence, and nothing of those
-// before is written any more, however late it arrives.
+// Fences metadata writes by epoch. A process that takes over raises the fence, after which no write of an earlier
+// process succeeds, however late it arrives.
 //
-// The key has the highest epoch that was ever raised, in decimal; it only rises. Every change of a FencedMetaClient
-// compares it: the change happens while the client's epoch is there, or not at all.
+// The fence key holds the highest epoch so far, in decimal. Every write of a FencedMetaClient is a transaction that
+// succeeds only while the key equals the client's epoch.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MetaError } from '../errors.js';
@@ -21,11 +21,11 @@ import {
 
 export interface Fence {
   readonly key: string;
-  /** The epoch of one process only; a whole number from 1 on. */
+  /** A positive integer, unique to one process. */
   readonly epoch: number;
 }
 
-/** Writes the epoch. Rejects with FENCED when a higher one is there already. */
+/** Raises the fence to the epoch. Rejects with FENCED if the fence is already higher. */
 export async function raiseFence(meta: MetaClient, fence: Fence, options?: CallOptions): Promise<void> {
   const { key, epoch } = fence;
   for (;;) {
@@ -40,14 +40,11 @@ export async function raiseFence(meta: MetaClient, fence: Fence, options?: CallO
       },
       options,
     );
-    if (succeeded) return; // otherwise another one raised it; it only rises, so this ends
+    if (succeeded) return; // otherwise another process raised it; epochs only increase, so the loop ends
   }
 }
 
-/**
- * A client whose changes are fenced: they reject with FENCED as well. Reads, watches and leases are those of the client
- * below.
- */
+/** A client whose writes can also reject with FENCED. Reads, watches and leases are delegated unchanged. */
 export class FencedMetaClient implements MetaClient {
   readonly #under: MetaClient;
   readonly #fence: Fence;
@@ -83,11 +80,11 @@ export class FencedMetaClient implements MetaClient {
   }
 
   async transact({ when, then, otherwise = [] }: Transaction, options?: CallOptions): Promise<TransactionResult> {
-    if (this.#overtaken) throw this.#overtaken; // it stays so
+    if (this.#overtaken) throw this.#overtaken; // fencing is permanent
     const result = await this.#under.transact({ when: [...when, this.#stands], then, otherwise }, options);
     if (result.succeeded) return result;
-    // Which of the conditions failed is asked only now: most succeed. The fence only rises, so one that stands now
-    // stood then.
+    // Check the fence only after a failure, because most transactions succeed. The fence only rises, so if it matches
+    // now, it matched then.
     const { key, epoch } = this.#fence;
     const standing = await this.#under.get(key, options);
     if (standing?.value.toString() === String(epoch)) return result;

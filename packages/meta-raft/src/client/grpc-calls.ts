@@ -1,5 +1,5 @@
-// Calls to a service of several members: each is tried until its time is over, one attempt after the other, and moves
-// on to the next member where another one may fare better.
+// Unary calls with retries and failover. A call is retried until its deadline, and moves to the next member after a
+// transient error.
 
 import type { ClientUnaryCall, Metadata, CallOptions as RpcCallOptions, ServiceError } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,12 +14,12 @@ import { fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcCallsInit {
   readonly endpoints: Endpoints;
-  /** Milliseconds for all attempts together. */
+  /** The timeout for a call including retries. */
   readonly requestTimeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly clock: Clock;
   readonly prng: Prng;
-  /** Called after every answer, and cheap. */
+  /** Called after every response; must be cheap. */
   readonly onAnswer?: () => void;
 }
 
@@ -30,7 +30,7 @@ interface UnaryCall<Request> {
   readonly identity?: RequestIdentity;
 }
 
-/** The generated form of a unary stub: request, metadata, options, callback. */
+/** The signature of a generated unary stub. */
 type Unary<Request, Response> = (
   request: Request,
   metadata: Metadata,
@@ -40,7 +40,7 @@ type Unary<Request, Response> = (
 
 export class GrpcCalls {
   readonly #init: GrpcCallsInit;
-  /** Ends every call that waits for an answer. */
+  /** The cancel functions of all calls in flight. */
   readonly #inFlight = new Set<(error: MetaError) => void>();
   #closed: MetaError | undefined;
 
@@ -48,10 +48,7 @@ export class GrpcCalls {
     this.#init = init;
   }
 
-  /**
-   * Makes a call until it succeeds or its time is over. `isSafe` tells whether it may be made again after the error,
-   * wherever.
-   */
+  /** Retries a call until it succeeds or times out. `isSafe` returns whether a retry after that error is safe. */
   attempts<T>(
     options: CallOptions,
     isSafe: (error: MetaError) => boolean,
@@ -81,7 +78,7 @@ export class GrpcCalls {
     );
   }
 
-  /** Makes one attempt, at the member that is in turn. */
+  /** Makes one attempt on the current endpoint. */
   call<Request, Response>(
     stub: (endpoint: Endpoint) => Unary<Request, Response>,
     { request, attempt, options, identity }: UnaryCall<Request>,
@@ -113,7 +110,7 @@ export class GrpcCalls {
     });
   }
 
-  /** Rejects when the answer of a stream takes longer than an attempt may. */
+  /** Rejects if a stream's response exceeds the attempt timeout. */
   within<T>(attempt: Attempt, endpoint: Endpoint, answer: Promise<T>): Promise<T> {
     const limitMs = this.limitMs(attempt);
     return new Promise((resolve, reject) => {
@@ -128,14 +125,12 @@ export class GrpcCalls {
     });
   }
 
-  /**
-   * Returns the time of one attempt. It must not use up that of the others: a member that hangs is left for the next.
-   */
+  /** Returns the timeout for one attempt, so that a hung member leaves time to try the next. */
   limitMs({ remainingMs }: Attempt): number {
     return Math.min(remainingMs, this.#init.attemptTimeoutMs);
   }
 
-  /** Rejects the calls that wait, and those that come, with the error. */
+  /** Rejects pending and future calls with the error. */
   close(error: MetaError): void {
     this.#closed = error;
     for (const end of [...this.#inFlight]) end(error);
@@ -143,8 +138,8 @@ export class GrpcCalls {
 }
 
 /**
- * Tells whether another attempt, perhaps at another member, may succeed. Full disks are an operator's matter, not one
- * of moments.
+ * Returns whether a retry, possibly on another member, may succeed. Full disks need an operator, so they are not
+ * retried.
  */
 function isTransient(error: MetaError): boolean {
   return error.next !== 'never' && error.code !== 'FORGOTTEN' && error.code !== 'NO_SPACE';

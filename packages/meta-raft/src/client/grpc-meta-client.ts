@@ -46,8 +46,8 @@ export interface GrpcMetaClientInit extends GrpcCallsInit {
   readonly group: GroupName;
   readonly limits: RequestLimits;
   /**
-   * With `deduplicated` the service applies a repeated write once. With `when-safe` it cannot tell, so a write is
-   * repeated when it surely was not applied, or cannot be applied twice.
+   * With `deduplicated`, the service applies a retried write once. With `when-safe`, a write is retried only if it
+   * definitely failed or is idempotent.
    */
   readonly writeRetries: 'deduplicated' | 'when-safe';
   readonly logger: Logger;
@@ -58,9 +58,9 @@ type Transacted = Extract<CommandResult, { readonly kind: 'transacted' }>;
 
 interface Write {
   readonly options: CallOptions;
-  /** Whether a second application, by a service that remembers no requests, would do harm. */
+  /** Whether applying the write twice, on a service without deduplication, would do harm. */
   readonly twice: 'unsafe' | 'harmless';
-  /** Counts how many earlier attempts may have been applied. */
+  /** Counts the earlier attempts that may have been applied. */
   readonly tally?: { ambiguous: number };
 }
 
@@ -71,8 +71,8 @@ interface WriteAttempt {
 }
 
 /**
- * MetaClient over the etcd API. It tries every endpoint, waits for elections to end, and repeats only what is safe to
- * repeat.
+ * A MetaClient over the etcd gRPC API. It fails over between endpoints, waits out elections, and retries only when that
+ * is safe.
  */
 export class GrpcMetaClient implements MetaClient {
   readonly #init: GrpcMetaClientInit;
@@ -103,7 +103,7 @@ export class GrpcMetaClient implements MetaClient {
       options,
       () => true,
       async (attempt) => {
-        // A large answer would stand in front of the others of the stream.
+        // Only single-key reads use the stream, because a large response would block it.
         const streamed = 'key' in selector ? await this.#rangeStreamed(query, attempt, options) : undefined;
         if (streamed) return streamed;
         const response = await this.#calls.call(({ kv }) => kv.range.bind(kv), { request, attempt, options });
@@ -139,7 +139,7 @@ export class GrpcMetaClient implements MetaClient {
 
   async grantLease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
     const request = { TTL: toTtlMs(ttlMs) / 1000, ID: '0' };
-    // A retry may grant a second lease: the one whose answer was lost runs out by itself.
+    // A retry may grant a second lease, but the orphaned one simply expires.
     const granted = await this.#write({ options, twice: 'harmless' }, (attempt, identity) =>
       this.#calls.call(({ lease }) => lease.leaseGrant.bind(lease), { request, attempt, options, identity }),
     );
@@ -191,7 +191,7 @@ export class GrpcMetaClient implements MetaClient {
     return watch;
   }
 
-  /** Closes the client. Calls under way reject with CLOSED, and so do watches when what they received is taken. */
+  /** Closes the client. Calls in flight reject with CLOSED, as do watches after their buffered events are consumed. */
   async close(): Promise<void> {
     if (this.#phase === 'closed') return;
     this.#phase = 'closed';
@@ -213,7 +213,9 @@ export class GrpcMetaClient implements MetaClient {
     return result;
   }
 
-  /** Makes one attempt of a transaction, over the stream where there is one: that costs a fraction of a call. */
+  /**
+   * Makes one attempt of a transaction. Uses the proposal stream if available, which is much cheaper than a unary call.
+   */
   async #transactOnce(
     transaction: StateTransaction,
     { attempt, options, identity }: WriteAttempt,
@@ -226,7 +228,7 @@ export class GrpcMetaClient implements MetaClient {
     return transactionResultFromWire(await this.#calls.call(({ kv }) => kv.txn.bind(kv), call));
   }
 
-  /** True when the service cannot tell a repeat from another request. */
+  /** True if the service does not deduplicate retries. */
   get #forgetful(): boolean {
     return this.#init.writeRetries === 'when-safe';
   }
@@ -246,7 +248,7 @@ export class GrpcMetaClient implements MetaClient {
     return toRangeResult(answer, result.revision);
   }
 
-  /** Sends a command over the stream. Resolves with undefined, with nothing done, where there is none. */
+  /** Sends a command over the proposal stream. Resolves with undefined, without effect, if the endpoint has none. */
   async #streamed(command: Command, options: SubmitOptions): Promise<Transacted | undefined> {
     const endpoint = this.#init.endpoints.current;
     if (this.#forgetful || !this.#proposals.isOfferedBy(endpoint)) return undefined;

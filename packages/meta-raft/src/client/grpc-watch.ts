@@ -24,7 +24,7 @@ export interface GrpcWatchInit {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
-  /** Returns the newest revision of the service, by a linearizable read. */
+  /** Returns the service's latest revision, using a linearizable read. */
   readonly newestRevision: () => Promise<number>;
   readonly onClose: (watch: GrpcWatch) => void;
 }
@@ -36,7 +36,7 @@ type WatchPhase =
       readonly phase: 'streaming';
       readonly call: WatchCall;
       readonly endpoint: Endpoint;
-      /** The token of the login that the stream was opened with. */
+      /** The auth token with which the stream was opened. */
       readonly token: string | undefined;
     }
   | { readonly phase: 'logging in'; readonly endpoint: Endpoint }
@@ -44,21 +44,18 @@ type WatchPhase =
   | { readonly phase: 'ended' }
   | { readonly phase: 'broken'; readonly error: MetaError };
 
-/**
- * So many batches may be received and not yet taken; beyond it the stream is not read, and the server's cursor waits.
- */
+/** The maximum number of buffered batches. Beyond it, the stream is paused and the server's cursor waits. */
 const BATCHES_MAX = 16;
 /**
- * The refusals of a token. etcd 3.4 says the first of one that expired as well, so one more login is tried before it is
- * believed.
+ * Token errors. etcd 3.4 also reports an expired token as "permission denied", so the watch logs in once more before it
+ * fails.
  */
 const DENIED = /permission denied|auth token/;
 const RECONNECT_BACKOFF = { firstMs: 50, longestMs: 1000 };
 
 /**
- * A watch over gRPC that outlives its stream. A new stream begins one above the last revision of which every event was
- * received, so nothing is missed and nothing comes twice. A fragmented revision is handed out, and counted, when its
- * last fragment is here.
+ * A gRPC watch that reconnects. A new stream resumes after the last complete revision, so no event is missed or
+ * duplicated. A fragmented revision is delivered once its last fragment has arrived.
  */
 export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   readonly #init: GrpcWatchInit;
@@ -69,9 +66,9 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   #batches: WatchBatch[] = [];
   #fragments: Version[] = [];
   #waiting: (() => void)[] = [];
-  /** How many refusals came one after the other. */
+  /** The number of consecutive permission errors. */
   #denials = 0;
-  /** False for the first stream: a caller may ask for a revision that is yet to come. */
+  /** False for the first stream, because a caller may request a future revision. */
   #isResumed = false;
 
   constructor(init: GrpcWatchInit) {
@@ -105,7 +102,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     return { done: true, value: undefined };
   }
 
-  /** Ends the watch: what was received is still handed out, then this error. */
+  /** Ends the watch. Buffered events are still delivered, followed by this error. */
   fail(error: MetaError): void {
     this.#end({ phase: 'broken', error });
   }
@@ -132,7 +129,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     const { endpoints, range } = this.#init;
     const endpoint = endpoints.current;
     const metadata = endpoints.metadata();
-    // A member that lost its leader, or stands still, has nothing to tell a watch and does not say so unless asked to.
+    // Without this header, a member that is stalled or has no leader would leave the watch silent.
     metadata.set(REQUIRE_LEADER_KEY, 'true');
     const call = endpoint.watch.watch(metadata);
     call.on('data', (response: WatchResponse) => this.#receive(call, response));
@@ -155,12 +152,12 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
         },
       },
     });
-    this.#fragments = []; // the new stream sends that revision whole
+    this.#fragments = []; // the new stream resends the whole revision
     return { phase: 'streaming', call, endpoint, token: endpoints.login?.token };
   }
 
   #receive(call: WatchCall, response: WatchResponse): void {
-    if (this.#phase.phase !== 'streaming' || this.#phase.call !== call) return; // of a stream that was left
+    if (this.#phase.phase !== 'streaming' || this.#phase.call !== call) return; // from an abandoned stream
     const revision = response.header?.revision ?? 0;
     if (response.canceled) {
       this.#canceled(call, response);
@@ -169,7 +166,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     if (response.created) {
       this.#backoff.reset();
       this.#denials = 0;
-      // A watch from "now" learns here where it begins: after this revision.
+      // A watch without a start revision starts after this revision.
       this.#nextRevision ??= revision + 1;
       if (this.#isResumed && revision + 1 < this.#nextRevision) void this.#checkRollback(call, this.#nextRevision - 1);
       this.#isResumed = true;
@@ -180,8 +177,8 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     const versions = this.#fragments;
     this.#fragments = [];
     const last = versions.at(-1);
-    // A real etcd puts the newest revision into the header, which may be ahead of the events: the events count. Without
-    // events it is a progress report, and counts as it is.
+    // Use the events' revision, because a real etcd's header revision may be ahead of them. A response without events
+    // is a progress notification, so its header revision applies.
     this.#nextRevision = Math.max(this.#nextRevision ?? 0, (last?.modRevision ?? revision) + 1);
     if (!last) return;
     this.#batches.push(toWatchBatch(versions, last.modRevision));
@@ -190,8 +187,8 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   }
 
   /**
-   * The member is behind this watch: it lags, or the service was restored from a snapshot. After a restore the watch
-   * would miss all changes until the revision has caught up.
+   * Handles a member whose revision is below this watch's: either it lags, or the service was restored from a snapshot.
+   * After a restore, the watch would miss all changes until the revision caught up.
    */
   async #checkRollback(call: WatchCall, reached: number): Promise<void> {
     const newest = await this.#init.newestRevision().catch(() => undefined);
@@ -228,7 +225,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   }
 
   #lost(call: WatchCall, error: MetaError): void {
-    if (this.#phase.phase !== 'streaming' || this.#phase.call !== call) return; // of a stream that was left
+    if (this.#phase.phase !== 'streaming' || this.#phase.call !== call) return; // from an abandoned stream
     const { endpoint, token } = this.#phase;
     this.#retry(endpoint, this.#init.endpoints.login?.expired(error, token) ?? error);
   }
@@ -255,7 +252,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     if (before.phase === 'waiting') before.timer.cancel();
     else if (before.phase === 'streaming') {
       before.call.cancel();
-      before.call.resume(); // lets the paused stream come to its end
+      before.call.resume(); // lets the paused stream finish
     }
     this.#init.signal?.removeEventListener('abort', this.#onAbort);
     this.#init.onClose(this);

@@ -13,11 +13,11 @@ interface Waiting {
 interface OpenStream {
   readonly endpoint: Endpoint;
   readonly call: ClientDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  /** The callers that wait, by lease: answers come per lease, in the order asked. */
+  /** The waiting callers by lease. Responses for a lease arrive in request order. */
   readonly waiting: Map<LeaseId, Waiting[]>;
 }
 
-/** The keep-alives of all leases of a client over one stream, opened when first needed. */
+/** Multiplexes a client's lease keep-alives over one lazily opened stream. */
 export class KeepAliveStream {
   readonly #endpoints: Endpoints;
   #open: OpenStream | undefined;
@@ -26,12 +26,9 @@ export class KeepAliveStream {
     this.#endpoints = endpoints;
   }
 
-  /**
-   * Resolves with the ttl from now on in milliseconds, with 0 when there is no such lease. Rejects when the stream
-   * breaks.
-   */
+  /** Resolves with the renewed TTL in milliseconds, or 0 if the lease does not exist. Rejects if the stream breaks. */
   ask(id: LeaseId, endpoint: Endpoint): Promise<number> {
-    // A stream to an endpoint that was left would keep asking there.
+    // After a failover, close the stream to the previous endpoint.
     if (this.#open && this.#open.endpoint !== endpoint) this.close();
     const open = this.#open ?? this.#connect(endpoint);
     return new Promise((resolve, reject) => {

@@ -38,11 +38,11 @@ export interface LocalMetaClientDeps {
   readonly limits: RequestLimits;
   /** The source of lease ids. */
   readonly prng: Prng;
-  /** The numbers of the writes; a fresh sequence by default. */
+  /** Numbers the writes. Defaults to a new sequence. */
   readonly requests?: RequestSequence;
 }
 
-/** Reads and writes through the node in this process, without a connection. Closing it does not close the node. */
+/** An in-process MetaClient for the local node. Closing it does not close the node. */
 export class LocalMetaClient implements MetaClient {
   readonly #deps: LocalMetaClientDeps;
   readonly #requests: RequestSequence;
@@ -96,8 +96,8 @@ export class LocalMetaClient implements MetaClient {
   }
 
   async grantLease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
-    // 2^48 ids: two of a million leases share one with a chance below 0.2 %, and then the second grant is refused
-    // aloud.
+    // With 2^48 ids, a million leases collide with a probability below 0.2 %, and the second grant then fails
+    // explicitly.
     const id = String(this.#deps.prng.between(1, 2 ** 48));
     const body: CommandBody = { kind: 'grant-lease', id, ttlMs: toTtlMs(ttlMs) };
     const granted = accepted(await this.#propose(body, options), 'lease-granted');
@@ -126,7 +126,7 @@ export class LocalMetaClient implements MetaClient {
     return watch;
   }
 
-  /** Closes the client. Waiting watches end with CLOSED; calls under way settle as they would have. */
+  /** Closes the client. Watches end with CLOSED, and calls in flight complete normally. */
   async close(): Promise<void> {
     if (this.#phase === 'closed') return;
     this.#phase = 'closed';

@@ -5,7 +5,7 @@ import type { TakeLimits, Watcher, WatchHub, WatchTake } from '../state/watch-hu
 import type { WatchBatch } from './meta-client.js';
 import { toWatchBatch } from './requests.js';
 
-/** A batch ends with the revision that reaches one of these. */
+/** A batch ends with the revision that reaches one of these limits. */
 const BATCH_LIMITS: TakeLimits = { versions: 1000, bytes: MiB };
 
 export interface LocalWatchInit {
@@ -22,15 +22,15 @@ type WatchPhase =
   | { readonly phase: 'broken'; readonly error: MetaError };
 
 /**
- * A watch on the state of this process. It is open as soon as it is made, not at the first next(): what
- * changes after the call is never missed.
+ * A watch on the in-process state. It starts on construction, not at the first next(), so that no later change is
+ * missed.
  */
 export class LocalWatch implements AsyncIterableIterator<WatchBatch> {
   readonly #init: LocalWatchInit;
   readonly #watcher: Watcher;
   readonly #onAbort = () => this.#end({ phase: 'ended' });
   #phase: WatchPhase = { phase: 'open' };
-  /** The next() calls that wait, oldest first. A consumer has one at a time; more are legal. */
+  /** The pending next() calls, oldest first. Usually there is at most one. */
   #waiting: (() => void)[] = [];
 
   constructor(init: LocalWatchInit) {
@@ -60,7 +60,7 @@ export class LocalWatch implements AsyncIterableIterator<WatchBatch> {
     return { done: true, value: undefined };
   }
 
-  /** Ends the watch with an error, because the client or the service below is gone. */
+  /** Ends the watch with an error, because the client or service was closed. */
   fail(error: MetaError): void {
     this.#end({ phase: 'broken', error });
   }

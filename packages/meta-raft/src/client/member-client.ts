@@ -1,8 +1,8 @@
-// The client of a node that is itself a member of the metadata: it reads and writes through the node. Once the node was
-// removed from the cluster, the client asks the members that stay, so that a removed node can still stop in order: the
-// others take over what it serves, and it releases its leases.
+// The client of a metadata member. It uses the local node until that node is removed from the cluster, and then
+// connects to the remaining members. A removed node can therefore still shut down gracefully, hand over its work and
+// release its leases.
 //
-// A call that was under way when the node was removed fails: nobody knows whether it was applied.
+// A call in flight during the removal fails with an unknown outcome.
 
 import type {
   CallOptions,
@@ -22,7 +22,7 @@ import type {
 export interface MemberClientDeps {
   readonly own: MetaClient;
   readonly isRemoved: () => boolean;
-  /** Connects to the members that stay. Called once, after the node was removed. */
+  /** Connects to the remaining members. Called once, after the removal. */
   readonly connectOthers: () => MetaClient;
 }
 

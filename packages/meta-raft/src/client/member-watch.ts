@@ -1,5 +1,4 @@
-// The members of a cluster change while its clients run. So clients ask for them, and go on when all nodes that they
-// were told of are gone.
+// Polls the cluster's member list, so that a client keeps working after all its configured endpoints are gone.
 
 import { type ServiceError, status } from '@grpc/grpc-js';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -8,7 +7,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { MemberListResponse } from '../gen/etcdserverpb/rpc.js';
 import type { Endpoint, Endpoints } from './endpoints.js';
 
-/** The members of a cluster, as a client keeps them for its next start. */
+/** A cluster's members, which a client can persist for its next startup. */
 export interface KnownMembers {
   readonly clusterId: string;
   /** host:port each. */
@@ -17,16 +16,16 @@ export interface KnownMembers {
 
 export interface MemberWatchInit {
   readonly endpoints: Endpoints;
-  /** The members as they were told last, maybe by an earlier process. */
+  /** The last known members, possibly from an earlier process. */
   readonly known: KnownMembers | undefined;
   readonly onMembers: (members: KnownMembers) => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Milliseconds between two requests for the members. */
+/** The polling interval. */
 const LOOK_MS = 5_000;
-/** Milliseconds between two requests while no member answers. */
+/** The polling interval while no member responds. */
 const SEARCH_MS = 500;
 const ANSWER_MS_MAX = 2_000;
 
@@ -42,7 +41,7 @@ export class MemberWatch {
     if (init.known) this.begin();
   }
 
-  /** Begins to ask for the members. Called when the cluster is used; once is enough. */
+  /** Starts polling. Called on use of the cluster; idempotent. */
   begin(): void {
     if (this.#state !== 'idle') return;
     this.#state = 'watching';
@@ -77,7 +76,7 @@ export class MemberWatch {
     const { endpoints, onMembers } = this.#init;
     await this.#tryOut(members);
     if (this.#state === 'closed') return;
-    endpoints.keepOnly(members.addresses); // and those that the client was given
+    endpoints.keepOnly(members.addresses); // the configured endpoints also remain
     const reached = { ...members, addresses: members.addresses.filter((address) => endpoints.has(address)) };
     const isNews = reached.clusterId !== this.#known?.clusterId || !areSame(reached.addresses, this.#known.addresses);
     if (!isNews || reached.addresses.length === 0) return;
@@ -86,8 +85,8 @@ export class MemberWatch {
   }
 
   /**
-   * Tries new addresses. One is used once a node of this very cluster has answered there: members may be known under
-   * addresses that only they reach, and an address that was remembered may be another cluster's by now.
+   * Probes new addresses, and adds those at which a node of this cluster responds. A member's address may be
+   * unreachable from this client, and a stored address may now belong to another cluster.
    */
   async #tryOut({ clusterId, addresses }: KnownMembers): Promise<void> {
     const { endpoints } = this.#init;
@@ -117,11 +116,11 @@ export class MemberWatch {
 }
 
 /**
- * Tells whether the member list cannot be had there: a node that is alone for good, and a server of another kind, name
- * no members.
+ * Returns whether the endpoint is unreachable. A standalone node or another kind of server is reachable, but lists no
+ * members.
  */
 function isOutOfReach(error: unknown): boolean {
-  const { code } = error as ServiceError; // grpc-js rejects with nothing else
+  const { code } = error as ServiceError; // grpc-js only rejects with ServiceError
   return code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
 }
 

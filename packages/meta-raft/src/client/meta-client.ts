@@ -1,38 +1,37 @@
-// The interface of the metadata service for its users, whether it runs in this process, behind gRPC, or is somebody's
-// etcd.
+// The client interface of the metadata service, whether it is in-process, remote, or an external etcd.
 //
-// Keys are UTF-8 strings ordered by their bytes. Values are bytes. Every change gets a revision, one
-// higher than the change before; a transaction is one change.
+// Keys are UTF-8 strings in byte order, and values are bytes. Every change increments the revision. A transaction is
+// one change.
 
 export interface KeyValue {
   readonly key: string;
   readonly value: Buffer;
-  /** The revision that created the key, and the one that last changed it. */
+  /** The revisions at which the key was created and last modified. */
   readonly createRevision: number;
   readonly modRevision: number;
-  /** The number of changes since the key was created: 1 when created, one more with every change. */
+  /** 1 at creation, incremented by every change. */
   readonly version: number;
-  /** The lease that removes the key when it expires; undefined when the key stays. */
+  /** The lease whose expiry deletes the key, if any. */
   readonly lease: LeaseId | undefined;
 }
 
-/** The id of a lease, as the decimal text of 64 bits: it may lie beyond what a number holds. */
+/** A 64-bit lease id as a decimal string, because it may exceed the safe integer range. */
 export type LeaseId = string;
 
-/** One key, or all keys that begin with a prefix (an empty prefix is every key). */
+/** One key, or all keys with a prefix. An empty prefix selects all keys. */
 export type KeySelector = { readonly key: string } | { readonly prefix: string };
 
 export interface CallOptions {
-  /** When it aborts, the call rejects with the signal's reason. What it asked for may still happen. */
+  /** Aborts the call with the signal's reason. The operation may still take effect. */
   readonly signal?: AbortSignal;
 }
 
 export interface RangeOptions extends CallOptions {
-  /** The state as of this revision; the newest when absent. */
+  /** The revision to read at. Defaults to the latest. */
   readonly revision?: number;
-  /** Returns at most this many keys; all when absent. */
+  /** The maximum number of keys to return. Unlimited by default. */
   readonly limit?: number;
-  /** Only keys after this one are returned: for paging through a prefix. */
+  /** Returns only keys after this one, for pagination. */
   readonly after?: string;
   /** `linearizable` (default) sees every change acknowledged before the call; `serializable` may lag. */
   readonly consistency?: 'linearizable' | 'serializable';
@@ -41,7 +40,7 @@ export interface RangeOptions extends CallOptions {
 export interface RangeResult {
   readonly revision: number;
   readonly kvs: readonly KeyValue[];
-  /** How many keys match, regardless of the limit. */
+  /** The number of matching keys, regardless of the limit. */
   readonly count: number;
 }
 
@@ -54,7 +53,10 @@ export type Compare = { readonly key: string } & (
   | { readonly target: 'value'; readonly is: 'equal' | 'notEqual' | 'less' | 'greater'; readonly than: Uint8Array }
 );
 
-/** A condition that holds while a key is unwritten since it was read. `found` is undefined when the key was absent. */
+/**
+ * Returns a condition that holds if the key has not changed since it was read. `found` is undefined if the key was
+ * absent.
+ */
 export function unchanged(key: string, found: Pick<KeyValue, 'modRevision'> | undefined): Compare {
   return { key, target: 'modRevision', is: 'equal', than: found?.modRevision ?? 0 };
 }
@@ -70,7 +72,7 @@ export type OperationResult =
   | { readonly get: { readonly kvs: readonly KeyValue[] } };
 
 export interface Transaction {
-  /** The conditions of the transaction, which must all hold; an empty list holds. */
+  /** Conditions that must all hold. An empty list always holds. */
   readonly when: readonly Compare[];
   readonly then: readonly Operation[];
   readonly otherwise?: readonly Operation[];
@@ -91,21 +93,20 @@ export type WatchEvent =
   | { readonly type: 'put'; readonly kv: KeyValue }
   | { readonly type: 'delete'; readonly key: string; readonly modRevision: number };
 
-/** All events of one or more whole revisions, in order; never part of a revision. */
+/** The events of one or more complete revisions, in order. */
 export interface WatchBatch {
   readonly revision: number;
   readonly events: readonly WatchEvent[];
 }
 
 export interface WatchOptions extends CallOptions {
-  /** The watch begins with the changes of this revision; with the next one when absent. */
+  /** The first revision to deliver. Defaults to the next revision. */
   readonly fromRevision?: number;
 }
 
 /**
- * A client of the metadata service. Errors of every call are MetaError: UNAVAILABLE (no leader, or it cannot be
- * reached; retry later), DEADLINE (unknown outcome), COMPACTED (the revision is gone; list again), LEASE_NOT_FOUND,
- * INVALID, …
+ * A client of the metadata service. All calls reject with a MetaError, such as UNAVAILABLE (no reachable leader; retry
+ * later), DEADLINE (unknown outcome), COMPACTED (list the keys again), LEASE_NOT_FOUND or INVALID.
  */
 export interface MetaClient {
   get(key: string, options?: RangeOptions): Promise<KeyValue | undefined>;
@@ -120,14 +121,17 @@ export interface MetaClient {
     options?: CallOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }>;
   transact(transaction: Transaction, options?: CallOptions): Promise<TransactionResult>;
-  /** Grants a lease. Keys put with it vanish `ttlMs` after the last keep-alive. The service may raise a small ttl. */
+  /** Grants a lease. Its keys are deleted `ttlMs` after the last keep-alive. The service may round a small TTL up. */
   grantLease(ttlMs: number, options?: CallOptions): Promise<Lease>;
-  /** Keeps a lease alive. Rejects with LEASE_NOT_FOUND when it has expired: the keys are gone, grant a new one. */
+  /**
+   * Renews a lease. Rejects with LEASE_NOT_FOUND if it has expired; its keys are then deleted, and a new lease is
+   * needed.
+   */
   keepLeaseAlive(id: LeaseId, options?: CallOptions): Promise<{ readonly ttlMs: number }>;
   revokeLease(id: LeaseId, options?: CallOptions): Promise<void>;
   /**
-   * Gives every change of the selected keys, in order, without a gap or a repeat, across reconnects. Ends when
-   * the signal aborts or the consumer returns; throws COMPACTED when it fell behind what is kept.
+   * Yields every change to the selected keys exactly once and in order, across reconnects. Ends when the signal aborts
+   * or the consumer returns. Throws COMPACTED if it lags beyond the retained history.
    */
   watch(selector: KeySelector, options?: WatchOptions): AsyncIterable<WatchBatch>;
   close(): Promise<void>;

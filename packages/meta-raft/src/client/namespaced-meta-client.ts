@@ -17,7 +17,7 @@ import type {
   WatchOptions,
 } from './meta-client.js';
 
-/** A client whose keys all have one prefix: who uses it sees neither the prefix nor the other keys. */
+/** A client that transparently prefixes all keys, and hides keys outside the prefix. */
 export class NamespacedMetaClient implements MetaClient {
   readonly #under: MetaClient;
   readonly #namespace: string;
@@ -84,9 +84,7 @@ export class NamespacedMetaClient implements MetaClient {
     return this.#under.close();
   }
 
-  /**
-   * Returns the key with its prefix. An empty key stays empty, so that it is refused and not taken for the namespace.
-   */
+  /** Adds the prefix. An empty key stays empty, so that it is rejected instead of addressing the namespace itself. */
   #longKey(key: string): string {
     return key === '' ? '' : this.#namespace + key;
   }

@@ -1,9 +1,9 @@
-// The asker's end of one stream of proposals (proposal.proto).
+// The client side of one proposal stream (proposal.proto).
 //
-// Every proposal is settled once: by its answer, its deadline, its signal, or the end of the stream. At most the window
-// that was granted is sent and unanswered, also of what nobody waits for any more; the rest waits here, bounded in
-// number, and a proposal beyond that is refused. A lease that is kept alive stands behind nobody, or it would run out;
-// callers ask a few times in the life of each.
+// Every proposal is settled once: by its response, deadline or signal, or by the end of the stream. Unanswered
+// proposals, including abandoned ones, never exceed the server's window. Further proposals wait in a bounded queue, and
+// are rejected if it is full. Lease keep-alives bypass the queue, so that leases do not expire; there are only a few
+// per TTL.
 
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -22,27 +22,27 @@ import { decodeResult } from '../state/result-codec.js';
 import { fromRpcFailure, isNextStep } from './rpc-status.js';
 
 export interface ProposalStreamInit {
-  /** host:port of the node at the other end, for messages. */
+  /** The server's host:port, for error messages. */
   readonly address: string;
   readonly group: number;
-  /** With `here` the node that is asked proposes itself or refuses; it hands nothing on. */
+  /** With `here`, the server proposes locally or rejects, and never forwards. */
   readonly where: 'here' | 'anywhere';
   readonly open: () => ClientDuplexStream<SubmitRequest, SubmitResponse>;
   readonly clock: Clock;
-  /** How many proposals may wait for the window. */
+  /** The maximum number of proposals that wait for the window. */
   readonly queuedMax: number;
-  /** Called with host:port of the leader, when the other side says it. */
+  /** Called with the leader's host:port when the server reports it. */
   readonly leaderKnown?: (address: string) => void;
-  /** Called once when the stream is over; everything was settled before. */
+  /** Called once when the stream has ended and all proposals are settled. */
   readonly ended: (error: MetaError) => void;
 }
 
 export interface SubmitOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** Set when the command is a transaction of ranges, to be answered and not to be proposed. */
+  /** Marks the command as a read-only transaction of ranges, which is served without a proposal. */
   readonly read?: 'linearizable' | 'serializable';
-  /** The lease that the other side is to keep alive; the command is empty then. */
+  /** The lease to renew. The command is then empty. */
   readonly keepAlive?: LeaseId;
 }
 
@@ -67,9 +67,7 @@ const READS = {
   serializable: ReadConsistency.SERIALIZABLE,
 } as const;
 
-/**
- * Milliseconds at least between two looks at the deadlines: a timer for each would cost more than the proposal.
- */
+/** The minimum interval between deadline sweeps. A timer per proposal would cost more than the proposal. */
 const SWEEP_MS = 50;
 
 export class ProposalStream {
@@ -94,19 +92,19 @@ export class ProposalStream {
     this.#call.on('end', () => this.#over(new MetaError('UNAVAILABLE', `${init.address} ended the stream.`)));
   }
 
-  /** How many proposals are sent and not answered. */
+  /** The number of proposals that await a response. */
   get inFlight(): number {
     return this.#sent.size;
   }
 
-  /** How many proposals wait for the window. */
+  /** The number of proposals that wait for the window. */
   get queued(): number {
     return this.#queue.length;
   }
 
   /**
-   * Sends a command. Rejects with what the other side refused with, DEADLINE, OVERLOADED, the signal's reason, or the
-   * end of the stream.
+   * Sends a command. Rejects with the server's error, DEADLINE, OVERLOADED, the signal's reason, or the error that
+   * ended the stream.
    */
   submit(command: Buffer, { timeoutMs, signal, read, keepAlive = '' }: SubmitOptions): Promise<CommandResult> {
     if (this.#end) return Promise.reject(notSent(this.#end));
@@ -134,14 +132,14 @@ export class ProposalStream {
     });
   }
 
-  /** Closes the stream, and rejects what waits with the error. */
+  /** Closes the stream, and rejects pending proposals with the error. */
   close(error: MetaError): void {
     for (const proposal of [...this.#queue, ...this.#sent.values()]) this.#fail(proposal, error);
     this.#over(error);
     this.#call.cancel();
   }
 
-  /** Sends what has gathered when everything else that is ready to run has run: all of it goes in one message. */
+  /** Sends the queued proposals as one message on the next tick. */
   #flushSoon(): void {
     if (this.#flush === 'due' || this.#queue.length === 0) return;
     this.#flush = 'due';
@@ -214,7 +212,7 @@ export class ProposalStream {
     this.#init.ended(error);
   }
 
-  /** Sets the timer that looks at all deadlines, so that it fires at this deadline at the latest. */
+  /** Schedules the deadline sweep no later than this deadline. */
   #sweepBy(deadlineMs: number): void {
     const { clock } = this.#init;
     const nowMs = clock.now();
@@ -246,7 +244,7 @@ export class ProposalStream {
     if (this.#settle(proposal)) proposal.reject(reason);
   }
 
-  /** Marks a proposal as settled. Returns false when it was already. */
+  /** Marks a proposal as settled. Returns false if it already was. */
   #settle(proposal: Proposal): boolean {
     if (proposal.state === 'settled') return false;
     proposal.state = 'settled';
@@ -256,22 +254,22 @@ export class ProposalStream {
 }
 
 /**
- * Returns the error for a proposal that was never sent, which did nothing. What is wrong with this client (its secret,
- * say) is told as it is.
+ * Returns the error for an unsent proposal, which had no effect. Client errors, such as a wrong secret, are passed
+ * through.
  */
 function notSent(error: MetaError): MetaError {
   if (error.next !== 'unknown' && error.code !== 'UNAVAILABLE') return error;
   return new MetaError('UNAVAILABLE', `${error.message} Nothing was done.`, { cause: error });
 }
 
-/** Returns the error for a proposal that was sent and not answered, which may have been applied. */
+/** Returns the error for a proposal without a response, which may have been applied. */
 function unanswered(error: MetaError): MetaError {
   const message = `The stream ended before the answer, and the change may have been made: ${error.message}`;
   return new MetaError('OUTCOME_UNKNOWN', message, { cause: error });
 }
 
 function fromRefusal({ code, next, message }: Refusal): MetaError {
-  // A newer node may know a code that this one does not; what to do next it knows in any case.
-  const known = code in META_ERRORS ? (code as MetaErrorCode) : 'OUTCOME_UNKNOWN'; // `in` just checked it
+  // A newer node may send an unknown code, but `next` still applies.
+  const known = code in META_ERRORS ? (code as MetaErrorCode) : 'OUTCOME_UNKNOWN'; // checked by `in`
   return new MetaError(known, message, isNextStep(next) ? { next } : {});
 }

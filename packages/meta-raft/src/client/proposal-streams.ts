@@ -12,13 +12,13 @@ export interface ProposalStreamsInit {
   readonly group: GroupName;
 }
 
-/** The streams of proposals of one client: one to each endpoint it has written to, opened when first needed. */
+/** A client's proposal streams: one per endpoint, opened on first use. */
 export class ProposalStreams {
   readonly #endpoints: Endpoints;
   readonly #clock: Clock;
   readonly #group: GroupName;
   readonly #open = new Map<Endpoint, ProposalStream>();
-  /** The endpoints that answered that they have no such service: a real etcd, or an older node. */
+  /** The endpoints without the proposal service, such as a real etcd or an older node. */
   readonly #without = new Set<Endpoint>();
 
   constructor({ endpoints, clock, group }: ProposalStreamsInit) {
@@ -27,14 +27,14 @@ export class ProposalStreams {
     this.#group = group;
   }
 
-  /** Tells whether the endpoint may have the service. */
+  /** Returns false if the endpoint is known to lack the service. */
   isOfferedBy(endpoint: Endpoint): boolean {
     return !this.#without.has(endpoint);
   }
 
   /**
-   * Sends a command. Rejects with NOT_SUPPORTED, having done nothing, when the endpoint has no such service;
-   * isOfferedBy() says so from then on.
+   * Sends a command. If the endpoint lacks the service, rejects with NOT_SUPPORTED without effect, and isOfferedBy()
+   * then returns false.
    */
   submit(endpoint: Endpoint, command: Buffer, options: SubmitOptions): Promise<CommandResult> {
     const stream = this.#open.get(endpoint) ?? this.#connect(endpoint);
@@ -52,7 +52,7 @@ export class ProposalStreams {
       where: 'anywhere',
       open: () => endpoint.proposals.submit(this.#endpoints.metadata()),
       clock: this.#clock,
-      // RequestSequence refuses further writes of one client before they come here.
+      // RequestSequence enforces this limit before writes get here.
       queuedMax: REQUESTS_PER_CLIENT_MAX,
       leaderKnown: (address) => this.#endpoints.prefer(address),
       ended: ({ code }) => {

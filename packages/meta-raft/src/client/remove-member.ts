@@ -7,12 +7,12 @@ import type { AskedNode } from './cluster-id-at.js';
 import { CHANNEL_OPTIONS } from './endpoints.js';
 import { fromRpcFailure } from './rpc-status.js';
 
-/** A removal waits for the leader, and for a majority. */
+/** A removal needs a leader and a quorum. */
 const ANSWER_MS_MAX = 10_000;
 
 /**
- * Takes a node out of the members of the metadata: it counts in no majority any more. Any member may be asked. Errors:
- * MetaError; after one that says that it may have happened, ask again.
+ * Removes a node from the metadata membership, so that it no longer counts toward the quorum. Any member can serve the
+ * request. Rejects with a MetaError; retry if the outcome is unknown.
  */
 export async function removeMember(
   node: number,

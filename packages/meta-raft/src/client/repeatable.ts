@@ -1,13 +1,12 @@
-// Which writes may be sent again to a service that remembers no requests.
+// Determines which writes are safe to retry on a service without deduplication.
 
 import { MetaError } from '../errors.js';
 import type { StateTransaction } from '../state/command.js';
 
 /**
- * Tells whether a repeat can never apply the transaction a second time: it wants a key to be as some revision left it,
- * and changes that key. Revisions are never used twice, so once it has been applied, by whichever attempt, the
- * condition fails for ever. `version`, `value`, and "there is no such key" may hold again after others have written,
- * and guard nothing.
+ * Returns whether a transaction can be applied at most once, because it compares a key's revision and changes that key.
+ * Revisions are never reused, so the condition fails permanently after the first success. Conditions on `version`,
+ * `value` or absence give no such guarantee, because other writes can make them true again.
  */
 export function guardsItself({ when, then, otherwise }: StateTransaction): boolean {
   if (otherwise.some(({ op }) => op !== 'range')) return false;
@@ -26,10 +25,11 @@ export function guardsItself({ when, then, otherwise }: StateTransaction): boole
 type Change = Extract<StateTransaction['then'][number], { readonly op: 'put' | 'delete' }>;
 
 function changes(operation: Change, key: string): boolean {
-  return operation.op === 'put' ? operation.key === key : operation.range.end === '' && operation.range.key === key; // ranges would need etcd's rules for their ends
+  // ranges would need etcd's range-end rules
+  return operation.op === 'put' ? operation.key === key : operation.range.end === '' && operation.range.key === key;
 }
 
-/** Returns the error for a repeat that failed its condition: an earlier attempt may be what made it fail. */
+/** Returns the error for a retry whose condition failed, possibly because an earlier attempt succeeded. */
 export function unclearRepeat(): MetaError {
   return new MetaError(
     'OUTCOME_UNKNOWN',

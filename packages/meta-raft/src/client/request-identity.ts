@@ -1,4 +1,4 @@
-/** The metadata of a write that identify it. A real etcd ignores them. */
+/** The call metadata keys that identify a write. A real etcd ignores them. */
 export const IDENTITY_KEYS = {
   client: 'robustmq-client',
   sequence: 'robustmq-sequence',

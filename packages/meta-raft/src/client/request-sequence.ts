@@ -4,14 +4,14 @@ import { MetaError } from '../errors.js';
 import type { RequestIdentity } from '../state/command.js';
 import { REQUESTS_PER_CLIENT_MAX } from '../state/request-table.js';
 
-/** A third of the time after which the state forgets a client (request-table.ts). */
+/** A third of the idle time after which the state evicts a client (request-dedup-table.ts). */
 const INTRODUCED_MS = 20 * 60_000;
 
 /**
- * Numbers a client's writes, so that the state can tell a retry from a new one.
+ * Numbers a client's writes, so that the state machine can deduplicate retries.
  *
- * The client id is drawn from the system's randomness and not from a Prng argument: two clients with the same id
- * would be answered with each other's results. A test may give its own.
+ * The client id comes from the system's random source instead of a Prng argument, because two clients with the same id
+ * would get each other's results. Tests may pass a fixed id.
  */
 export class RequestSequence {
   readonly #client: string;
@@ -19,7 +19,7 @@ export class RequestSequence {
   #next = 1;
   #introduction: Promise<void> | undefined;
   #introducedMs = 0;
-  /** The numbers that are begun and not ended, oldest first: they are begun in rising order. */
+  /** The outstanding sequence numbers, in ascending order. */
   readonly #outstanding = new Set<number>();
 
   constructor(client: string = randomBytes(12).toString('base64url'), clock: Clock = systemClock) {
@@ -27,7 +27,7 @@ export class RequestSequence {
     this.#clock = clock;
   }
 
-  /** Begins a write. Throws OVERLOADED when more writes are under way than the state remembers of one client. */
+  /** Starts a write. Throws OVERLOADED if more writes are in flight than the state can deduplicate for one client. */
   begin(): RequestIdentity {
     if (this.#outstanding.size >= REQUESTS_PER_CLIENT_MAX) {
       throw new MetaError(
@@ -42,11 +42,11 @@ export class RequestSequence {
   }
 
   /**
-   * Resolves when the state knows the client, which is what makes a retry of its first write recognisable: `introduce`
-   * sends an empty transaction under the identity it is given, and may repeat it freely, because it changes nothing.
+   * Resolves when the client is registered, so that a retry of its first write can be recognized. `register` sends an
+   * empty transaction with the given identity, and may retry it freely.
    *
-   * The state forgets who is silent for an hour, so an introduction is repeated now and then; only while no write is
-   * under way, as the state would take a repeat of one that it has forgotten for a new one.
+   * The state evicts clients after an idle hour, so the registration is renewed periodically. It is renewed only while
+   * no write is in flight, because the state would treat the retry of an evicted write as new.
    */
   introduced(introduce: (identity: RequestIdentity) => Promise<void>): Promise<void> {
     const isOld = this.#clock.now() - this.#introducedMs > INTRODUCED_MS;
@@ -55,7 +55,7 @@ export class RequestSequence {
     return this.#introduction;
   }
 
-  /** Ends a write, whatever came of it: it will not be repeated. */
+  /** Ends a write, regardless of its outcome. It will not be retried. */
   end(identity: RequestIdentity): void {
     this.#outstanding.delete(identity.sequence);
   }

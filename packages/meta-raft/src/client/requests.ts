@@ -1,5 +1,5 @@
-// Translates between the calls of MetaClient and the commands and queries of the state. Checks what can be checked
-// before anything is sent, so that every client refuses the same things with the same words.
+// Converts between MetaClient calls and the state machine's commands and queries. Requests are validated before
+// sending, so that all clients reject the same input with the same message.
 
 import { MetaError } from '../errors.js';
 import type {
@@ -40,15 +40,15 @@ import type {
 } from './meta-client.js';
 
 export interface RequestLimits {
-  /** How many bytes one key may have. */
+  /** The maximum key size. */
   readonly keyBytesMax: number;
-  /** How many bytes all keys and values of one request may have. */
+  /** The maximum total size of a request's keys and values. */
   readonly requestBytesMax: number;
-  /** How many operations, and as many conditions, one transaction may have. */
+  /** The maximum number of operations, and of conditions, in a transaction. */
   readonly operationsMax: number;
 }
 
-/** Matches half of a surrogate pair without the other, which UTF-8 cannot hold. */
+/** Matches an unpaired surrogate, which UTF-8 cannot encode. */
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
 export function toKey(key: string, limits: RequestLimits): KeyBytes {
@@ -80,7 +80,7 @@ export function toTransaction(transaction: Transaction, limits: RequestLimits): 
   return wanted;
 }
 
-/** Throws TOO_LARGE when a transaction is beyond the limits. */
+/** Throws TOO_LARGE if a transaction exceeds the limits. */
 export function checkLimits(transaction: StateTransaction, limits: RequestLimits): void {
   const longest = longestList(transaction, 1);
   if (longest > limits.operationsMax) {
@@ -100,16 +100,16 @@ interface PutRequest {
 }
 
 export function toPut(put: PutRequest, limits: RequestLimits): StateTransaction {
-  // The answer of a put does not need the value before it.
+  // A put's response does not include the previous value.
   const wanted: StateTransaction = { when: [], then: [toPutOperation(put, limits, 'nothing')], otherwise: [] };
   checkLimits(wanted, limits);
   return wanted;
 }
 
-/** The shortest ttl of a lease, as in etcd at its default timers: a lease has to outlive an election. */
+/** The minimum lease TTL, as in etcd with default timing. A lease must outlast an election. */
 export const LEASE_TTL_MS_MIN = 2_000;
 
-/** Returns the ttl in whole seconds, two at least, as etcd counts them, so that every client grants the same. */
+/** Rounds the TTL up to whole seconds, at least two, as etcd does, so that all clients behave alike. */
 export function toTtlMs(ttlMs: number): number {
   if (!Number.isFinite(ttlMs) || ttlMs <= 0) {
     throw new MetaError('INVALID', `A lease of ${ttlMs} ms cannot be granted. Give a ttl above 0.`);
@@ -128,14 +128,14 @@ export function toFromRevision(revision: number | undefined): number | undefined
   return revision === undefined ? undefined : wholeNumber(revision, 'The revision to watch from');
 }
 
-/** Returns the result of an accepted command; throws what a rejected one says. */
+/** Returns an accepted command's result, or throws a rejected command's error. */
 export function accepted<Kind extends CommandResult['kind']>(
   result: CommandResult,
   kind: Kind,
 ): Extract<CommandResult, { readonly kind: Kind }> {
   if (result.kind === 'rejected') throw new MetaError(result.code, result.message);
   if (result.kind !== kind) throw new MetaError('FAILED', `A ${kind} was asked for and a ${result.kind} came back.`);
-  return result as Extract<CommandResult, { readonly kind: Kind }>; // compared just above
+  return result as Extract<CommandResult, { readonly kind: Kind }>; // checked above
 }
 
 export function toTransactionResult(
@@ -152,7 +152,7 @@ export function toRangeResult(answer: RangeAnswer, revision: number): RangeResul
   return { revision, kvs: answer.kvs.map(toKeyValue), count: answer.count };
 }
 
-/** Returns the version for a caller. The value is copied: what the caller does with it must not reach the state. */
+/** Converts a version for a caller. The value is copied, so that the caller cannot modify the state. */
 export function toKeyValue(version: LiveVersion): KeyValue {
   return {
     key: keyToText(version.key),
@@ -210,8 +210,8 @@ function toPutOperation(
 }
 
 /**
- * Returns the length of the longest list, as etcd counts: what lies inside a transaction adds to the list it lies in.
- * Throws TOO_LARGE when it lies too deep.
+ * Returns the longest list length as etcd counts it: a nested transaction's length adds to its parent's. Throws
+ * TOO_LARGE if the nesting is too deep.
  */
 function longestList({ when, then, otherwise }: StateTransaction, depth: number): number {
   if (depth > TRANSACTION_DEPTH_MAX) {

@@ -1,29 +1,29 @@
-// What every watch promises (the validators of etcd's robustness tests, by their names):
+// Validates the guarantees of a watch, named as in etcd's robustness tests:
 //
-//   ordered       revisions never go down
-//   unique        no event comes twice
-//   atomic        all events of a revision come in one batch
+//   ordered       revisions never decrease
+//   unique        no event is delivered twice
+//   atomic        all events of a revision are in one batch
 //   reliable      no event is missing between the first and the last
-//   resumable     a watch from a revision gets every event from there on, and none before
-//   bookmarkable  a batch says the revision of its last event, so that one may resume after it
+//   resumable     a watch from a revision gets all events from that revision, and none before
+//   bookmarkable  a batch reports the revision of its last event, so that a client can resume after it
 
 import type { WatchBatch, WatchEvent } from '../client/meta-client.js';
 import type { Sighting } from './write-oracle.js';
 
 export interface ObservedWatch {
   readonly name: string;
-  /** The revision it was told to begin with; undefined when it began with the next one. */
+  /** The requested start revision; undefined if it started at the next revision. */
   readonly fromRevision: number | undefined;
   readonly selects: (key: string) => boolean;
-  /** All batches, across all its reconnects. */
+  /** All batches, across reconnects. */
   readonly batches: readonly WatchBatch[];
-  /** The revision up to which it had the time to receive everything; undefined when it was ended anywhere. */
+  /** The revision up to which the watch must be complete; undefined if it was cancelled at an arbitrary point. */
   readonly completeTo?: number;
 }
 
 /**
- * Returns one sentence for each thing that is wrong with a watch, or between two of them; empty when nothing is. Every
- * watch is to have the changes that another saw, and those that were acknowledged to their writers.
+ * Returns one sentence per violation. Each watch must include the changes that other watches saw, and all acknowledged
+ * writes.
  */
 export function judgeWatches(watches: readonly ObservedWatch[], acknowledged: readonly Sighting[] = []): string[] {
   const faults = watches.flatMap((watch) => [...judgeOrder(watch), ...judgeBatches(watch)]);
@@ -43,7 +43,7 @@ export function judgeWatches(watches: readonly ObservedWatch[], acknowledged: re
   return [...faults, ...watches.flatMap((watch) => judgeCompleteness(watch, expected))];
 }
 
-/** Judges a watch by itself, event by event. */
+/** Checks one watch, event by event. */
 function judgeOrder({ name, fromRevision = 0, selects, batches }: ObservedWatch): string[] {
   const faults: string[] = [];
   const seen = new Set<string>();
@@ -62,7 +62,7 @@ function judgeOrder({ name, fromRevision = 0, selects, batches }: ObservedWatch)
   return faults;
 }
 
-/** Judges a watch by itself, batch by batch. */
+/** Checks one watch, batch by batch. */
 function judgeBatches({ name, batches }: ObservedWatch): string[] {
   const faults: string[] = [];
   let before = 0;
@@ -83,7 +83,7 @@ interface Change {
   readonly revision: number;
 }
 
-/** Judges whether a watch has all events it should have. */
+/** Checks that a watch has all expected events. */
 function judgeCompleteness(watch: ObservedWatch, expected: readonly Change[]): string[] {
   const seen = watch.batches.flatMap((batch) => batch.events);
   const first = seen[0];
@@ -99,7 +99,7 @@ function judgeCompleteness(watch: ObservedWatch, expected: readonly Change[]): s
   return [...missing].map((id) => `reliable: ${watch.name}: ${id} is missing`);
 }
 
-/** Returns what the events of a watch showed of values, for the write oracle. */
+/** Returns the values that a watch observed, for the write oracle. */
 export function sightingsOf(batches: readonly WatchBatch[]) {
   return batches.flatMap(({ events }) =>
     events.flatMap((event) =>

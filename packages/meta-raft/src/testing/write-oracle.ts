@@ -1,12 +1,12 @@
-// What must be true of every write, whatever order explains it. Needs no search: every write puts a value of its own,
-// and every change has a revision.
+// Checks invariants that hold for every write in any valid order. It needs no search, because every write puts a unique
+// value and every change has a revision.
 //
-// A fault is one of these:
-//   phantom         a value was seen that nobody put, or whose writer had not begun or was refused
-//   repeated        a value was seen at two revisions, or at another than its writer was told
-//   lost            an acknowledged put is gone at the end, and nothing changed the key after it
-//   out of order    what began after a change was acknowledged has, or saw, no higher revision
-//   same revision   two acknowledged changes have the same
+// The violations are:
+//   phantom         a value was observed that was never written, not yet written, or rejected
+//   repeated        a value was observed at two revisions, or not at its acknowledged revision
+//   lost            an acknowledged put is missing at the end, although no later change replaced it
+//   out of order    an operation that started after an acknowledged change has an earlier revision
+//   same revision   two acknowledged changes share a revision
 
 import type { KeyValue } from '../client/meta-client.js';
 import type { HistoryRecord } from './history.js';
@@ -16,9 +16,9 @@ type WriteRecord = HistoryRecord<RegisterInput, RegisterOutput>;
 
 export interface WriteOracleInput {
   readonly records: readonly WriteRecord[];
-  /** Every key of the history at the end, read when all was healed. */
+  /** All keys of the history, read after the cluster has healed. */
   readonly atTheEnd: readonly KeyValue[];
-  /** Other sightings of values and their revisions, as by a watch. */
+  /** Further observations of values and revisions, for example from watches. */
   readonly sightings?: readonly Sighting[];
 }
 
@@ -28,7 +28,7 @@ export interface Sighting {
   readonly modRevision: number;
 }
 
-/** Returns one sentence for each thing that is wrong; none when nothing is. */
+/** Returns one sentence per violation. */
 export function judgeWrites(input: WriteOracleInput): string[] {
   return [
     ...judgeSightings(input),
@@ -38,7 +38,7 @@ export function judgeWrites(input: WriteOracleInput): string[] {
   ];
 }
 
-/** Returns what the writers were told: every watch of these keys must show it. */
+/** Returns the acknowledged puts, which every watch on those keys must deliver. */
 export function acknowledgedPuts(records: readonly WriteRecord[]): Sighting[] {
   return records.flatMap((record) => {
     const value = valueWritten(record.input);
@@ -47,7 +47,7 @@ export function acknowledgedPuts(records: readonly WriteRecord[]): Sighting[] {
   });
 }
 
-/** Finds phantoms, and what was repeated. */
+/** Finds phantom and repeated values. */
 function judgeSightings({ records, atTheEnd, sightings = [] }: WriteOracleInput): string[] {
   const faults: string[] = [];
   const writers = new Map<string, WriteRecord>();
@@ -82,14 +82,14 @@ function judgeSightings({ records, atTheEnd, sightings = [] }: WriteOracleInput)
   return faults;
 }
 
-/** Finds what was lost. */
+/** Finds lost writes. */
 function judgeDurability({ records, atTheEnd }: WriteOracleInput): string[] {
   const faults: string[] = [];
   const last = new Map(atTheEnd.map((kv) => [kv.key, kv]));
   const deletedAt = new Map<string, number>();
   for (const record of records) {
     if (record.input.op !== 'delete' || record.end === 'failed') continue;
-    // A delete of unknown outcome may have come after everything.
+    // A delete with an unknown outcome may have been the last change.
     const at = record.output === undefined ? Number.POSITIVE_INFINITY : (changedAt(record) ?? 0);
     deletedAt.set(record.partition, Math.max(at, deletedAt.get(record.partition) ?? 0));
   }
@@ -110,7 +110,7 @@ function judgeDurability({ records, atTheEnd }: WriteOracleInput): string[] {
   return faults;
 }
 
-/** Finds answers that are out of order. */
+/** Finds responses that are out of order. */
 function judgeTime(records: readonly WriteRecord[]): string[] {
   const faults: string[] = [];
   const returned = records.filter((record) => record.output !== undefined).sort((a, b) => a.returnedAt - b.returnedAt);
@@ -151,7 +151,7 @@ function valueWritten(input: RegisterInput): string | undefined {
   return input.op === 'put' || input.op === 'cas' ? input.value : undefined;
 }
 
-/** Returns the revision of the change it surely made. */
+/** Returns the revision of the change that the operation definitely made. */
 function changedAt({ output }: WriteRecord): number | undefined {
   switch (output?.op) {
     case 'put':

@@ -1,34 +1,38 @@
-// Notices that a connection to a peer passes data one way only: what is sent there is not answered, while the peer's
-// own messages come over the connection that it has opened. Such a peer would be heard for ever, and answer no call.
+// Detects a one-way network failure: a peer does not acknowledge our messages, although its own messages arrive on its
+// connection. Such a peer would look alive forever, but never respond to calls.
 //
-// Looks are counted, not time: where one of the two processes stands still nothing comes, and nothing is counted.
+// It counts checks instead of time, so that a stall in either process, during which nothing arrives, does not trigger
+// it.
 
 import { assert } from '@robustmq/stdx/assert';
 
-/** While a peer is sent something it answers about so often. */
+/** The approximate interval at which a peer acknowledges while it is receiving messages. */
 export const ANSWERED_EVERY_MS = 500;
 const LOOK_MS = 250;
-/** Looks without an answer, one after the other, until the connection is given up. */
+/** The number of consecutive checks without an acknowledgement after which the connection is dropped. */
 const UNANSWERED_MAX = 6;
-/** The looks without an answer where the next connection was answered at once: the link is only slow at times. */
+/**
+ * The upper bound for that limit, which doubles if reconnecting succeeds immediately, because the network is then
+ * merely slow.
+ */
 const UNANSWERED_MAX_SLOW = 4 * UNANSWERED_MAX;
-/** An earlier version answers once, when it is connected. */
+/** Versions without this feature acknowledge only once, on connecting. */
 const ANSWERS_MIN = 2;
 
 assert(UNANSWERED_MAX * LOOK_MS > 2 * ANSWERED_EVERY_MS, 'one answer may come late');
 
-/** One for each peer: its connections follow each other. */
+/** One instance per peer, shared by its successive connections. */
 export class AnswerWatch {
   #answers = 0;
   #unanswered = 0;
   #unansweredMax = UNANSWERED_MAX;
   #lookedMs = Number.NEGATIVE_INFINITY;
-  /** Whether something was sent since the last look. */
+  /** Whether anything was sent since the last check. */
   #hasSent = false;
-  /** What became of the peer after its connection was given up. */
+  /** The peer's state, including the outcome of reconnecting after a dropped connection. */
   #peer: 'answers' | 'given up' | 'does not connect' = 'answers';
 
-  /** Whether what the peer sends counts: it is not heard while it does not answer. */
+  /** Whether the peer's messages are accepted. They are ignored while it does not acknowledge ours. */
   get isHeard(): boolean {
     return this.#peer === 'answers';
   }
@@ -42,7 +46,7 @@ export class AnswerWatch {
     this.#unanswered = 0;
   }
 
-  /** A new connection is answered. */
+  /** Records that a new connection was acknowledged. */
   connected(): void {
     if (this.#peer === 'given up') this.#unansweredMax = Math.min(2 * this.#unansweredMax, UNANSWERED_MAX_SLOW);
     if (this.#peer === 'does not connect') this.#unansweredMax = UNANSWERED_MAX;
@@ -51,12 +55,12 @@ export class AnswerWatch {
     this.answered();
   }
 
-  /** An attempt to connect has failed. */
+  /** Records a failed connection attempt. */
   failed(): void {
     if (this.#peer === 'given up') this.#peer = 'does not connect';
   }
 
-  /** Messages of the peer have come. Returns whether the connection to it is to be given up. */
+  /** Call this when the peer's messages arrive. Returns whether the outgoing connection should be dropped. */
   isOneWay(nowMs: number): boolean {
     if (nowMs - this.#lookedMs < LOOK_MS) return false;
     this.#lookedMs = nowMs;

@@ -27,21 +27,18 @@ import { readSnapshot, StallTimer, writeSnapshot } from './snapshot-stream.js';
 type DeliverCall = Parameters<RaftPeerServiceServer['deliver']>[0];
 
 export interface GrpcPeerTransportOptions extends PeerIdentity {
-  /** The secret is sent with every call; the server that mounts `service` is the one that checks it. */
+  /** Sent with every call. The server that mounts `service` verifies it. */
   readonly secret?: string | undefined;
-  /** The transport speaks plain text by default. */
+  /** Default: plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
   /**
-   * Where peers are looked for as well when they do not answer at the address that setPeers() names, and where one is
-   * answered that does not say its address.
+   * Fallback addresses, for peers that are unreachable at their setPeers() address or that do not send their own
+   * address.
    */
   readonly configured?: ReadonlyMap<NodeId, string>;
-  /**
-   * How many bytes per peer may be handed to the connection and not yet taken by it. Default 8 MiB: twice what the core
-   * keeps in flight.
-   */
+  /** The maximum size of the send queue per peer. Default 8 MiB, twice the core's in-flight window. */
   readonly queueBytesMax?: number;
-  /** A snapshot is given up when nothing of it moves for so many milliseconds. Default 30,000. */
+  /** The idle timeout for a snapshot transfer, in milliseconds. Default 30,000. */
   readonly snapshotStallMs?: number;
 }
 
@@ -61,10 +58,12 @@ export interface PeerStatistics {
 
 const QUEUE_BYTES_MAX = 8 * MiB;
 const SNAPSHOT_STALL_MS = 30_000;
-/** A node that is turned away comes again several times a second. */
+/** The rate-limit window for logging, because a rejected node retries several times a second. */
 const REFUSALS_MS = 60_000;
 
-/** PeerTransport over gRPC: a stream to each peer, and `service`, which the node's gRPC server mounts, for theirs. */
+/**
+ * A PeerTransport over gRPC. It opens one stream to each peer, and provides `service` for the peers' incoming streams.
+ */
 export class GrpcPeerTransport implements PeerTransport {
   readonly service: Pick<RaftPeerServiceServer, 'deliver' | 'installSnapshot'>;
   readonly #options: GrpcPeerTransportOptions;
@@ -74,12 +73,12 @@ export class GrpcPeerTransport implements PeerTransport {
   #receiver: PeerReceiver | undefined;
   #received = 0;
   #isClosed = false;
-  /** The members that setPeers() named. */
+  /** The members from setPeers(). */
   #members: ReadonlyMap<NodeId, string> = new Map();
   #retired: readonly NodeId[] = [];
   /** The streams that peers have opened. */
   readonly #incoming = new Map<DeliverCall, Caller>();
-  /** The incarnation of each node that was last turned away, so that it is reported once. */
+  /** The last rejected incarnation of each node, so that it is logged only once. */
   readonly #strangers = new Map<NodeId, string>();
   readonly #refusals: LimitedLog;
 
@@ -95,7 +94,7 @@ export class GrpcPeerTransport implements PeerTransport {
     };
   }
 
-  /** How many messages were received since the start. */
+  /** The number of messages received since startup. */
   get received(): number {
     return this.#received;
   }
@@ -111,14 +110,14 @@ export class GrpcPeerTransport implements PeerTransport {
   setPeers(peers: ReadonlyMap<NodeId, string>, retired: readonly NodeId[] = []): void {
     this.#members = peers;
     this.#retired = retired;
-    // A learner says nothing that could be answered with it, so it is told at once.
+    // Notify removed nodes immediately, because a learner sends no request that could be rejected.
     for (const [call, { from }] of this.#incoming) this.#turnAway(call, from);
     this.#openStreams();
   }
 
   /**
-   * Has a stream to each member, and to each node that is connected to this one: a node whose log ends before the
-   * leader became a member does not know the leader yet, and gets the rest of the log only if it answers.
+   * Maintains a stream to each member and to each connected node. A node whose log ends before the leader joined does
+   * not know the leader, but must respond to it to receive the rest of the log.
    */
   #openStreams(): void {
     if (this.#isClosed) return;
@@ -153,13 +152,13 @@ export class GrpcPeerTransport implements PeerTransport {
     if (address === undefined) throw new MetaError('UNAVAILABLE', `Node ${to} is no peer of this node.`);
     if (this.#options.incarnations.expected(to) === undefined)
       throw new MetaError('UNAVAILABLE', `Node ${to} was not met yet.`);
-    // A connection of its own: a large state must not stand in front of heartbeats.
+    // Use a dedicated connection, so that a large snapshot does not block heartbeats.
     const options = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 };
     const client = new RaftPeerServiceClient(address, this.#credentials, options);
     try {
       await this.#stream(client, { header: snapshotToWire(group, message), chunks: snapshot.chunks() }, to);
     } catch (error) {
-      // grpc-js rejects with nothing else
+      // grpc-js only rejects with ServiceError
       throw error instanceof MetaError ? error : fromRpcFailure(error as ServiceError, address);
     } finally {
       client.close();
@@ -206,7 +205,7 @@ export class GrpcPeerTransport implements PeerTransport {
         call.cancel();
       });
       writeSnapshot(call, snapshot, () => stall.alive()).catch((error: unknown) => {
-        // When the peer ended the call, its status says more than the failed write, and rejects first.
+        // If the peer ended the call, let its status reject first, because it is more informative than the write error.
         call.cancel();
         stall.cancel();
         this.#deps.clock.setImmediate(() => reject(error));
@@ -222,14 +221,14 @@ export class GrpcPeerTransport implements PeerTransport {
       return;
     }
     if (this.#turnAway(call, peer.from)) return;
-    // Nothing is read before: what has arrived waits in the call.
+    // Nothing is read until the peer is admitted; the call buffers incoming data.
     this.#admit(peer).then(
       () => this.#welcome(call, peer),
       (error: unknown) => call.emit('error', { ...toRpcFailure(error), details: errorMessage(error) }),
     );
   }
 
-  /** Makes sure that the peer is the one this node knows by that id, and logs once when it is not. */
+  /** Verifies the peer's incarnation, and logs a mismatch once. */
   async #admit({ from, incarnation }: Caller): Promise<void> {
     try {
       await this.#options.incarnations.learn(from, incarnation);
@@ -242,7 +241,7 @@ export class GrpcPeerTransport implements PeerTransport {
     }
   }
 
-  /** Tells a node that was removed so. Returns whether it was. */
+  /** Rejects the call if the node was removed. Returns whether it was. */
   #turnAway(call: DeliverCall, from: NodeId): boolean {
     const isRetired = this.#retired.includes(from);
     if (isRetired) call.emit('error', refuseRemoved(from));
@@ -250,7 +249,7 @@ export class GrpcPeerTransport implements PeerTransport {
   }
 
   #welcome(call: DeliverCall, peer: Caller): void {
-    if (this.#turnAway(call, peer.from)) return; // meanwhile
+    if (this.#turnAway(call, peer.from)) return; // removed during admission
     this.#incoming.set(call, peer);
     this.#openStreams();
     this.#streams.get(peer.from)?.connectNow();
@@ -258,7 +257,7 @@ export class GrpcPeerTransport implements PeerTransport {
     const answer = { protocol: PROTOCOL, incarnation: this.#options.incarnations.own };
     let answeredMs = clock.now();
     call.on('data', (request: DeliverRequest) => {
-      if (!this.#incoming.has(call)) return; // it was told that it is removed
+      if (!this.#incoming.has(call)) return; // already rejected as removed
       if (clock.now() - answeredMs >= ANSWERED_EVERY_MS) {
         answeredMs = clock.now();
         call.write(answer);
@@ -272,7 +271,7 @@ export class GrpcPeerTransport implements PeerTransport {
         });
       }
     });
-    // The peer went away; its stream comes again.
+    // The peer disconnected, and will reconnect by itself.
     const left = () => {
       if (this.#incoming.delete(call)) this.#openStreams();
     };
@@ -284,7 +283,7 @@ export class GrpcPeerTransport implements PeerTransport {
   #receive(from: NodeId, request: DeliverRequest): void {
     const messages: GroupMessage[] = [];
     for (const wire of request.messages) {
-      // A node sends its own messages only.
+      // A node may send only its own messages.
       if (wire.from !== from || wire.to !== this.#options.node) throw new RangeError(`from ${wire.from} to ${wire.to}`);
       messages.push(messageFromWire(wire));
     }

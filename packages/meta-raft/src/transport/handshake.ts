@@ -1,10 +1,10 @@
-// The names of caller and receiver, in the metadata of every call between peers.
+// The handshake: call metadata that identifies the caller and the intended receiver of every peer call.
 
 import { Metadata, status } from '@grpc/grpc-js';
 import type { Incarnation, NodeId } from '../core/types.js';
 import type { PeerIncarnations } from '../driver/peer-incarnations.js';
 
-/** The version of the protocol between peers; since 2 it has incarnations. */
+/** The peer protocol version. Version 2 added incarnations. */
 export const PROTOCOL = 2;
 
 const KEYS = {
@@ -24,22 +24,20 @@ const REMOVED_KEY = 'robustmq-removed';
 export interface PeerIdentity {
   /** The cluster's name and id. */
   readonly cluster: string;
-  /**
-   * The names it had before a lost quorum was repaired: a node that was left behind then is told that it was removed.
-   */
+  /** The cluster's names before quorum repairs. A node that presents one is told that it was removed. */
   readonly formerly?: readonly string[];
   readonly node: NodeId;
-  /** Returns host:port where the others reach this node, as far as it knows. */
+  /** Returns the host:port at which peers reach this node, if known. */
   readonly ownAddress?: () => string | undefined;
-  /** This node's own incarnation, and those that are known of the others. */
+  /** This node's incarnation, and the pinned incarnations of its peers. */
   readonly incarnations: Pick<PeerIncarnations, 'own' | 'expected' | 'isKnown' | 'learn'>;
 }
 
-/** The node that calls, as it says itself: the incarnation is still to be looked at. */
+/** The caller's claimed identity. The incarnation is not yet verified. */
 export interface Caller {
   readonly from: NodeId;
   readonly incarnation: Incarnation;
-  /** host:port where the caller is answered. A node of an earlier version does not say it. */
+  /** The caller's host:port. Older versions do not send it. */
   readonly address: string | undefined;
 }
 
@@ -51,7 +49,7 @@ export interface HandshakeRefusal {
 
 export function handshake(self: PeerIdentity, to: NodeId, secret: string | undefined): Metadata {
   const metadata = new Metadata();
-  // In binary: a cluster's name is any text, a header is ASCII.
+  // Binary, because headers are ASCII and a cluster name may be any text.
   metadata.set(KEYS.cluster, Buffer.from(self.cluster));
   metadata.set(KEYS.from, String(self.node));
   metadata.set(KEYS.to, String(to));
@@ -65,7 +63,7 @@ export function handshake(self: PeerIdentity, to: NodeId, secret: string | undef
   return metadata;
 }
 
-/** Returns the peer, or why it is turned away. */
+/** Returns the caller, or the reason to reject it. */
 export function checkHandshake(self: PeerIdentity, metadata: Metadata): Caller | HandshakeRefusal {
   const read = (key: string) => metadata.get(key)[0]?.toString() ?? '';
   const protocol = Number(read(KEYS.protocol));
@@ -91,7 +89,7 @@ export function checkHandshake(self: PeerIdentity, metadata: Metadata): Caller |
   return { from, incarnation, address: ADDRESS.test(address) ? address : undefined };
 }
 
-/** Returns the refusal for a node that was removed. The metadata says so too, so that the node can act on it. */
+/** Returns the rejection for a removed node. It includes a metadata flag, so that the node can act on it. */
 export function refuseRemoved(node: NodeId): HandshakeRefusal {
   const metadata = new Metadata();
   metadata.set(REMOVED_KEY, '1');

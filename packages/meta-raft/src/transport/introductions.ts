@@ -1,4 +1,4 @@
-// Introductions across gRPC: what a founder asks the others, and how every node answers.
+// The gRPC client and server for the introductions that founders exchange during bootstrap.
 
 import { type ChannelCredentials, Metadata, type ServerUnaryCall, type ServiceError, status } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -34,7 +34,7 @@ export function introductionToWire(introduction: Introduction, to: NodeId): Wire
   };
 }
 
-/** Reads an introduction. Throws MetaError WRONG_CLUSTER when it is not for this node, or of another version. */
+/** Decodes an introduction. Throws MetaError WRONG_CLUSTER if it is for another node or protocol version. */
 export function introductionFromWire(wire: WireIntroduction | undefined, self: NodeId): Introduction {
   if (wire === undefined) throw mistaken('A node introduces itself without a word');
   const { protocol, cluster, from, to, incarnation, founders, met, clusterId } = wire;
@@ -62,7 +62,7 @@ function mistaken(what: string): MetaError {
   return new MetaError('WRONG_CLUSTER', `${what}.`);
 }
 
-/** Milliseconds for one answer. The other node syncs its meta.json before it answers. */
+/** The response timeout. The peer syncs its meta.json before it responds. */
 const MEET_TIMEOUT_MS = 2_000;
 
 export interface MeetOptions {
@@ -73,7 +73,7 @@ export interface MeetOptions {
   readonly clock: Clock;
 }
 
-/** Introduces this node over a connection of its own each time: one that failed before does not make it wait. */
+/** Uses a new connection for each introduction, so that reconnect backoff causes no delay. */
 export function meetOverGrpc({ self, addresses, credentials, secret, clock }: MeetOptions): Meet {
   return async (peer, introduction) => {
     const address = addresses.get(peer);
@@ -93,7 +93,7 @@ export function meetOverGrpc({ self, addresses, credentials, secret, clock }: Me
       });
       return introductionFromWire(answer, self);
     } catch (error) {
-      // grpc-js rejects with nothing else
+      // grpc-js only rejects with ServiceError
       throw error instanceof MetaError ? error : fromRpcFailure(error as ServiceError, address);
     } finally {
       client.close();
@@ -104,8 +104,8 @@ export function meetOverGrpc({ self, addresses, credentials, secret, clock }: Me
 type Streams = Pick<RaftPeerServiceServer, 'deliver' | 'installSnapshot'>;
 
 /**
- * The peer service of a node from its first moment on: it says who the node is at once, and takes Raft's streams when
- * the node belongs to a cluster.
+ * A node's peer service. It responds to introductions from startup, and accepts Raft streams once the node belongs to a
+ * cluster.
  */
 export class PeerService {
   readonly service: RaftPeerServiceServer;
@@ -113,7 +113,7 @@ export class PeerService {
   readonly #answer: Answer;
   #streams: Streams | undefined;
 
-  /** `answer` hears what the other says, and says who this node is. */
+  /** `answer` handles a peer's introduction and returns this node's. */
   constructor(node: NodeId, answer: Answer) {
     this.#node = node;
     this.#answer = answer;

@@ -1,4 +1,4 @@
-// Between the messages of the core and those of the wire (raft.proto). What does not decode is a RangeError.
+// Converts between Raft core messages and wire messages (raft.proto). Decoding throws RangeError for malformed input.
 
 import { assert, unreachable } from '@robustmq/stdx/assert';
 import { PackedBytes } from '@robustmq/stdx/packed-bytes';
@@ -29,7 +29,7 @@ const ENTRY_KINDS: Readonly<Record<EntryKind, WireEntryKind>> = {
   membership: WireEntryKind.MEMBERSHIP,
 };
 
-/** Returns about how many bytes a message takes on the wire, without encoding it. */
+/** Estimates a message's wire size without encoding it. */
 export function messageBytes(message: Message): number {
   const HEADER_BYTES = 64;
   if (message.type !== 'append-request') return HEADER_BYTES;
@@ -112,8 +112,8 @@ export function messageFromWire({ group, from, to, term, body }: WireGroupMessag
 }
 
 /**
- * Spread last into what it heads: V8 (Node 20) makes a hidden class for each object that begins with a spread and has
- * more.
+ * Spread the header last. V8 (Node 20) creates a new hidden class for each object literal that starts with a spread and
+ * adds fields.
  */
 type Header = Pick<Message, 'from' | 'to' | 'term'>;
 
@@ -172,12 +172,13 @@ function outcomeFromWire(outcome: WireOutcome): AppendResponse['outcome'] {
   return { result: 'rejected', rejectedIndex, hint: positionFromWire(hint) };
 }
 
-/** Memory for received entries. It is freed in the order in which they came, as the log is. */
+/** An arena for received entries. Like the log, it is freed in FIFO order. */
 const received = new PackedBytes();
 
 function entryFromWire({ term, kind, payload }: WireEntry, index: number): Entry {
   for (const [known, code] of Object.entries(ENTRY_KINDS)) {
-    if (code === kind) return { index, term, kind: known as EntryKind, payload: received.copy(payload) }; // a key of it
+    // a key of ENTRY_KINDS
+    if (code === kind) return { index, term, kind: known as EntryKind, payload: received.copy(payload) };
   }
   throw new RangeError(`an entry of unknown kind ${kind}`);
 }

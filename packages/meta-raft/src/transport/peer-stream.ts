@@ -18,11 +18,11 @@ export interface PeerStreamInit {
   readonly peer: NodeId;
   /** host:port. */
   readonly address: string;
-  /** Where the peer is looked for as well when it does not answer there. */
+  /** A fallback address, tried if the peer is unreachable at `address`. */
   readonly otherAddress: string | undefined;
   readonly secret: string | undefined;
   readonly credentials: ChannelCredentials;
-  /** How many bytes may be handed to the connection and not yet taken by it; more is dropped. */
+  /** The maximum size of the send queue. Further messages are dropped. */
   readonly queueBytesMax: number;
   readonly clock: Clock;
   readonly prng: Prng;
@@ -35,7 +35,7 @@ export interface PeerStreamInit {
 type PeerCall = ClientDuplexStream<DeliverRequest, DeliverResponse>;
 
 type StreamPhase =
-  /** The peer has not answered yet. To one that is known messages are queued as if it had. */
+  /** The peer has not responded yet. Messages to a known peer are already sent in this phase. */
   | {
       readonly phase: 'connecting';
       readonly call: PeerCall;
@@ -50,20 +50,20 @@ type StreamFailure = Pick<ServiceError, 'code' | 'details'> & { readonly metadat
 
 const RECONNECT_BACKOFF = { firstMs: 50, longestMs: 1000 };
 /**
- * Milliseconds until another connection is tried. Where packets were dropped for a while the system tries the same one
- * again after up to a minute only.
+ * The connect timeout, after which a new connection is opened. After packet loss, TCP can take up to a minute to retry
+ * the old one.
  */
 const CONNECT_MS_MAX = 3_000;
 
 /**
- * The stream of messages to one peer. Nothing is sent twice: what was handed to a stream that broke is lost, and Raft
- * sends what matters again.
+ * The outgoing message stream to one peer. It never retransmits: messages on a broken stream are lost, and Raft resends
+ * what it needs.
  */
 export class PeerStream {
   readonly address: string;
   readonly #init: PeerStreamInit;
   #dialled: string;
-  /** Where the peer answered last. */
+  /** The address at which the peer last responded. */
   #answeredAt: string | undefined;
   #client: RaftPeerServiceClient;
   readonly #backoff: Backoff;
@@ -72,7 +72,7 @@ export class PeerStream {
   #queuedBytes = 0;
   #sent = 0;
   #dropped = 0;
-  /** By the address that was dialled. */
+  /** The last failure reason for each dialled address. */
   readonly #lastFailures = new Map<string, string>();
 
   constructor(init: PeerStreamInit) {
@@ -84,12 +84,12 @@ export class PeerStream {
     this.#phase = this.#connect();
   }
 
-  /** Where the peer is looked for now. */
+  /** The address currently being dialled. */
   get dialled(): string {
     return this.#dialled;
   }
 
-  /** Where the peer has answered; undefined while it does not. */
+  /** The peer's address while it is connected; otherwise undefined. */
   get answersAt(): string | undefined {
     return this.#phase.phase === 'connected' ? this.#dialled : undefined;
   }
@@ -104,14 +104,11 @@ export class PeerStream {
     return { sent: this.#sent, dropped: this.#dropped, queuedBytes: this.#queuedBytes, connected };
   }
 
-  /**
-   * Sends messages. Those that do not fit the bounded queue are dropped and reported, and so are those sent while there
-   * is no stream.
-   */
+  /** Sends messages. Drops and reports them if the queue is full or there is no stream. */
   send(messages: readonly GroupMessage[]): void {
     const phase = this.#phase;
-    // Before it is known durably who the peer is (its incarnation) nothing is sent. A peer that is known is named in
-    // the handshake, and refuses what is meant for another: to it messages leave before it has answered.
+    // Send nothing until the peer's incarnation is pinned. For a known peer, the handshake names the incarnation and
+    // the wrong node would reject the stream, so messages can be sent before the response.
     const isOpen = phase.phase === 'connected' || (phase.phase === 'connecting' && phase.peer === 'known');
     if (!isOpen) {
       this.#drop(messages.length);
@@ -119,7 +116,7 @@ export class PeerStream {
     }
     let bytes = 0;
     for (const { message } of messages) bytes += messageBytes(message);
-    // An empty queue takes anything: a frame larger than the bound must not be refused for ever.
+    // An empty queue accepts any frame, so that an oversized frame is not dropped forever.
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > this.#init.queueBytesMax) {
       this.#drop(messages.length);
       return;
@@ -133,8 +130,8 @@ export class PeerStream {
   }
 
   /**
-   * Messages have come over the stream of the peer. Returns whether they are taken: a peer that does not answer here is
-   * one that is away, or it would lead nodes whose calls it does not answer.
+   * Returns whether to accept the messages that just arrived from this peer. A peer that does not acknowledge this
+   * stream is treated as down. Otherwise it could remain the leader of nodes that it never responds to.
    */
   takes(): boolean {
     if (this.#phase.phase === 'connected' && this.#answers.isOneWay(this.#init.clock.now()))
@@ -143,8 +140,8 @@ export class PeerStream {
   }
 
   /**
-   * Connects at once to where the peer answered last, because it has just connected to this node. Neither a pause nor
-   * an attempt elsewhere is waited for.
+   * Reconnects immediately to the peer's last working address, because the peer has just connected to this node. Skips
+   * any backoff or attempt at another address.
    */
   connectNow(): void {
     const answeredAt = this.#answeredAt ?? this.#dialled;
@@ -166,14 +163,14 @@ export class PeerStream {
     this.#client.close();
   }
 
-  /** A channel waits by itself after a failed attempt, and for the one under way; a new one does neither. */
+  /** Replaces the channel, because the old one would wait for its own backoff and any pending attempt. */
   #renewClient(): void {
     this.#client.close();
     this.#client = this.#openClient();
   }
 
   #openClient(): RaftPeerServiceClient {
-    // A connection that no other channel has just tried and given up.
+    // Use a private connection, unaffected by the backoff of other channels.
     const options = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 };
     return new RaftPeerServiceClient(this.#dialled, this.#init.credentials, options);
   }
@@ -198,7 +195,7 @@ export class PeerStream {
     this.#lost(call, { code: status.UNAVAILABLE, details });
   }
 
-  /** Takes the peer's answer. Of the first one it waits until the incarnation is kept. */
+  /** Handles an acknowledgement. The first one completes the connection once the peer's incarnation is persisted. */
   #met(call: PeerCall, { incarnation }: DeliverResponse): void {
     const { self, peer } = this.#init;
     if (this.#phase.phase === 'connected') {
@@ -251,7 +248,7 @@ export class PeerStream {
     this.#renewClient();
   }
 
-  /** Logs each reason once: a peer that is down is asked every second. */
+  /** Logs each reason once, because a peer that is down is retried every second. */
   #report(failure: StreamFailure | undefined): void {
     const reason = failure === undefined ? 'the peer ended the stream' : reasonOf(failure);
     if (reason === this.#lastFailures.get(this.#dialled)) return;

@@ -1,5 +1,5 @@
-// A snapshot across gRPC: a header, chunks, and an end that says how much there was. Both sides count and sum, so that
-// a stream cut short is never taken for a whole state.
+// Streams a snapshot over gRPC as a header, chunks and a trailer. The trailer has the length and checksum, so that a
+// truncated stream is never mistaken for a complete state.
 
 import type { ClientWritableStream, ServerReadableStream } from '@grpc/grpc-js';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -7,7 +7,7 @@ import { crc32 } from '@robustmq/stdx/crc32';
 import { MetaError } from '../errors.js';
 import type { InstallSnapshotRequest, InstallSnapshotResponse, SnapshotHeader } from '../gen/robustmq/raft/v1/raft.js';
 
-/** Writes all parts, no faster than the peer reads. `alive` is called whenever something moved. */
+/** Writes the snapshot, honoring backpressure. Calls `alive` after each chunk. */
 export async function writeSnapshot(
   call: ClientWritableStream<InstallSnapshotRequest>,
   snapshot: { readonly header: SnapshotHeader; readonly chunks: AsyncIterable<Buffer> },
@@ -32,7 +32,7 @@ export async function writeSnapshot(
 
 export interface IncomingSnapshot {
   readonly header: SnapshotHeader;
-  /** The state. Reading it throws MetaError DAMAGED when what arrived is not what was sent, or not all of it. */
+  /** Iterating throws MetaError DAMAGED if the data is corrupt or truncated. */
   readonly chunks: AsyncIterable<Buffer>;
 }
 

@@ -1,8 +1,8 @@
 import type { Offset } from './record.js';
 import type { AppendResult } from './shard-storage.js';
 
-/** Returns the places of an append of at least one record: its offsets follow each other. */
+/** Returns the offsets of an append of one or more records, which are consecutive. */
 export function appendResult(firstOffset: number, records: number): AppendResult {
-  // given by the shard
+  // assigned by the shard
   return { firstOffset: firstOffset as Offset, lastOffset: (firstOffset + records - 1) as Offset };
 }

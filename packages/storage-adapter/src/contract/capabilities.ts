@@ -1,32 +1,32 @@
 /**
- * What a resolved append can survive.
- *   replicated-fsync  the loss of any minority of replicas, and power
- *   single-fsync      the process and power; not the disk
- *   bounded-loss      may lose the newest part, of a size the driver states
- *   memory            nothing: gone with the process
+ * The failures that an acknowledged append survives.
+ *   replicated-fsync  power loss, and the loss of any minority of replicas
+ *   single-fsync      a process crash and power loss, but not the loss of the disk
+ *   bounded-loss      a crash may lose the latest records, up to a limit that the driver documents
+ *   memory            none; records are lost when the process exits
  */
 export type Durability = 'replicated-fsync' | 'single-fsync' | 'bounded-loss' | 'memory';
 
-/** The abilities that an implementation claims. The suite tests them; a call beyond them is NOT_SUPPORTED. */
+/** The features that a driver supports. The conformance suite tests them, and other calls fail with NOT_SUPPORTED. */
 export interface Capabilities {
   readonly durability: Durability;
-  /** Shards whose older records of a key are dropped (`cleanup: 'compact'`). */
+  /** Whether shards can be compacted by key (`cleanup: 'compact'`). */
   readonly compaction: boolean;
-  /** Whether a shard of `relaxed` durability acknowledges before it is durable; otherwise it is kept strictly. */
+  /** Whether a `relaxed` shard acknowledges before its records are durable. Otherwise it is treated as strict. */
   readonly relaxedShards?: boolean;
-  /** Whether a shard of `memory` durability is taken although others are written. */
+  /** Whether a persistent driver also supports shards with `memory` durability. */
   readonly memoryShards?: boolean;
   readonly readByKey: boolean;
   readonly readByTag: boolean;
-  /** Retried appends of a Producer count once. */
+  /** Whether retried appends with a Producer are deduplicated. */
   readonly idempotentAppend: boolean;
-  /** Whether the commits of a group are compared by generation; otherwise one that names a generation is refused. */
+  /** Whether offset commits are fenced by generation. Otherwise a commit with a generation is rejected. */
   readonly groupGenerations?: boolean;
   /**
-   * Whether several processes may write side by side: claims under a name, fence(), and appends with `ifEnd`; otherwise
-   * these are refused.
+   * Whether multiple processes can write concurrently, using named claims, fence() and `ifEnd`. Otherwise those are
+   * rejected.
    */
   readonly manyWriters?: boolean;
-  /** True when offsets have no gaps. Readers still have to tolerate gaps: compaction and lost records make them. */
+  /** Whether offsets are assigned without gaps. Readers must still tolerate gaps from compaction and lost records. */
   readonly denseOffsets: boolean;
 }

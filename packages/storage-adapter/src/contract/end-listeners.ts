@@ -4,17 +4,17 @@ import type { EndListener } from './shard-storage.js';
 export interface EndListenersOptions {
   /** Called when a shard gets its first listener. */
   readonly onFirst?: (shard: ShardId) => void;
-  /** Called when a shard has lost its last listener. */
+  /** Called when a shard's last listener is removed. */
   readonly onNone?: (shard: ShardId) => void;
 }
 
 interface Listened {
   readonly listeners: Set<EndListener>;
-  /** The end that listeners were told last. */
+  /** The last log end reported to the listeners. */
   told: number;
 }
 
-/** Tells listeners how far shards have grown. Where the ends come from is the owner's business. */
+/** Notifies listeners when a shard's log end advances. The owner supplies the log ends. */
 export class EndListeners {
   readonly #options: EndListenersOptions;
   readonly #listened = new Map<ShardId, Listened>();
@@ -32,7 +32,7 @@ export class EndListeners {
     return this.#listened.has(shard);
   }
 
-  /** Returns what ends the listening. */
+  /** Adds a listener, and returns an unsubscribe function. */
   listen(shard: ShardId, listener: EndListener): () => void {
     const known = this.#listened.get(shard);
     const listened = known ?? { listeners: new Set(), told: 0 };
@@ -49,11 +49,11 @@ export class EndListeners {
     };
   }
 
-  /** Tells the listeners of a shard its end, unless they know it or a larger one. */
+  /** Notifies a shard's listeners if the log end has advanced. */
   grew(shard: ShardId, end: number): void {
     const listened = this.#listened.get(shard);
     if (!listened || end <= listened.told) return;
     listened.told = end;
-    for (const listener of [...listened.listeners]) listener(end as Offset); // whoever knows the shard's end gave it
+    for (const listener of [...listened.listeners]) listener(end as Offset); // supplied by the driver
   }
 }

@@ -45,11 +45,11 @@ export const STORAGE_ERRORS = {
 
 export type StorageErrorCode = keyof typeof STORAGE_ERRORS;
 
-/** The one error class of this contract; drivers throw nothing else. */
+/** The only error class that drivers throw. */
 export class StorageError extends CodedError<StorageErrorCode> {
   /**
-   * The offset from which a read that FAILED can go on: no disk has the records before it intact, and never will by
-   * itself. Undefined for every other error.
+   * For a read that FAILED because records are permanently lost, the offset at which reading can resume. Otherwise
+   * undefined.
    */
   readonly goOnAt: number | undefined;
 
@@ -63,7 +63,7 @@ export class StorageError extends CodedError<StorageErrorCode> {
   }
 }
 
-/** Makes the error of an option or argument that is not legal; `problem` names it and says what would be. */
+/** Creates the error for an invalid option or argument. `problem` names it and its valid values. */
 export function invalidArgument(problem: string): StorageError {
   return new StorageError('INVALID_ARGUMENT', problem);
 }

@@ -1,19 +1,19 @@
 import { StorageError } from './errors.js';
 import type { AppendRecord, Offset, Producer, ShardId } from './record.js';
 
-/** Bounds on what one call may carry. A driver may be stricter, never laxer. */
+/** Limits for one call. A driver may enforce lower limits, but not higher ones. */
 export const STORAGE_LIMITS = {
-  /** One record's payload: an MQTT packet of 64 MiB, the broker's default limit, and what is stored beside it. */
+  /** Fits an MQTT packet of 64 MiB (the broker's default limit) plus its stored metadata. */
   recordBytesMax: 65 * 1024 * 1024,
-  /** Records of one append: a broker's tick rarely gathers more, and a longer one would block readers. */
+  /** The broker rarely batches more per tick, and a larger batch would block readers. */
   batchRecordsMax: 65_536,
   keyBytesMax: 65_535,
   tagsMax: 32,
   tagBytesMax: 65_535,
-  /** Fewer bytes than for the other names: the journal appends something to it. */
+  /** Lower than for other names, because the journal adds a suffix. */
   producerIdBytesMax: 65_527,
   groupBytesMax: 65_535,
-  /** A minute, and 64 MiB: what one shard may lose in a crash. */
+  /** The most that a relaxed shard may lose in a crash: one minute, or 64 MiB. */
   relaxedMsMax: 60_000,
   relaxedBytesMax: 64 * 1024 * 1024,
 } as const;
@@ -27,12 +27,12 @@ export function parseShardId(name: string): ShardId {
       `"${name}" is no shard name: 1 to 255 of A-Z a-z 0-9 . _ / -, no slash at the ends`,
     );
   }
-  return name as ShardId; // just checked
+  return name as ShardId; // checked above
 }
 
 export function parseOffset(value: number): Offset {
   if (!isCount(value)) throw noOffset(value);
-  return value as Offset; // just checked
+  return value as Offset; // checked above
 }
 
 export function findProblem(records: readonly AppendRecord[]): StorageError | undefined {
@@ -62,9 +62,9 @@ export function findProducerProblem(producer: Producer | undefined, records: num
   return new StorageError('INVALID_ARGUMENT', `${text}, and so is the sequence that follows`);
 }
 
-/** Whether a text comes back unchanged from UTF-8, and fits. */
+/** Returns whether the text is well-formed Unicode and fits the byte limit in UTF-8. */
 export function isName(text: string, bytesMax: number): boolean {
-  const isShort = text.length * 3 <= bytesMax; // no character takes more bytes than that
+  const isShort = text.length * 3 <= bytesMax; // a UTF-16 code unit takes at most 3 bytes
   return (isShort || Buffer.byteLength(text) <= bytesMax) && text.isWellFormed();
 }
 

@@ -1,25 +1,25 @@
-// Remembers the last batches of a shard's producers, so that a repeated append counts once.
+// Tracks the latest batches of a shard's producers, to make appends idempotent.
 //
-// A batch is known by its producer's epoch, its first sequence and its number of records. The last five of each
-// producer are kept: a repetition of one of them is given the offset of the first time. A new one must follow the last
-// without a gap, and come with the highest epoch that was seen.
+// A batch is identified by its producer epoch, first sequence and record count. The last five batches of each producer
+// are retained, and a retry of one returns its original offset. A new batch must follow the previous one without a gap,
+// and have the highest epoch seen.
 //
-// The state after a batch depends on the batches before it alone, so a table can be built again from the log.
+// The table depends only on the preceding batches, so it can be rebuilt from the log.
 
 import { assert } from '@robustmq/stdx/assert';
 import { StorageError } from './errors.js';
 import type { Producer } from './record.js';
 
-/** A producer has at most this many batches under way that it may have to repeat (Kafka's number). */
+/** The maximum number of batches in flight per producer, as in Kafka. */
 const BATCHES_KEPT = 5;
 
-/** Producers remembered per shard; the least recently seen is forgotten, and starts anew if it returns. */
+/** The number of producers tracked per shard. The least recently seen is evicted, and counts as new if it returns. */
 export const PRODUCERS_KEPT = 10_000;
 
 export interface ProducerBatch {
   readonly producer: Producer;
   readonly records: number;
-  /** The offset at which the batch would begin, or does. */
+  /** The offset of the batch's first record, if it is appended. */
   readonly firstOffset: number;
 }
 
@@ -31,15 +31,15 @@ export interface KeptBatch {
 
 export interface ProducerState {
   readonly epoch: number;
-  /** The last batches of this epoch, oldest first. */
+  /** The latest batches of this epoch, oldest first. */
   readonly batches: readonly KeptBatch[];
 }
 
 export type Admission = { readonly kind: 'new' } | { readonly kind: 'repeated'; readonly firstOffset: number };
 
 /**
- * Decides what a batch is to a shard that knows this of its producer, and gives what is known after a new one.
- * StorageError PRODUCER_FENCED, SEQUENCE_GAP.
+ * Classifies a batch as new or repeated, and returns the producer's next state for a new one. Throws PRODUCER_FENCED or
+ * SEQUENCE_GAP.
  */
 export function admitBatch(
   known: ProducerState | undefined,
@@ -66,16 +66,13 @@ function isSameBatch(batch: KeptBatch, { sequence, records }: Pick<KeptBatch, 's
   return batch.sequence === sequence && batch.records === records;
 }
 
-/** The state of each producer, the one least recently seen first. */
+/** The state of each producer, least recently seen first. */
 export class ProducerTable {
   readonly #producersMax: number;
   readonly #pinned: string | undefined;
   readonly #states = new Map<string, ProducerState>();
 
-  /**
-   * Beyond `producersMax` producers the one that was not seen for longest is forgotten, but never the one called
-   * `pinned`.
-   */
+  /** Beyond `producersMax`, evicts the least recently seen producer other than `pinned`. */
   constructor(producersMax: number = PRODUCERS_KEPT, pinned?: string) {
     assert(producersMax >= 1, 'a table has room for a producer');
     this.#producersMax = producersMax;
@@ -90,21 +87,18 @@ export class ProducerTable {
     return this.#states.get(id);
   }
 
-  /** Whether admit() would say that a batch is repeated. */
+  /** Returns whether admit() would classify the batch as repeated. */
   isRepeated({ id, epoch, sequence }: Producer, records: number): boolean {
     const known = this.#states.get(id);
     return known?.epoch === epoch && known.batches.some((batch) => isSameBatch(batch, { sequence, records }));
   }
 
-  /** Returns what is known of each producer, as load() takes it. */
+  /** Returns all producer states, in the form that load() accepts. */
   entries(): IterableIterator<[id: string, ProducerState]> {
     return this.#states.entries();
   }
 
-  /**
-   * Decides about a batch that would begin at `firstOffset`, and remembers it when it is new. Errors as of
-   * admitBatch().
-   */
+  /** Classifies a batch that would start at `firstOffset`, and records it if it is new. Throws like admitBatch(). */
   admit(producer: Producer, records: number, firstOffset: number): Admission {
     const admission = admitBatch(this.#states.get(producer.id), { producer, records, firstOffset });
     if (admission.kind === 'repeated') return admission;
@@ -114,7 +108,7 @@ export class ProducerTable {
     return { kind: 'new' };
   }
 
-  /** Takes back what was admitted at an offset or beyond it: those batches never became durable. */
+  /** Rolls back the batches at or after an offset, because they never became durable. */
   forgetFrom(offset: number): void {
     for (const [id, { epoch, batches }] of this.#states) {
       const kept = batches.filter((batch) => batch.firstOffset < offset);
@@ -122,7 +116,7 @@ export class ProducerTable {
     }
   }
 
-  /** Replaces everything that is known, as entries() told it. */
+  /** Replaces the table's contents with the output of entries(). */
   load(entries: Iterable<readonly [id: string, ProducerState]>): void {
     this.#states.clear();
     for (const [id, state] of entries) this.#states.set(id, state);

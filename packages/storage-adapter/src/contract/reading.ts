@@ -2,19 +2,21 @@ import type { Offset, StoredRecord } from './record.js';
 
 export interface ReadOptions {
   readonly from: Offset;
-  /** A read returns at most this many records. */
+  /** The maximum number of records to return. */
   readonly maxRecords: number;
-  /** Stops after the record that reaches this many payload bytes; one record is always returned if there is one. */
+  /**
+   * The read stops after the record that reaches this payload size, so it returns at least one record if any exists.
+   */
   readonly maxBytes: number;
 }
 
 export interface ReadResult {
   readonly records: readonly StoredRecord[];
-  /** The offset to go on from; larger than the last record's offset + 1 where compaction left a gap. */
+  /** The offset for the next read. It can exceed the last record's offset + 1 after compaction. */
   readonly next: Offset;
-  /** The end of the shard when this was read: `next` equal to it means nothing is left. */
+  /** The log end at the time of the read. The reader has caught up if `next` equals it. */
   readonly end: Offset;
 }
 
-/** Called with the new end each time records become readable; must not throw; must return at once. */
+/** Called with the new log end when records become readable. Must not throw or block. */
 export type EndListener = (end: Offset) => void;

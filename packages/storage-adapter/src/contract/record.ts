@@ -3,22 +3,22 @@ import type { Brand } from '@robustmq/stdx/brand';
 /** The name of a shard: 1 to 255 bytes of `[A-Za-z0-9._/-]`, not starting or ending with `/`. */
 export type ShardId = Brand<string, 'ShardId'>;
 
-/** The place of a record in its shard: 0 for the first one ever appended, then rising. */
+/** A record's position in its shard, starting at 0 and increasing. */
 export type Offset = Brand<number, 'Offset'>;
 
-/** A record to append. Storage never looks into the payload. */
+/** A record to append. The payload is opaque to storage. */
 export interface AppendRecord {
-  /** Finds the record by key; in a compacted shard the newest record of a key replaces the older ones. */
+  /** The key for readByKey(). In a compacted shard, the latest record of a key replaces the older ones. */
   readonly key?: string;
-  /** Finds the record by any of its tags. */
+  /** The tags for readByTag(). */
   readonly tags?: readonly string[];
   readonly payload: Buffer;
 }
 
-/** A record as it is read: as appended, with its place and time. */
+/** A stored record, with its offset and timestamp. */
 export interface StoredRecord {
   readonly offset: Offset;
-  /** Milliseconds since 1970 UTC, given by storage when appended; never falls from one record to the next. */
+  /** The append time in milliseconds since 1970 UTC. It never decreases within a shard. */
   readonly timestampMs: number;
   readonly key: string | undefined;
   readonly tags: readonly string[];
@@ -26,13 +26,12 @@ export interface StoredRecord {
 }
 
 /**
- * Makes a repeated append count once: an append with an equal id, epoch, sequence and number of records returns the
- * offsets of the first time.
+ * Makes appends idempotent. A retry with the same id, epoch, sequence and record count returns the original offsets.
  */
 export interface Producer {
   readonly id: string;
-  /** A higher epoch fences the lower ones of this id. */
+  /** A higher epoch fences lower epochs of the same id. */
   readonly epoch: number;
-  /** The sequence of the batch's first record; the next batch continues after its last. */
+  /** The sequence number of the batch's first record. The next batch continues after its last record. */
   readonly sequence: number;
 }

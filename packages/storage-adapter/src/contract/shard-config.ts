@@ -3,13 +3,13 @@ import { isCount, STORAGE_LIMITS } from './legal-arguments.js';
 import type { ShardId } from './record.js';
 
 /**
- * What an append to a shard waits for.
- *   strict   until it can no longer be lost, as far as `capabilities.durability` says
- *   relaxed  not at all: it is flushed within `ms` milliseconds (1 to 60,000) or when `bytes` bytes (1 to 64 MiB) wait,
- *            whichever comes first. A crash may take the newest part that was not flushed (bounded-loss), never
- *            something in the middle. It is a permission: a driver that cannot use it keeps the shard strictly.
- *   memory   nothing of the shard is ever written; it is gone with the process. It is a promise: a driver that cannot
- *            keep it refuses the shard (NOT_SUPPORTED).
+ * When an append is acknowledged.
+ *   strict   once it is durable, as defined by `capabilities.durability`
+ *   relaxed  immediately. It is flushed within `ms` (1 to 60,000) or once `bytes` (1 to 64 MiB) are pending, whichever
+ *            is first. A crash may lose the unflushed tail, but never leaves a gap. This is a hint: a driver without
+ *            support treats the shard as strict.
+ *   memory   immediately. The shard is never written to disk, and is lost when the process exits. This is a guarantee:
+ *            a driver without support rejects the shard (NOT_SUPPORTED).
  */
 export type ShardDurability =
   | { readonly kind: 'strict' }
@@ -18,21 +18,21 @@ export type ShardDurability =
 
 export interface ShardConfig {
   /**
-   * `delete` drops the oldest records by time and size; `compact` keeps the newest record of every key;
-   * `keep` drops nothing until trim() says so.
+   * The cleanup policy. `delete` removes the oldest records by age and size, `compact` retains the latest record of
+   * each key, and `keep` removes records only through trim().
    */
   readonly cleanup: 'delete' | 'compact' | 'keep';
-  /** With `delete`: records older than this may go, in milliseconds. Undefined keeps them regardless of age. */
+  /** With `delete`: the retention period in milliseconds. Unlimited by default. */
   readonly retentionMs?: number;
-  /** With `delete`: the oldest records go when the shard is larger, in bytes. Undefined sets no bound. */
+  /** With `delete`: the size in bytes above which the oldest records are deleted. Unlimited by default. */
   readonly retentionBytes?: number;
   /**
-   * With `compact`: how long a tombstone, a record with a key and an empty payload, can still be read, in milliseconds;
-   * then it may go like the records it replaced. Default 24 hours (TOMBSTONE_MS): a reader that mirrors the shard and
-   * was away for less sees every deletion; one that was away for longer reads the shard anew.
+   * With `compact`: how long a tombstone (a record with a key and an empty payload) stays readable, in milliseconds.
+   * Default 24 hours (TOMBSTONE_MS). A reader that mirrors the shard sees every deletion if it is offline for less than
+   * this; otherwise it must re-read the shard.
    */
   readonly tombstoneMs?: number;
-  /** Strict unless given, and left out of what describeShard() tells when it is strict. */
+  /** Default strict. describeShard() omits it for strict shards. */
   readonly durability?: ShardDurability;
 }
 
@@ -43,12 +43,12 @@ type NumberField = {
 const BOUNDS: Readonly<Record<NumberField, true>> = { retentionMs: true, retentionBytes: true, tombstoneMs: true };
 
 /**
- * Every number of a configuration. Whatever checks, compares, stores or sends one goes through this list, so a bound
- * that is added is lost nowhere. Values are stored in this order: a new one goes to the end.
+ * All numeric fields of a shard configuration. Validation, comparison, storage and transport all use this list, so that
+ * none misses a new field. Values are stored in this order, so append new fields at the end.
  */
-export const SHARD_BOUNDS = Object.keys(BOUNDS) as readonly NumberField[]; // its keys
+export const SHARD_BOUNDS = Object.keys(BOUNDS) as readonly NumberField[]; // the keys of BOUNDS
 
-/** Returns the bounds that are given. */
+/** Returns the numeric fields that are set. */
 export function boundsOf(given: Readonly<Partial<Record<NumberField, number | undefined>>>): Partial<ShardConfig> {
   const found: Partial<Record<NumberField, number>> = {};
   for (const bound of SHARD_BOUNDS) {
@@ -77,9 +77,9 @@ function assertRelaxed({ ms, bytes }: { readonly ms: number; readonly bytes: num
 }
 
 /**
- * What createShard() of an existing shard asks for: nothing, or other bounds or another durability (`retention`), which
- * are adopted, because an operator changes the setting and restarts. Another cleanup would give the records that are
- * there another meaning: StorageError SHARD_EXISTS.
+ * Compares an existing shard's configuration with the one passed to createShard(). Returns `retention` if the limits or
+ * durability differ; those are adopted, so that operators can change them with a restart. Throws SHARD_EXISTS for a
+ * different cleanup policy, which would change the meaning of existing records.
  */
 export function configChange(shard: ShardId, existing: ShardConfig, wanted: ShardConfig): 'none' | 'retention' {
   if (existing.cleanup !== wanted.cleanup)

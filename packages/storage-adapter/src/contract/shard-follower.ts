@@ -3,36 +3,36 @@ import { StorageError } from './errors.js';
 import type { EndListener, ReadOptions, ReadResult } from './reading.js';
 import type { Offset, ShardId } from './record.js';
 
-/** The page of a follower, besides one record that is larger. */
+/** The page limits. A single record may exceed the byte limit. */
 const PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
 
 export interface FollowListener {
   /**
-   * Gets every record from the place on, in order, whoever appended it. The next page comes when what this returned has
-   * resolved. Must not throw or reject. A page is empty where compaction left nothing.
+   * Receives every record from the start offset in order, from all writers. The next page is read once the returned
+   * promise resolves. Must not throw or reject. A page may be empty after compaction.
    */
   onRecords(page: ReadResult): void | Promise<void>;
   /**
-   * Called once when nothing more comes, unless the follower was closed. To go on, follow again from `next` of the last
-   * page, after a pause where the error says `later`.
+   * Called once if following fails, but not after it was stopped. To resume, follow again from the last page's `next`,
+   * after a delay if the error's `next` is `later`.
    */
   onOver(error: StorageError): void;
 }
 
-/** The storage through which a shard is followed. */
+/** The storage methods that a follower uses. */
 interface FollowedStorage {
   onEnd(shard: ShardId, listener: EndListener): () => void;
   read(shard: ShardId, options: ReadOptions): Promise<ReadResult>;
 }
 
-/** Follows a shard by reading it each time it has grown. */
+/** Tails a shard by reading it whenever its log end advances. */
 export class ShardFollower {
   readonly #storage: FollowedStorage;
   readonly #shard: ShardId;
   readonly #listener: FollowListener;
   #state: 'follows' | 'over' = 'follows';
   #next: Offset;
-  /** The largest end that is known. */
+  /** The highest known log end. */
   #end = 0;
   #stop = () => {};
   #wake = () => {};
@@ -48,7 +48,7 @@ export class ShardFollower {
     this.#listener = listener;
   }
 
-  /** Begins to follow. Calls back from the next turn on, so that the caller has this object to end it with. */
+  /** Starts following. Callbacks are asynchronous, so that the caller can already call end() from them. */
   start(): void {
     queueMicrotask(() => void this.#follow());
   }
@@ -66,7 +66,7 @@ export class ShardFollower {
     } catch (error) {
       this.#fail(error);
     }
-    await this.#read(); // there may be something already
+    await this.#read(); // records may already exist
     while (this.#state === 'follows') {
       if (this.#next < this.#end) await this.#read();
       else
@@ -86,7 +86,7 @@ export class ShardFollower {
     const page = await this.#storage
       .read(this.#shard, { from: this.#next, ...PAGE })
       .catch((error: unknown) => this.#fail(error));
-    if (!page || this.#state === ('over' as string)) return; // it may have been ended meanwhile
+    if (!page || this.#state === ('over' as string)) return; // end() may have been called during the read
     this.#end = Math.max(this.#end, page.end);
     if (page.next === this.#next) return;
     this.#next = page.next;

@@ -1,20 +1,18 @@
-// The contract through which the broker stores records. Public methods validate; drivers perform.
+// The storage contract. The public methods validate arguments, and drivers implement the protected ones.
 //
-// Every driver keeps these rules, and the suite proves them:
-//   - A resolved append survives what `capabilities.durability` says.
-//   - Offsets rise. A batch is appended whole or not at all, and concurrent appends do not interleave.
-//   - A reader never sees a record that may still be lost.
-//   - Appends to a shard resolve in the order of their offsets.
-//   - An append that was accepted and fails for now takes those with it that were accepted behind it until its caller
-//     heard of that: whoever appends them again does so in their order. One with a producer or `ifEnd` stands by
-//     itself.
-//   - logStart and end never go down.
-//   - When claim() or fence() has resolved, a storage that claimed a lower epoch writes nothing any more, and
-//     everything it acknowledged can be read. One under a name is about storages that claimed under that name, and
-//     about no others.
-//   - An append with `ifEnd` is the first behind that end, or nothing was done.
-//   - Who follows a shard gets each record once, in the order of offsets.
-//   - When a commit of a group's offsets has resolved, a lower generation does not change them any more.
+// Every driver guarantees the following, as verified by the conformance suite:
+//   - An acknowledged append is as durable as `capabilities.durability` states.
+//   - Offsets increase. Batches are atomic, and concurrent appends do not interleave.
+//   - Readers never see a record that could still be lost.
+//   - A shard's appends resolve in offset order.
+//   - If an accepted append fails transiently, so do all later appends accepted before its caller was notified, so that
+//     retries preserve the order. Appends with a producer or `ifEnd` are exempt.
+//   - The log start and log end never decrease.
+//   - Once claim() or fence() has resolved, a storage with a lower epoch can no longer write, and all its acknowledged
+//     records are readable. A named claim fences only claims with the same name.
+//   - An append with `ifEnd` is stored at exactly that offset, or has no effect.
+//   - A follower receives each record once, in offset order.
+//   - Once an offset commit has resolved, a lower generation can no longer change the group's offsets.
 import type { Capabilities } from './capabilities.js';
 import { StorageError } from './errors.js';
 import {
@@ -43,22 +41,21 @@ export type { ShardConfig, ShardDurability } from './shard-config.js';
 export interface ShardDescription {
   readonly shard: ShardId;
   readonly config: ShardConfig;
-  /** The oldest offset that can be read. */
+  /** The oldest readable offset. */
   readonly logStart: Offset;
-  /** The offset the next record will get; everything below is committed and readable. */
+  /** The log end: the next offset to be assigned. All earlier records are committed and readable. */
   readonly end: Offset;
 }
 
 export interface AppendOptions {
   readonly producer?: Producer;
   /**
-   * Appends only if nothing was appended since the shard ended here; otherwise END_MOVED, and nothing was done. Appends
-   * that are under way count, also when they fail later. A repetition by the same producer is answered as the first
-   * time.
+   * Appends only if the log end is still this offset; otherwise fails with END_MOVED and has no effect. Appends in
+   * flight count, even if they fail later. A producer's retry returns the original result.
    */
   readonly ifEnd?: Offset;
   /**
-   * `reclaim`: a small record without which other records cannot be deleted. Redis accepts it even when it is out of
+   * `reclaim` marks a small record that is needed to delete other records. Redis accepts it even when it is out of
    * memory.
    */
   readonly priority?: 'reclaim' | undefined;
@@ -84,23 +81,23 @@ export interface GroupOffset {
 
 export interface GroupCommitOptions {
   /**
-   * Consumers of a group follow each other, and each commits with a generation of its own, higher than those before. A
-   * whole number from 0 up; 0 unless given.
+   * Fences earlier consumers of the group: each new consumer commits with a higher generation. A non-negative integer;
+   * default 0.
    */
   readonly generation?: number;
 }
 
 export type StorageState = 'open' | 'closing' | 'closed';
 
-/** How long a compacted shard keeps tombstones unless it sets tombstoneMs; the reason is there. */
+/** The default for ShardConfig.tombstoneMs, which explains the value. */
 export const TOMBSTONE_MS = 24 * 60 * 60 * 1000;
 
-/** Enough to keep a driver busy that reads the offsets of each group by themselves. */
+/** The concurrency for drivers that read each group's offsets separately. */
 const GROUPS_READ_TOGETHER = 256;
 
 interface OwnClaim {
   readonly onFenced: (error: StorageError) => void;
-  /** Why nothing is written under the claim any more. The error stays: epochs only rise. */
+  /** The error with which this claim was fenced. It is permanent, because epochs only increase. */
   fence: StorageError | undefined;
 }
 
@@ -115,11 +112,11 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
-   * From now on this storage writes as the holder of an epoch, which no other process has. CLAIM_FENCED when a higher
-   * one was claimed before. When one is claimed later, `onFenced` is called once, before the caller hears whose write
-   * was refused for it; it must not throw. A storage without a claim is neither fenced nor fences.
-   *   an epoch      makes this process the one writer: everybody who claimed a lower one is fenced, also under a name
-   *   a WriterClaim makes it one of several that write side by side: lower epochs of the same writer are fenced
+   * Claims the storage with an epoch that is unique to this process. Rejects with CLAIM_FENCED if a higher epoch was
+   * already claimed. If a higher epoch is claimed later, `onFenced` is called once, before the first fenced write
+   * rejects; it must not throw. A storage without a claim neither fences nor is fenced.
+   *   an epoch      makes this process the exclusive writer, and fences all lower epochs, including named ones
+   *   a WriterClaim makes it one of several concurrent writers, and fences lower epochs of the same name
    */
   async claim(claim: number | WriterClaim, onFenced: (error: StorageError) => void = () => {}): Promise<void> {
     this.#assertOpen();
@@ -134,8 +131,8 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
-   * Fences lower epochs of another writer, as that writer's next claim would; nothing is left to do when a higher one
-   * was claimed already. This storage goes on as whoever it is.
+   * Fences another writer's lower epochs, as its next claim would. Does nothing if a higher epoch was already claimed.
+   * This storage's own claim is unchanged.
    */
   async fence(claim: WriterClaim): Promise<void> {
     this.#assertWriter(claim);
@@ -153,8 +150,8 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
-   * Creates the shard. One that exists with the same cleanup takes over the retention and tombstone times given here,
-   * which hold for what it has already; another cleanup is SHARD_EXISTS.
+   * Creates a shard. An existing shard adopts the given retention and tombstone settings, which also apply to its
+   * existing records. Rejects with SHARD_EXISTS if its cleanup policy differs.
    */
   async createShard(name: string, config: ShardConfig): Promise<ShardId> {
     this.#assertOpen();
@@ -165,7 +162,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     return shard;
   }
 
-  /** Returns the configuration as this driver can keep it; the rules are at ShardDurability. */
+  /** Returns the configuration adjusted to this driver's capabilities; see ShardDurability. */
   #kept(config: ShardConfig): ShardConfig {
     const { durability, ...rest } = config;
     if (durability === undefined || durability.kind === 'strict') return rest;
@@ -179,7 +176,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     await this.#write(() => this._deleteShard(shard));
   }
 
-  /** Returns the names that begin with the prefix, sorted. */
+  /** Returns the sorted names of the shards with the prefix. */
   async listShards(prefix = ''): Promise<ShardId[]> {
     this.#assertOpen();
     return await this._listShards(prefix);
@@ -190,7 +187,7 @@ export abstract class ShardStorage implements AsyncDisposable {
     return await this._describeShard(shard);
   }
 
-  /** Appends all records or none. Resolves when they can no longer be lost, in the order of offsets. */
+  /** Appends the records atomically. Appends resolve in offset order, once they are durable. */
   append(shard: ShardId, records: readonly AppendRecord[], options: AppendOptions = {}): Promise<AppendResult> {
     if (this.#state !== 'open') return Promise.reject(closed());
     const claim = this.#claim;
@@ -201,7 +198,7 @@ export abstract class ShardStorage implements AsyncDisposable {
       this.#findEndProblem(options.ifEnd);
     if (problem) return Promise.reject(problem);
     const appended = this._append(shard, records, options);
-    if (claim) appended.catch((error: unknown) => noticeFence(claim, error)); // before the caller hears it
+    if (claim) appended.catch((error: unknown) => noticeFence(claim, error)); // runs before the caller's handler
     this.#appendObserver?.(shard, appended);
     return appended;
   }
@@ -217,57 +214,56 @@ export abstract class ShardStorage implements AsyncDisposable {
     return this.capabilities.manyWriters ? undefined : unsupported('appends that depend on the end of the shard');
   }
 
-  /** Reads records from an offset on. OFFSET_OUT_OF_RANGE below logStart or above end. */
+  /** Reads records from an offset. Rejects with OFFSET_OUT_OF_RANGE below the log start or above the log end. */
   async read(shard: ShardId, options: ReadOptions): Promise<ReadResult> {
     this.#assertOpen();
     return await this._read(shard, { ...options, ...readable(options) });
   }
 
-  /** Returns the first offset whose record was appended at or after the time; the end when there is none. */
+  /** Returns the first offset appended at or after the time, or the log end if there is none. */
   async offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
     this.#assertOpen();
     if (Number.isNaN(timestampMs)) throw new StorageError('INVALID_ARGUMENT', 'NaN is no time');
-    // Records have whole milliseconds, from 0 on.
+    // Record timestamps are non-negative whole milliseconds.
     const wholeMs = Math.min(Math.max(0, Math.ceil(timestampMs)), Number.MAX_SAFE_INTEGER);
     return await this._offsetAtTime(shard, wholeMs);
   }
 
-  /** Returns the newest record of a key. */
+  /** Returns the latest record with a key. */
   async readByKey(shard: ShardId, query: KeyQuery): Promise<StoredRecord | undefined> {
     this.#assertOpen();
     if (!this.capabilities.readByKey) throw unsupported('readByKey');
     return await this._readByKey(shard, query);
   }
 
-  /** Reads the records that carry a tag, from an offset on. */
+  /** Reads the records with a tag, starting at an offset. */
   async readByTag(shard: ShardId, query: TagQuery): Promise<ReadResult> {
     this.#assertOpen();
     if (!this.capabilities.readByTag) throw unsupported('readByTag');
     return await this._readByTag(shard, { ...query, ...readable(query) });
   }
 
-  /** Tells when the shard grows, until the returned function is called. */
+  /** Calls the listener whenever the log end advances. Returns an unsubscribe function. */
   onEnd(shard: ShardId, listener: EndListener): () => void {
     this.#assertOpen();
     return this._onEnd(shard, listener);
   }
 
-  /** Hands out the records from an offset on, and those that come, until the returned function is called. */
+  /** Delivers existing and future records from an offset. Returns a function that stops following. */
   follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
     this.#assertOpen();
     return this._follow(shard, parseOffset(from), listener);
   }
 
-  /** Lets the records before an offset go: logStart moves up to it at once. */
+  /** Deletes the records before an offset. The log start advances immediately. */
   async trim(shard: ShardId, before: Offset): Promise<void> {
     parseOffset(before);
     await this.#write(() => this._trim(shard, before));
   }
 
   /**
-   * Remembers how far a group of consumers has come. Later calls win; offsets may go back. One of no offsets takes the
-   * group over: what committedOffsets() says after it stays until this generation, or a later one, changes it.
-   * GENERATION_FENCED.
+   * Commits a consumer group's offsets. The last commit wins, and offsets may decrease. An empty commit takes over the
+   * group, so that only this generation or a later one can change its offsets. Rejects with GENERATION_FENCED.
    */
   async commitOffsets(
     group: string,
@@ -287,27 +283,27 @@ export abstract class ShardStorage implements AsyncDisposable {
     });
   }
 
-  /** Returns what was committed for a group, for all its shards. */
+  /** Returns a group's committed offsets for all shards. */
   async committedOffsets(group: string): Promise<readonly GroupOffset[]> {
     this.#assertOpen();
     assertGroup(group);
     return await this._committedOffsets(group);
   }
 
-  /** Does what `committedOffsets()` does for many groups, in their order: a driver may read them together. */
+  /** Returns the committed offsets of several groups, in order. Drivers may batch the reads. */
   async committedOffsetsOf(groups: readonly string[]): Promise<readonly (readonly GroupOffset[])[]> {
     this.#assertOpen();
     for (const group of groups) assertGroup(group);
     return groups.length === 0 ? [] : await this._committedOffsetsOf(groups);
   }
 
-  /** Forgets the offsets of a group, and its generation. */
+  /** Deletes a group's offsets and generation. */
   async deleteGroup(group: string): Promise<void> {
     assertGroup(group);
     await this.#write(() => this._deleteGroup(group));
   }
 
-  /** Finishes what was accepted, refuses what comes after. Idempotent. */
+  /** Finishes accepted operations and rejects new ones. Idempotent. */
   async close(): Promise<void> {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
@@ -338,18 +334,15 @@ export abstract class ShardStorage implements AsyncDisposable {
     }
   }
 
-  /**
-   * Called by a driver that finds out between two writes that its holder may not write any more. `refusal` is
-   * CLAIM_FENCED.
-   */
+  /** Lets a driver report that it detected fencing outside a write. `refusal` is a CLAIM_FENCED error. */
   protected fenced(refusal: StorageError): void {
     if (this.#claim) noticeFence(this.#claim, refusal);
   }
 
-  /** Other processes do not reach the data of a plain driver, so there is nobody to fence. */
+  /** By default, a driver's data is private to its process, so there is nothing to fence. */
   protected async _claim(_epoch: number): Promise<void> {}
 
-  /** Called where capabilities.manyWriters says so, as _fence() and `ifEnd` are. */
+  /** Like _fence() and `ifEnd`, used only with capabilities.manyWriters. */
   protected async _claimAs(_claim: WriterClaim): Promise<void> {
     throw unsupported('several writers side by side');
   }
@@ -399,7 +392,7 @@ function assertGroup(group: string): void {
   if (!isName(group, groupBytesMax)) throw noName('the name of a group', groupBytesMax);
 }
 
-/** Returns the bounds of a read in whole numbers, which engines count in; they may be infinite. */
+/** Validates a read and rounds its limits to integers for the backends. The limits may be infinite. */
 function readable({ from, maxRecords, maxBytes }: ReadOptions): ReadOptions {
   parseOffset(from);
   if (!(maxRecords >= 1) || !(maxBytes >= 1))

@@ -1,19 +1,18 @@
-// Decides which writers are refused, by the epochs that a storage was claimed with. All epochs are drawn from one
-// counter.
+// Fencing rules for storage claims. All epochs come from one counter.
 //
-//   without a name   the one writer: everybody who claimed a lower epoch is refused, whatever the name
-//   under a name     one of several that write side by side: lower epochs of the same name are refused
+//   unnamed claim   an exclusive writer; fences all lower epochs, regardless of name
+//   named claim     one of several concurrent writers; fences lower epochs of the same name
 //
-// Claimed epochs only rise, whatever the order in which claims arrive.
+// Claimed epochs only increase, regardless of the order in which claims arrive.
 
 import { StorageError } from './errors.js';
 
-/** More writers than a cluster has brokers; claims are compared and stored as a whole. */
+/** More than any cluster has brokers. The claims are compared and stored as one value. */
 const WRITERS_MAX = 1_024;
 
-/** The claim of one of several writers that write side by side, with the epoch of its present life. */
+/** The claim of one of several concurrent writers, with the epoch of its current instance. */
 export interface WriterClaim {
-  /** Written like the name of a shard. */
+  /** The writer's name, with the same syntax as a shard name. */
   readonly writer: string;
   readonly epoch: number;
 }
@@ -21,13 +20,13 @@ export interface WriterClaim {
 export type Claim = WriterClaim | { readonly writer?: undefined; readonly epoch: number };
 
 export interface ClaimedEpochs {
-  /** The highest epoch that was claimed without a name. */
+  /** The highest unnamed epoch. */
   readonly claimedEpoch?: number;
-  /** By writer, the highest epoch claimed under its name, where that is above claimedEpoch. */
+  /** The highest epoch of each named writer, if it is above claimedEpoch. */
   readonly claims?: Readonly<Record<string, number>>;
 }
 
-/** Why the holder of this claim may not write any more; undefined when it may. CLAIM_FENCED. */
+/** Returns a CLAIM_FENCED error if the claim is fenced; otherwise undefined. */
 export function claimRefusal(claimed: ClaimedEpochs, { writer, epoch }: Claim): StorageError | undefined {
   const { claimedEpoch = 0 } = claimed;
   if (epoch < claimedEpoch) return overtaken(epoch, claimedEpoch);
@@ -35,7 +34,7 @@ export function claimRefusal(claimed: ClaimedEpochs, { writer, epoch }: Claim): 
   return epoch < own ? overtaken(epoch, own, writer) : undefined;
 }
 
-/** The claims with this one added. CLAIM_FENCED, INVALID_ARGUMENT. */
+/** Returns the claims with this one added. Throws CLAIM_FENCED or INVALID_ARGUMENT. */
 export function withClaim(claimed: ClaimedEpochs, claim: Claim): ClaimedEpochs {
   const refusal = claimRefusal(claimed, claim);
   if (refusal) throw refusal;

@@ -1,5 +1,5 @@
-// A client whose writes span keys: transactions inside transactions over a pair of keys, which must be equal whenever
-// both are read; and compaction of the history under the watchers.
+// A simulated client with multi-key writes. It runs nested transactions on key pairs that must always read as equal,
+// and compacts the history while watchers are active.
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { StateAccess } from '../../client/state-access.js';
@@ -33,7 +33,7 @@ export class SimTransactions {
     this.#compacts = deps.prng.chance(0.3);
   }
 
-  /** Transactions whose outcome was told. */
+  /** The number of transactions with a known outcome. */
   get done(): number {
     return this.#done;
   }
@@ -75,7 +75,7 @@ export class SimTransactions {
     });
   }
 
-  /** The inner conditions are looked at before anything is written: they never see what the outer one puts. */
+  /** Inner conditions are evaluated before any write, so they must not see the outer put. */
   async #write(access: StateAccess): Promise<void> {
     const { prng } = this.#deps;
     const [a, b] = pair(prng.between(1, PAIRS));
@@ -102,13 +102,13 @@ export class SimTransactions {
     if (one?.modRevision === other?.modRevision && one?.value.toString() === other?.value.toString()) return;
     this.#deps.violated(
       new Error(`a pair is ${one?.value}@${one?.modRevision} and ${other?.value}@${other?.modRevision}`),
-    ); // a verdict, not an outcome
+    ); // reports a violation
   }
 
   #told(result: CommandResult): void {
     this.#done++;
     if (result.kind === 'transacted') return;
-    // a verdict, not an outcome
+    // Reports a violation.
     this.#deps.violated(new Error(`a transaction over a pair was answered: ${JSON.stringify(result)}`));
   }
 }

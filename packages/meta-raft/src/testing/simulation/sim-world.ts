@@ -1,17 +1,17 @@
-// Time and order of a simulated cluster.
+// The event loop and clocks of a simulated cluster.
 //
-// Everything that happens is an event of this queue: timers, turns, the answers of disks and databases, the arrival of
-// messages. Between two events all promises settle. So the order of everything is a function of the seed. What a life
-// of a host asked for happens in that life or never.
+// Timers, turns, disk and database completions, and message arrivals are all events in one queue, and all promises
+// settle between two events. The order of events is therefore a function of the seed. An event scheduled by a process
+// instance fires in that instance or never.
 
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { Settled } from './settled.js';
 
-/** A machine, over all lives of the process on it. */
+/** A machine, across all instances of the process on it. */
 export interface SimHost {
   readonly id: number;
-  /** How fast its clock runs. */
+  /** The speed of its clock. */
   readonly rate: number;
   wallOffsetMs: number;
   life: number;
@@ -19,11 +19,11 @@ export interface SimHost {
 }
 
 export interface SimEvent {
-  /** The host that asked for it; undefined for the simulation itself. */
+  /** The host that scheduled the event; undefined for the simulation itself. */
   readonly host?: SimHost;
   /**
-   * The life of the host; its present one unless given. With `any` the event reaches whatever life there is then, as a
-   * message does.
+   * The process instance, by default the current one. With `any`, the event reaches whichever instance is running, like
+   * a message.
    */
   readonly life?: 'any' | number;
   readonly source: 'timer' | 'turn' | 'disk' | 'wire' | 'script';
@@ -32,7 +32,7 @@ export interface SimEvent {
 
 interface Queued {
   readonly host: SimHost | undefined;
-  /** The life it must happen in; undefined when it may be any. */
+  /** The instance in which the event must fire; undefined for any. */
   readonly boundTo: number | undefined;
   readonly source: SimEvent['source'];
   readonly fire: () => void;
@@ -44,9 +44,7 @@ interface Queued {
 
 const RANK_ON_RESUME = { timer: -3, turn: -2, disk: -1, wire: -1, script: -1 } as const;
 const SOURCES = ['timer', 'turn', 'disk', 'wire', 'script'] as const;
-/**
- * A timer never fires before its time as its own clock shows it, whatever the conversion between clocks rounds away.
- */
+/** Ensures that rounding between clocks never makes a timer fire early on its own clock. */
 const ROUNDING_MS = 1e-6;
 const WALL_ORIGIN_MS = Date.UTC(2026, 0, 1);
 
@@ -58,7 +56,7 @@ export class SimWorld {
   #events = 0;
   #trace = 0x811c9dc5;
 
-  /** The time of the simulation; a host's clock may run at another rate. */
+  /** The simulation time. A host's clock may run at a different rate. */
   get nowMs(): number {
     return this.#nowMs;
   }
@@ -67,7 +65,7 @@ export class SimWorld {
     return this.#events;
   }
 
-  /** A hash of everything that happened and was noted. */
+  /** A hash of all events and recorded values. */
   get trace(): number {
     return this.#trace >>> 0;
   }
@@ -97,14 +95,14 @@ export class SimWorld {
     };
   }
 
-  /** Resolves after the time has passed; never when the host's life ends before. */
+  /** Resolves after the delay, or never if the host's instance ends first. */
   passed(delayMs: number, event: Omit<SimEvent, 'fire'>): Promise<void> {
     return new Promise((resolve) => {
       this.schedule(delayMs, { ...event, fire: resolve });
     });
   }
 
-  /** Returns the clock of the host's present life; it stops with it. */
+  /** Returns the clock of the host's current instance. Its timers end with that instance. */
   clock(host: SimHost): Clock {
     const { life } = host;
     return {
@@ -135,7 +133,7 @@ export class SimWorld {
     const { host, boundTo } = event;
     if (event.cancelled || (host && boundTo !== undefined && boundTo !== host.life)) return false;
     if (!host || host.pausedUntilMs <= event.dueMs) return true;
-    // When a paused host goes on, its timers come first and what the network brought after them, as in Node.
+    // As in Node, a resumed host runs its timers before its network input.
     event.dueMs = host.pausedUntilMs;
     event.rank = RANK_ON_RESUME[event.source];
     event.order = this.#order++;

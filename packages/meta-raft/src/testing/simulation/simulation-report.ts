@@ -6,9 +6,9 @@ export interface MetaSimulationOptions {
 
 export interface MetaSimulationReport {
   readonly seed: number;
-  /** A hash of everything that happened: the same seed gives the same. */
+  /** A hash of all events. Equal seeds give equal hashes. */
   readonly trace: number;
-  /** The first thing that was wrong; undefined when nothing was. */
+  /** The first violation, if any. */
   readonly violation: string | undefined;
   readonly nodes: number;
   readonly simulatedMs: number;
@@ -18,16 +18,16 @@ export interface MetaSimulationReport {
   readonly calls: { readonly returned: number; readonly failed: number; readonly unknown: number };
   readonly snapshots: number;
   readonly restarts: number;
-  /** Starts of a node that lost its disk and was refused. */
+  /** The number of rejected starts of nodes that had lost their disk. */
   readonly turnedAway: number;
   readonly bitsFlipped: number;
-  /** Starts that were refused because of one. */
+  /** The number of starts that failed because of a flipped bit. */
   readonly damageFound: number;
-  /** How long the judged group refused what needs space, in simulated milliseconds. */
+  /** The simulated time for which the checked group rejected writes for lack of space. */
   readonly shortMs: number;
-  /** Transactions over pairs of keys, with one inside the other. */
+  /** The number of nested transactions on key pairs. */
   readonly transactions: number;
-  /** 1 when the search for an order was given up. */
+  /** 1 if the linearizability search was abandoned. */
   readonly unjudged: number;
   readonly leasesEnded: number;
   readonly watched: number;

@@ -10,30 +10,31 @@ import type { GroupLife, SimNode } from './sim-node.js';
 
 export interface Evidence {
   readonly clients: SimClients;
-  /** The state of the leader when all has healed. */
+  /** The leader's state after the cluster has healed. */
   readonly machine: MetaStateMachine;
-  /** All keys of the clients, read then. */
+  /** All client keys, read at that point. */
   readonly atTheEnd: readonly KeyValue[];
-  /** A lease that was promised until before then should be gone, in simulated milliseconds. */
+  /** Leases guaranteed only until before this simulated time must have expired. */
   readonly leasesEndByMs: number;
 }
 
 export interface Verdict {
-  /** The faults, one sentence for each. */
+  /** One sentence per violation. */
   readonly faults: readonly string[];
-  /** It is `given up` when the search for an order reached its bound. */
+  /** `given up` if the search reached its step limit. */
   readonly linearizability: 'judged' | 'given up';
 }
 
 const STEPS_MAX = 2_000_000;
 
-/** Judges what the clients of a simulated cluster saw, once it has healed. */
+/** Checks the clients' observations after a simulated cluster has healed. */
 export function judge({ clients, machine, atTheEnd, leasesEndByMs }: Evidence): Verdict {
   const { history, watches, promises } = clients;
   const { records } = history;
   for (const watch of clients.openWatches) watch.completeTo = machine.state.versions.revision;
   const sightings = sightingsOf(watches.flatMap(({ batches }) => batches));
-  // A lease that nobody was told of has no promise: it was granted before clients stopped, which is long enough ago.
+  // A lease whose grant was never acknowledged has no guarantee. It was granted before the clients stopped, so it is
+  // overdue.
   const overdue = machine.state.leases.all().filter(({ id }) => (promises.get(id) ?? 0) < leasesEndByMs);
   const faults = [
     ...overdue.map(({ id }) => `the lease ${id} ran out and is still there`),
@@ -47,7 +48,7 @@ export function judge({ clients, machine, atTheEnd, leasesEndByMs }: Evidence): 
   return { faults, linearizability: found.verdict === 'unknown' ? 'given up' : 'judged' };
 }
 
-/** Returns the state of each node, group by group, to find out why nothing works. */
+/** Describes each node's groups, for diagnosing a stuck cluster. */
 export function picture(nodes: readonly SimNode[]): string {
   const lines = nodes.map(({ id, running }) => {
     if (!running) return `${id} is down`;
