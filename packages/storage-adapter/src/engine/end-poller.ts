@@ -10,11 +10,11 @@ interface EndPollerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly pollEveryMs: number;
-  /** Called with each end that the engine reports, before listeners hear of it. */
+  /** Called with each polled log end, before the listeners are notified. */
   readonly onPolled: (shard: ShardId, end: number) => void;
 }
 
-/** Asks the engine for the ends of shards that have listeners: other processes may have appended. */
+/** Polls the backend for the log ends of shards with listeners, because other processes may append to them. */
 export class EndPoller {
   readonly #engine: ExternalEngine;
   readonly #clock: Clock;
@@ -40,7 +40,7 @@ export class EndPoller {
     return stop;
   }
 
-  /** Tells an end that is known without asking: that of an append of this process. */
+  /** Reports a log end that is known from a local append. */
   grew(shard: ShardId, end: number): void {
     this.#listeners.grew(shard, end);
   }
@@ -68,9 +68,9 @@ export class EndPoller {
       if (this.#state === 'stopped') return;
       for (const [i, shard] of shards.entries()) {
         const now = ends[i];
-        if (now === undefined) continue; // it was deleted
+        if (now === undefined) continue; // the shard was deleted
         this.#onPolled(shard, now);
-        // The first answer may tell what the listener knows already: that is better than to miss earlier records.
+        // The first poll may repeat a known log end, which is better than missing earlier records.
         this.#listeners.grew(shard, now);
       }
     } catch (error) {

@@ -7,7 +7,7 @@ import type { ShardId } from '../contract/record.js';
 import type { AppendResult } from '../contract/shard-storage.js';
 import type { AppendOutcome, ExternalEngine, GroupedAppend, ShardProgress } from './external-engine.js';
 
-/** The size of a group: an engine holds it in memory as a whole. A single larger append is a group of its own. */
+/** The size limit for a group of appends, which the backend holds in memory. A larger append is sent by itself. */
 const GROUP_BYTES_MAX = 4 * 1024 * 1024;
 const GROUP_RECORDS_MAX = 65_536;
 
@@ -20,25 +20,25 @@ interface WaitingAppend extends GroupedAppend {
 export interface EngineAppendsDeps {
   readonly engine: ExternalEngine;
   readonly clock: Clock;
-  /** Identifies this instance among all that write to the engine. */
+  /** Identifies this instance among the backend's writers. */
   readonly writer: string;
   readonly giveUpMs: number;
   readonly newBackoff: () => Backoff;
-  /** What the engine has confirmed of the shard. Throws when no more appends may be sent. */
+  /** Returns the progress that the backend has acknowledged. Throws if no more appends may be sent. */
   readonly expected: () => ShardProgress;
-  /** Called with the records that an attempt has appended. */
+  /** Called with the offsets that an attempt appended. */
   readonly onAppended: (attempt: {
     readonly sequence: number;
     readonly firstOffset: number;
     readonly end: number;
   }) => void;
-  /** Called when this many bytes no longer wait. */
+  /** Called when this many pending bytes are released. */
   readonly onSettled: (bytes: number) => void;
 }
 
 /**
- * The appends of one shard on their way to an external engine. One group is under way; what is appended meanwhile is
- * the next one. Appends settle in the order they came.
+ * Batches one shard's appends to an external backend. One group of appends is in flight at a time, and later appends
+ * form the next group. Appends settle in submission order.
  */
 export class EngineAppends {
   readonly #shard: ShardId;
@@ -59,13 +59,13 @@ export class EngineAppends {
     });
   }
 
-  /** Resolves when everything that was accepted is settled. */
+  /** Resolves when all accepted appends are settled. */
   async drain(): Promise<void> {
     while (this.#running) await this.#running;
   }
 
   async #run(): Promise<void> {
-    // The group is sent in a later turn, so that all appends of this turn are in it.
+    // Wait one event-loop iteration, so that the group includes all appends of the current one.
     await new Promise<void>((resolve) => this.#deps.clock.setImmediate(resolve));
     while (this.#waiting.length > 0) {
       const group = this.#takeGroup();
@@ -94,8 +94,8 @@ export class EngineAppends {
   }
 
   /**
-   * Sends a group until the engine answers, or has been silent for `giveUpMs`. Each time the group is the same attempt,
-   * which the engine does once: a lost answer neither loses nor doubles a record.
+   * Sends a group, retrying until the backend responds or `giveUpMs` has passed. Retries have the same attempt id,
+   * which the backend deduplicates, so a lost response neither loses nor duplicates records.
    */
   async #send(group: readonly WaitingAppend[]): Promise<readonly AppendOutcome[]> {
     const { engine, clock, writer, giveUpMs, newBackoff, expected } = this.#deps;
@@ -139,14 +139,16 @@ export class EngineAppends {
     for (const { reject } of group) reject(error);
   }
 
-  /** Takes the appends that fail with the group before them, as the contract says. */
+  /** Removes the queued appends that must fail with the preceding group to preserve order (see shard-storage.ts). */
   #takeBehind(): readonly WaitingAppend[] {
     const behind = this.#waiting.filter((append) => !standsByItself(append));
     this.#waiting = this.#waiting.filter(standsByItself);
     return behind;
   }
 
-  /** Counts out settled appends. To be called before their callers are told, because these may append again at once. */
+  /**
+   * Releases the bytes of settled appends. Call it before notifying the callers, which may append again immediately.
+   */
   #countOut(group: readonly WaitingAppend[]): void {
     this.#deps.onSettled(group.reduce((sum, { bytes }) => sum + bytes, 0));
   }
@@ -158,18 +160,18 @@ function mayPass(error: unknown): boolean {
   return error instanceof StorageError && error.next !== 'never';
 }
 
-/** The error for appends that were never sent, behind one whose outcome is unknown. */
+/** Returns the error for unsent appends that were queued after one with an unknown outcome. */
 function asNotDone(error: unknown): unknown {
   if (!(error instanceof StorageError) || error.next !== 'unknown') return error;
   return new StorageError('UNAVAILABLE', `the append before it was not answered: ${error.message}`, { cause: error });
 }
 
-/** Whether the engine did not answer, so that the attempt may be sent again. */
+/** Returns whether the backend did not respond, so that the attempt can be retried. */
 function isSilence(error: unknown): error is StorageError {
   return error instanceof StorageError && (error.code === 'UNAVAILABLE' || error.code === 'UNKNOWN_OUTCOME');
 }
 
-/** The error for a group that the engine refuses now, and may have taken before. */
+/** Returns the error for a rejected retry whose earlier attempt may have succeeded. */
 function stillUnknown(error: StorageError): StorageError {
   return new StorageError('UNKNOWN_OUTCOME', `the append may have been done before it was refused: ${error.message}`, {
     cause: error,

@@ -1,4 +1,5 @@
-// The interface of an external engine. ExternalShardStorage makes a driver of it: queueing, retries, tails, ticks.
+// The interface of an external backend. ExternalShardStorage turns it into a driver by adding queueing, retries,
+// tailing and periodic retention.
 
 import type { Durability } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
@@ -18,44 +19,47 @@ import type { WriterClaim } from '../contract/writer-claim.js';
 export interface GroupedAppend {
   readonly records: readonly AppendRecord[];
   readonly producer: Producer | undefined;
-  /** Given only where the engine has manyWriters. */
+  /** Set only if the backend has manyWriters. */
   readonly ifEnd: Offset | undefined;
   /** See AppendOptions. */
   readonly priority?: 'reclaim' | undefined;
 }
 
-/** How far a shard has come, as one writer sees it. */
+/** A shard's progress as seen by one writer. */
 export interface ShardProgress {
   readonly end: number;
-  /** The sequence of the writer's last attempt; 0 if there was none. */
+  /** The sequence of the writer's last attempt, or 0 if there was none. */
   readonly sequence: number;
 }
 
 /**
- * Names one group of appends of one storage instance: the engine does the same attempt once, however often it is sent,
- * and none that comes later than its successor.
+ * Identifies one group of appends from one storage instance. The backend applies an attempt at most once, and rejects
+ * it if a later attempt was already applied.
  */
 export interface Attempt {
   readonly writer: string;
   readonly sequence: number;
 }
 
-/** Refuses an append that could get the offset of a lost record. It is retried until the rollback is confirmed. */
+/**
+ * Returns the error for an append that could reuse the offset of a lost record. The append is retried until the
+ * rollback is confirmed.
+ */
 export function behindExpected(engine: string, shard: ShardId): StorageError {
   return new StorageError('UNAVAILABLE', `${engine} lacks records of shard ${shard} that it had confirmed`);
 }
 
-/** For engines whose data can go back in time while a process is connected (rollback-detector.ts). */
+/** For backends whose data can roll back while a process is connected (rollback-detector.ts). */
 export interface RollbackSupport {
-  /** Returns the progress of shards, in their order; undefined for one that does not exist. */
+  /** Returns each shard's progress in order, or undefined for a missing shard. */
   progressOf(shards: readonly ShardId[], writer: string): Promise<readonly (ShardProgress | undefined)[]>;
-  /** Raises the end of a shard to at least this offset, which leaves a gap. */
+  /** Raises a shard's log end to at least this offset, leaving a gap. */
   advanceEnd(shard: ShardId, end: number): Promise<void>;
 }
 
 /**
- * Refuses a group that comes late. No caller waits for this answer: a writer sends the next group when the one before
- * is settled.
+ * Returns the error for a stale attempt. No caller is waiting for it, because a writer sends a group only after the
+ * previous one is settled.
  */
 export function lateAttempt({ sequence }: Attempt): StorageError {
   return new StorageError('FAILED', `group ${sequence} of appends came when a later one had been done: it was refused`);
@@ -65,36 +69,35 @@ export type AppendOutcome =
   | { readonly kind: 'appended'; readonly result: AppendResult }
   | { readonly kind: 'refused'; readonly error: StorageError };
 
-/** How an engine tells apart processes that write side by side. It decides in the same step as the change. */
+/** Fencing for concurrent writers. The backend checks the claim atomically with each change. */
 export interface ManyWriters {
   /**
-   * Makes this instance write as the holder of the epoch under the name. When it resolves, no other one that claimed a
-   * lower epoch under that name changes anything any more. CLAIM_FENCED.
+   * Claims a name with an epoch. Once it resolves, lower epochs of that name can no longer write. Rejects with
+   * CLAIM_FENCED.
    */
   claimAs(claim: WriterClaim): Promise<void>;
   /**
-   * Fences another writer below this epoch, unless that writer has a higher one; this instance goes on as it is.
-   * CLAIM_FENCED.
+   * Fences another writer's epochs below this one, without changing this instance's claim. Rejects with CLAIM_FENCED.
    */
   fence(claim: WriterClaim): Promise<void>;
 }
 
 /**
- * The engine behind a driver. Every method rejects with a StorageError: UNAVAILABLE when nothing was done and a retry
- * may help, UNKNOWN_OUTCOME when the answer was lost.
+ * The backend of a driver. Every method rejects with a StorageError: UNAVAILABLE if it had no effect and can be
+ * retried, or UNKNOWN_OUTCOME if the response was lost.
  */
 export interface ExternalEngine {
-  /** The name of the engine in messages, such as `redis`. */
+  /** The backend's name for messages, such as `redis`. */
   readonly name: string;
-  /** The losses that a resolved append survives, by the settings of the engine at the start. */
+  /** The durability of an acknowledged append, derived from the backend's settings at startup. */
   readonly durability: Durability;
   readonly groupGenerations: boolean;
-  /** Undefined for an engine to which one process writes at a time. */
+  /** Undefined for a backend that supports only one writer at a time. */
   readonly manyWriters?: ManyWriters | undefined;
   readonly rollbacks?: RollbackSupport | undefined;
   /**
-   * Makes this instance write as the holder of the epoch. When it resolves, no other one that claimed a lower epoch
-   * changes anything any more: the engine decides, in the same step as the change. CLAIM_FENCED.
+   * Claims an epoch. Once it resolves, lower epochs can no longer write, because the backend checks the epoch
+   * atomically with each change. Rejects with CLAIM_FENCED.
    */
   claim(epoch: number): Promise<void>;
   createShard(shard: ShardId, config: ShardConfig): Promise<void>;
@@ -102,8 +105,8 @@ export interface ExternalEngine {
   listShards(prefix: string): Promise<ShardId[]>;
   describeShard(shard: ShardId): Promise<ShardDescription>;
   /**
-   * Appends in one atomic step. The outcomes are in the order of the group. `expected` is what the engine has confirmed
-   * before: one with RollbackSupport refuses the attempt if it has less.
+   * Appends a group atomically, and returns one outcome per append, in order. `expected` is the previously acknowledged
+   * progress; a backend with RollbackSupport rejects the attempt if it has less.
    */
   appendGroup(
     shard: ShardId,
@@ -117,19 +120,19 @@ export interface ExternalEngine {
   offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset>;
   trim(shard: ShardId, before: Offset): Promise<void>;
   /**
-   * Commits offsets. GENERATION_FENCED for a lower generation than the newest: the engine decides, in the same step as
-   * the change. The generation is above 0 only where the engine has groupGenerations.
+   * Commits offsets, atomically rejecting a stale generation with GENERATION_FENCED. The generation is 0 unless the
+   * backend has groupGenerations.
    */
   commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void>;
   committedOffsets(group: string): Promise<readonly GroupOffset[]>;
   deleteGroup(group: string): Promise<void>;
-  /** Returns the ends of shards, in their order; undefined for one that is gone. */
+  /** Returns each shard's log end in order, or undefined for a missing shard. */
   endsOf(shards: readonly ShardId[]): Promise<readonly (number | undefined)[]>;
-  /** Resolves when the engine answers. */
+  /** Resolves when the backend responds. */
   probe(): Promise<void>;
-  /** Says why the engine accepts no writes although it responds, and what to do; undefined if it knows no reason. */
+  /** Explains why a responsive backend accepts no writes, and what to do. Undefined if no reason is known. */
   diagnose?(): Promise<string | undefined>;
-  /** Applies retention and lets old tombstones go, in all shards. */
+  /** Applies retention and deletes expired tombstones in all shards. */
   housekeep(): Promise<void>;
   close(): Promise<void>;
 }

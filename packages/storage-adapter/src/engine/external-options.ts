@@ -2,17 +2,17 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
 import { invalidArgument } from '../contract/errors.js';
 
-/** Options that all external drivers have. */
+/** The options shared by all external drivers. */
 export interface ExternalStorageOptions {
-  /** Accepted and not stored yet, in bytes; beyond it appends are refused with OVERLOADED. */
+  /** The limit for accepted but unstored bytes. Further appends are rejected with OVERLOADED. */
   readonly pendingBytesMax?: number;
-  /** How often retention is enforced, in milliseconds. */
+  /** The retention interval in milliseconds. */
   readonly retentionEveryMs?: number;
-  /** How often shards that are listened to are asked for records of other processes, in milliseconds. */
+  /** The interval for polling shards with listeners for other processes' appends, in milliseconds. */
   readonly pollEveryMs?: number;
-  /** How long an append is repeated while the engine does not answer, in milliseconds. */
+  /** How long an append is retried while the backend does not respond, in milliseconds. */
   readonly giveUpMs?: number;
-  /** How long connecting may take, and each answer of Redis or PostgreSQL, in milliseconds. */
+  /** The timeout for connecting, and for each Redis or PostgreSQL response, in milliseconds. */
   readonly connectTimeoutMs?: number;
 }
 
@@ -20,17 +20,15 @@ export type ResolvedExternalStorageOptions = Required<ExternalStorageOptions>;
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const RANGES = {
-  /** As much as in the level driver: half a second of a slow engine. */
+  /** As in the LevelDB driver: about half a second of writes to a slow backend. */
   pendingBytesMax: { standard: 192 * MiB, low: 4096, high: 4096 * MiB },
-  /** Retention is stated in minutes and more; half a minute late is on time. */
+  /** Retention periods are minutes or longer, so a 30 s delay does not matter. */
   retentionEveryMs: { standard: 30_000, low: 1, high: DAY_MS },
-  /**
-   * Own appends are told at once; a message from another node may wait this long. Ten questions a second are no load.
-   */
+  /** Local appends are reported immediately, so only remote ones wait. Ten polls a second are negligible load. */
   pollEveryMs: { standard: 100, low: 1, high: DAY_MS },
-  /** Longer than the restart of an engine takes, shorter than a publisher waits. */
+  /** Longer than a backend restart, and shorter than a publisher's timeout. */
   giveUpMs: { standard: 30_000, low: 1, high: DAY_MS },
-  /** A start should fail while its operator still looks at it. */
+  /** Startup should fail while the operator is still watching. */
   connectTimeoutMs: { standard: 10_000, low: 1, high: DAY_MS },
 } satisfies Record<string, OptionRange>;
 

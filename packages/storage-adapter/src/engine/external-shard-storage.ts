@@ -1,4 +1,4 @@
-// A ShardStorage over an external engine: what does not depend on which engine it is.
+// The backend-independent part of the external drivers.
 
 import { randomUUID } from 'node:crypto';
 import { Backoff } from '@robustmq/stdx/backoff';
@@ -35,17 +35,17 @@ export interface ExternalStorageDeps {
   readonly clock: Clock;
   readonly logger?: Logger;
   /**
-   * Redis and PostgreSQL call it when `createShard()` has opened a shard that ends at `end`, and continue the shard at
-   * the offset it returns, if that is higher. A program that stores `confirmedEnds` elsewhere uses it to skip the
+   * Called for Redis and PostgreSQL when `createShard()` opens a shard whose log end is `end`. If it returns a higher
+   * offset, the shard continues there. An application that stores `confirmedEnds` elsewhere can use it to skip the
    * offsets of lost records.
    */
   readonly resumeAt?: (shard: ShardId, end: number) => Promise<number>;
 }
 
-/** For programs that give no dependencies. */
+/** The default dependencies. */
 export const SYSTEM_DEPS: ExternalStorageDeps = { clock: systemClock };
 
-/** Bytes that a record takes beside its payload, roughly. */
+/** The approximate per-record overhead. */
 const RECORD_OVERHEAD_BYTES = 64;
 
 export class ExternalShardStorage extends ShardStorage {
@@ -56,13 +56,13 @@ export class ExternalShardStorage extends ShardStorage {
   readonly #logger: Logger;
   readonly #ends: EndPoller;
   readonly #appends = new Map<ShardId, EngineAppends>();
-  /** Names this instance, because two processes that share an engine must not confuse their attempts. */
+  /** A unique writer id, which keeps the attempts of different processes apart. */
   readonly #writer = randomUUID();
   #pendingBytes = 0;
   readonly #detector: RollbackDetector | undefined;
   readonly #resumeAt: ExternalStorageDeps['resumeAt'];
   #rollback: RollbackError | undefined;
-  /** Repeats the claim of this instance, if it has one. */
+  /** Repeats this instance's claim, if it has one. */
   #claimAgain: (() => Promise<void>) | undefined;
   readonly #retention: Rounds;
 
@@ -101,17 +101,17 @@ export class ExternalShardStorage extends ShardStorage {
     this.#retention.start();
   }
 
-  /** By shard, the highest end that Redis or PostgreSQL has confirmed to this instance. */
+  /** The highest log end of each shard that Redis or PostgreSQL has acknowledged to this instance. */
   get confirmedEnds(): ReadonlyMap<ShardId, number> {
     return this.#detector?.ends ?? new Map();
   }
 
-  /** The lost records for which this instance was fenced. */
+  /** The lost records that caused this instance to be fenced. */
   get rollbacks(): readonly Rollback[] {
     return this.#rollback?.rollbacks ?? [];
   }
 
-  /** Asks the engine once. StorageError UNAVAILABLE when it does not answer in time, or what it says. */
+  /** Probes the backend once. Rejects with the backend's error, or with UNAVAILABLE on timeout. */
   async probe(timeoutMs: number): Promise<void> {
     let timer: Timer | undefined;
     const late = new Promise<never>((_, reject) => {
@@ -125,7 +125,7 @@ export class ExternalShardStorage extends ShardStorage {
     }
   }
 
-  /** See ExternalEngine.diagnose(). Undefined also if the engine does not respond in time, which probe() reports. */
+  /** See ExternalEngine.diagnose(). Also undefined on timeout, which probe() reports. */
   async diagnose(timeoutMs: number): Promise<string | undefined> {
     const diagnosis = Promise.resolve(this.#engine.diagnose?.()).catch(() => undefined);
     return (await waitAtMost(this.#clock, timeoutMs, diagnosis)) === 'done' ? await diagnosis : undefined;
@@ -185,10 +185,13 @@ export class ExternalShardStorage extends ShardStorage {
     return this.#queue(shard).append({ records, producer, ifEnd, priority }, bytes);
   }
 
-  /** The holder of a claim is fenced, and restarts. Without a claim nobody could be told, so the shards continue. */
+  /**
+   * Fences a claim holder, which then restarts. Without a claim there is no owner to notify, so the shards continue
+   * after a gap.
+   */
   async #onRollback(rollbacks: readonly Rollback[], missing: ReadonlySet<ShardId>): Promise<void> {
     if (this.#claimAgain) {
-      // A process that has replaced this one may have deleted its shards.
+      // Missing shards may have been deleted by a process that replaced this one.
       const refusal: unknown = missing.size > 0 && (await this.#claimAgain().catch((error: unknown) => error));
       if (refusal instanceof StorageError && refusal.code === 'CLAIM_FENCED') this.fenced(refusal);
       else {

@@ -1,7 +1,7 @@
 import { type OptionalPackage, whyNotLoaded } from '@robustmq/stdx/missing-package';
 import { StorageError } from '../contract/errors.js';
 
-/** Loads the client of an engine when it is configured, and only then. StorageError CLIENT_MISSING. */
+/** Lazily loads a backend's client library. Rejects with CLIENT_MISSING. */
 export async function loadClient<T>(client: Omit<OptionalPackage, 'neededBy'>, load: () => Promise<T>): Promise<T> {
   try {
     return await load();

@@ -1,8 +1,8 @@
-// Detects that an engine has lost confirmed records: after a failover to a lagging replica, a restore, or a restart
+// Detects that a backend has lost acknowledged records, after a failover to a lagging replica, a restore, or a restart
 // without data.
 //
-// Offsets are stored in many places outside the engine: in sessions, in the databases behind bridges, by clients. They
-// all stay valid because the offsets of lost records are never assigned again. The shard continues after a gap instead.
+// Offsets are also stored outside the backend: in sessions, in bridge targets and by clients. They stay valid, because
+// the offsets of lost records are never reassigned. The shard continues after a gap instead.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -12,20 +12,20 @@ import { StorageError } from '../contract/errors.js';
 import type { ShardId } from '../contract/record.js';
 import type { RollbackSupport, ShardProgress } from './external-engine.js';
 
-/** Offsets that are skipped after the last known end: other processes may have seen later ones. */
+/** The number of offsets skipped after the last known log end, because other processes may have seen later ones. */
 export const ROLLBACK_MARGIN = 100_000;
 const CHECK_EVERY_MS = 250;
-/** Confirmed attempts per shard whose offsets are remembered, to tell where a loss begins. */
+/** The number of acknowledged attempts tracked per shard, to find where a loss starts. */
 const RECENT_ATTEMPTS_MAX = 256;
 
-/** The lost records of a shard: offsets from `from` up to, and without, `to`. */
+/** A shard's lost offsets, in the range [from, to). */
 export interface Rollback {
   readonly shard: ShardId;
   readonly from: number;
   readonly to: number;
 }
 
-/** Fences the holder of a claim after a rollback: its state in memory refers to records that no longer exist. */
+/** Fences a claim holder after a rollback, because its in-memory state refers to records that no longer exist. */
 export class RollbackError extends StorageError {
   readonly rollbacks: readonly Rollback[];
 
@@ -44,13 +44,13 @@ export interface RollbackDetectorDeps {
   readonly writer: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** `missing`: the shards among them that do not exist any more. */
+  /** `missing` lists the affected shards that no longer exist. */
   readonly onRollback: (rollbacks: readonly Rollback[], missing: ReadonlySet<ShardId>) => Promise<void>;
 }
 
 interface TrackedShard {
   end: number;
-  /** The latest confirmed attempts of this writer, oldest first. */
+  /** This writer's latest acknowledged attempts, oldest first. */
   readonly attempts: { readonly sequence: number; readonly firstOffset: number }[];
 }
 
@@ -65,12 +65,12 @@ export class RollbackDetector {
     this.#rounds.start();
   }
 
-  /** By shard, the highest end that the engine has confirmed. */
+  /** The highest acknowledged log end of each shard. */
   get ends(): ReadonlyMap<ShardId, number> {
     return new Map(Array.from(this.#shards, ([shard, { end }]) => [shard, end]));
   }
 
-  /** The progress that the engine must have unless it has lost records. */
+  /** Returns the progress that the backend must have unless it has lost records. */
   expectedOf(shard: ShardId): ShardProgress {
     const tracked = this.#shards.get(shard);
     return { end: tracked?.end ?? 0, sequence: tracked?.attempts.at(-1)?.sequence ?? 0 };
@@ -100,7 +100,7 @@ export class RollbackDetector {
     const { probe, onRollback, logger } = this.#deps;
     try {
       if ((await this.#compare()).rollbacks.length === 0) return;
-      await probe(); // a replica may lag without anything being lost
+      await probe(); // a lagging replica does not imply data loss
       const { rollbacks, missing } = await this.#compare();
       if (rollbacks.length > 0) await onRollback(rollbacks, missing);
     } catch (error) {
@@ -110,7 +110,7 @@ export class RollbackDetector {
 
   async #compare(): Promise<{ readonly rollbacks: readonly Rollback[]; readonly missing: ReadonlySet<ShardId> }> {
     const { engine, writer } = this.#deps;
-    // Taken before the request: its response need not include appends that are confirmed meanwhile.
+    // Captured before the request, because the response may not include appends acknowledged in the meantime.
     const before = Array.from(this.#shards, ([shard, tracked]) => ({ shard, tracked, ...this.expectedOf(shard) }));
     const shards = before.map(({ shard }) => shard);
     const found = shards.length === 0 ? [] : await engine.progressOf(shards, writer);
@@ -121,7 +121,7 @@ export class RollbackDetector {
       const now = found[i];
       if (now !== undefined && now.end >= end && now.sequence >= sequence) continue;
       if (now === undefined) missing.add(shard);
-      // Other writers may have reused the offsets already, so the end alone does not tell where the loss begins.
+      // Other writers may already have reused the offsets, so the log end does not show where the loss starts.
       const firstLost = tracked.attempts.find((attempt) => attempt.sequence > (now?.sequence ?? 0));
       rollbacks.push({ shard, from: Math.min(now?.end ?? 0, firstLost?.firstOffset ?? end), to: end });
     }

@@ -1,11 +1,11 @@
 import { invalidArgument } from '../contract/errors.js';
 
 /**
- * Refuses what clients of PostgreSQL and Redis call an invalid URL, without a word of what is wrong, or take for a host
- * that does not exist. StorageError INVALID_ARGUMENT.
+ * Validates a PostgreSQL or Redis URL, because the client libraries report only "invalid URL" or an unknown host.
+ * Throws INVALID_ARGUMENT.
  */
 export function checkServerUrl(url: string, { hasSentinels = false }: { readonly hasSentinels?: boolean } = {}): void {
-  const full = url.replace('@/', '@localhost/'); // pg takes an empty host
+  const full = url.replace('@/', '@localhost/'); // pg accepts an empty host
   const parts = URL.canParse(full) ? new URL(full) : undefined;
   if (parts?.hostname.includes(',') || /@[^/?]*,/.test(url))
     throw invalidArgument('the url names several hosts: name the primary, or a host name that leads to it');

@@ -21,7 +21,7 @@ export interface RecordToAppend {
   readonly key: string | undefined;
   readonly tags: readonly string[];
   readonly payloadBytes: number;
-  /** The stored form of the record, still without the time. */
+  /** The encoded record, without its timestamp. */
   readonly bytes: Buffer;
 }
 
@@ -37,15 +37,15 @@ export type AppendOutcome<A> =
 
 export interface AppendPlan<A> {
   readonly operations: LevelOperation[];
-  /** The heads of the touched shards once the operations are durable. */
+  /** The heads of the affected shards once the operations are durable. */
   readonly heads: ReadonlyMap<LevelShard, ShardHead>;
-  /** The outcomes are in the order of the appends. */
+  /** One outcome per append, in order. */
   readonly outcomes: readonly AppendOutcome<A>[];
 }
 
 const NOTHING = Buffer.alloc(0);
 
-/** Works out what a group of appends writes, in their order; nothing is changed yet. */
+/** Plans the database operations for a group of appends, without changing anything. */
 export async function planAppends<A extends Append>(
   database: LevelDatabase,
   appends: readonly A[],
@@ -115,18 +115,16 @@ class Planner {
     this.#put(at, encodeNewest(entry));
   }
 
-  /**
-   * Notes a tombstone by its time. The note stays when a newer record replaces the tombstone, and means nothing then.
-   */
+  /** Indexes a tombstone by time. If a newer record replaces the tombstone, the stale index entry is ignored. */
   #putTombstone(shard: LevelShard, { key = '' }: RecordToAppend, at: { offset: number; timestampMs: number }): void {
     this.#put(tombstoneKey(shard.number, at.timestampMs, at.offset), Buffer.from(key));
   }
 
-  /** Deletes the record that this one replaces in a compacted shard, and returns the payload bytes that are freed. */
+  /** Deletes the record that this one replaces in a compacted shard. Returns the freed payload bytes. */
   #dropOlder(shard: LevelShard, { key }: RecordToAppend, logStart: number): number {
     if (key === undefined || shard.config.cleanup !== 'compact') return 0;
     const older = this.#newest.get(newestKey(shard.number, key).toString('latin1'));
-    if (!older || older.offset < logStart) return 0; // below logStart the trimming deletes and counts
+    if (!older || older.offset < logStart) return 0; // trimming deletes and accounts for these
     this.#operations.push({ type: 'del', key: recordKey(shard.number, older.offset) });
     for (const tag of older.tags) this.#operations.push({ type: 'del', key: tagKey(shard.number, tag, older.offset) });
     return older.payloadBytes;

@@ -21,7 +21,7 @@ const VERSION = 1;
 const EVERYTHING = { limit: -1, bytesMax: Number.POSITIVE_INFINITY } as const;
 const NOTHING = Buffer.alloc(0);
 
-/** Which shards there are: their names, numbers and configurations. */
+/** The shard catalogue: the name, number and configuration of every shard. */
 export class LevelCatalogue {
   readonly #database: LevelDatabase;
   readonly #shards = new Map<ShardId, LevelShard>();
@@ -35,9 +35,7 @@ export class LevelCatalogue {
     return this.#shards;
   }
 
-  /**
-   * Reads all shards, and removes what deleted ones left. StorageError FAILED when the database is of another format.
-   */
+  /** Loads all shards, and finishes interrupted deletions. Rejects with FAILED for an unknown format. */
   async load(): Promise<void> {
     const version = await this.#database.get(VERSION_KEY);
     if (version && decodeNumber(version) !== VERSION) {
@@ -51,26 +49,27 @@ export class LevelCatalogue {
     for (const [key, value] of await this.#database.entries(kindRange('S'), EVERYTHING)) {
       const { number, config } = decodeShard(value);
       const head = await this.#database.get(headKey(number));
-      this.#add(shardOfKey(key) as ShardId, { number, config }, head ? decodeHead(head) : EMPTY_HEAD); // stored as one
+      // validated before it was stored
+      this.#add(shardOfKey(key) as ShardId, { number, config }, head ? decodeHead(head) : EMPTY_HEAD);
     }
     for (const key of await this.#database.keys(kindRange('D'), -1)) await this.#removeRest(shardOfDeletingKey(key));
   }
 
-  /** Creates or configures a shard. To be run alone. */
+  /** Creates or reconfigures a shard. Must run exclusively in the commit queue. */
   async create(name: ShardId, config: ShardConfig): Promise<void> {
     const existing = this.#shards.get(name);
     if (existing) {
       if (configChange(name, existing.config, config) === 'none') return;
       const value = encodeShard({ number: existing.number, config });
       await this.#database.write([{ type: 'put', key: shardKey(name), value }], 'durable');
-      existing.config = config; // the next tick applies it
+      existing.config = config; // applied by the next retention pass
       return;
     }
     const number = this.#nextNumber;
-    this.#nextNumber = number + 1; // before the write: one that fails may be there all the same
+    this.#nextNumber = number + 1; // incremented first, because a failed write may still have been applied
     await this.#database.write(
       [
-        { type: 'put', key: NEXT_SHARD_KEY, value: encodeNumber(number + 1) }, // given once, ever
+        { type: 'put', key: NEXT_SHARD_KEY, value: encodeNumber(number + 1) }, // numbers are never reused
         { type: 'put', key: shardKey(name), value: encodeShard({ number, config }) },
         { type: 'put', key: headKey(number), value: encodeHead(EMPTY_HEAD) },
       ],
@@ -80,8 +79,8 @@ export class LevelCatalogue {
   }
 
   /**
-   * Deletes a shard. To be run alone. The shard loses its name and is marked in one batch; what it held goes after
-   * that, at the latest when the database is opened again.
+   * Deletes a shard. Must run exclusively in the commit queue. One batch removes the name and marks the shard as
+   * deleted. Its data is removed afterwards, at the latest on the next open.
    */
   async delete(shard: LevelShard): Promise<void> {
     if (shard.state === 'deleted') throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);

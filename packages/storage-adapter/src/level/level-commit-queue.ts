@@ -34,19 +34,20 @@ interface AloneWork {
 
 type Work = AppendWork | WriteWork | AloneWork;
 
-/** Bytes of one batch: LevelDB holds a batch in memory several times over. */
+/** The size limit for a batch, of which LevelDB holds several copies in memory. */
 const GROUP_BYTES_MAX = 8 * 1024 * 1024;
-/** Errors after which the database has to be opened anew; other codes are the caller's own mistakes. */
+/** Errors that require reopening the database. Other codes are caller errors. */
 const DATABASE_TROUBLE: ReadonlySet<string> = new Set(['DISK_FULL', 'UNAVAILABLE', 'FAILED']);
 
 export interface CommitQueueOptions {
-  /** Accepted and not durable yet, in bytes; an empty queue takes any single append. */
+  /** The limit for accepted but not yet durable bytes. An empty queue accepts an append of any size. */
   readonly pendingBytesMax: number;
 }
 
 /**
- * Does all writes of the level driver, one group after the other: appends and small writes that gather while a batch is
- * under way are the next batch, under one sync. Work settles in the order in which it came, but refusals are immediate.
+ * Serializes all writes of the LevelDB driver, with group commit: writes that arrive while a batch is in flight form
+ * the next batch and share its fsync. Work settles in submission order, except that rejections at submission are
+ * immediate.
  */
 export class LevelCommitQueue {
   readonly #database: LevelDatabase;
@@ -78,14 +79,14 @@ export class LevelCommitQueue {
     return new Promise((resolve, reject) => this.#push({ kind: 'append', ...append, bytes, resolve, reject }));
   }
 
-  /** Makes operations durable that touch neither heads nor records. */
+  /** Durably writes operations that affect neither heads nor records. */
   write(operations: readonly LevelOperation[]): Promise<void> {
     return new Promise((resolve, reject) =>
       this.#push({ kind: 'write', operations, bytes: operations.length * 128, resolve, reject }),
     );
   }
 
-  /** Runs something while nothing else writes. */
+  /** Runs a function with no concurrent writes. */
   alone<T>(run: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const guarded = async (refusal: StorageError | undefined) => {
@@ -100,7 +101,7 @@ export class LevelCommitQueue {
     });
   }
 
-  /** Resolves when everything that was accepted is settled. */
+  /** Resolves when all accepted work is settled. */
   async drain(): Promise<void> {
     while (this.#running) await this.#running;
   }
@@ -121,7 +122,7 @@ export class LevelCommitQueue {
   }
 
   async #run(): Promise<void> {
-    // The group is written in a later turn, so that all appends of this turn are in it.
+    // Wait one event-loop iteration, so that the group includes all appends of the current one.
     await new Promise<void>((resolve) => this.#clock.setImmediate(resolve));
     for (let next = this.#queue[0]; next; next = this.#queue[0]) {
       const refusal = await this.#whyNotNow();
@@ -137,7 +138,7 @@ export class LevelCommitQueue {
     this.#running = undefined;
   }
 
-  /** The work at the head of the queue, up to the next that runs alone. */
+  /** Removes the work at the head of the queue, up to the next exclusive job. */
   #takeGroup(): (AppendWork | WriteWork)[] {
     const group: (AppendWork | WriteWork)[] = [];
     let bytes = 0;
@@ -170,7 +171,9 @@ export class LevelCommitQueue {
     this.#settle(plan);
   }
 
-  /** Refuses a group. Appends that the disk did not take have all appends behind them refused, as the contract says. */
+  /**
+   * Rejects a group. After a database error, also rejects the queued appends to preserve order (see shard-storage.ts).
+   */
   #refuse(group: readonly Work[], reason: StorageError): void {
     const takesOthers = DATABASE_TROUBLE.has(reason.code) && group.some(isPlainAppend);
     const behind = takesOthers ? this.#queue.filter(isPlainAppend) : [];
@@ -180,7 +183,7 @@ export class LevelCommitQueue {
     for (const work of refused) work.reject(reason);
   }
 
-  /** Counts out settled work. To be called before its callers are told, because these may append again at once. */
+  /** Releases the bytes of settled work. Call it before notifying the callers, which may append again immediately. */
   #countOut(group: readonly Work[]): void {
     for (const { bytes } of group) this.#pendingBytes -= bytes;
   }
@@ -195,8 +198,8 @@ export class LevelCommitQueue {
   }
 
   /**
-   * Opens the database anew after a failed write, and reads the heads from it before anything else is written. Appends
-   * whose batch is found there have succeeded, and the others were not done. Returns what their callers are told.
+   * Reopens the database after a failed write, and reloads the heads before any further write. The heads show whether
+   * the batch was applied. Returns the error for the appends if it was not.
    */
   async #recover(error: unknown): Promise<StorageError> {
     if (error instanceof StorageError && !DATABASE_TROUBLE.has(error.code)) return error;
@@ -220,12 +223,12 @@ export class LevelCommitQueue {
       this.#headsAreRead = true;
     } catch (cause) {
       const reason = storageErrorOf(cause, 'the database cannot be opened again');
-      // Of all failures only a full disk can be mended while the process lives.
+      // A full disk is the only failure that can be resolved without a restart.
       if (reason.code !== 'DISK_FULL') this.#failure = asFailure(reason);
     }
   }
 
-  /** Why nothing may be written now. While the heads could not be read, offsets would be given out twice. */
+  /** Returns the error that blocks writes, if any. Writing without the reloaded heads could assign offsets twice. */
   async #whyNotNow(): Promise<StorageError | undefined> {
     if (this.#failure) return this.#failure;
     if (!this.#headsAreRead && this.#clock.now() - this.#triedMs >= REOPEN_EVERY_MS) await this.#readHeads();
@@ -238,7 +241,7 @@ function isPlainAppend(work: Work): boolean {
   return work.kind === 'append' && work.producer === undefined;
 }
 
-/** Whether the batch of a plan is what the shards' heads, just read from disk, say. */
+/** Returns whether the reloaded heads show that a plan's batch was written. */
 function isOnDisk({ heads }: AppendPlan<AppendWork>): boolean {
   if (heads.size === 0) return false;
   for (const [shard, head] of heads) if (shard.head.end < head.end) return false;
@@ -252,5 +255,5 @@ function asFailure(reason: StorageError): StorageError {
 }
 
 function endOf(shard: LevelShard) {
-  return shard.head.end as Offset; // kept as an offset by appends
+  return shard.head.end as Offset;
 }

@@ -1,9 +1,8 @@
-// LevelDB as the driver uses it: binary keys and values, synced batches, and errors that mean something.
+// Wraps LevelDB with binary keys and values, synced batches and StorageErrors.
 //
-// Why every failed write ends in closing and opening anew: LevelDB that ran out of space in the middle of its log goes
-// on writing behind the damage once there is space again, says yes, and forgets all of it at the next start (20 of 20
-// tries; none with a reopen in between). What the failed write was meant to do is looked up afterwards: LevelDB keeps a
-// batch whole or not at all.
+// The database must be reopened after every failed write. If LevelDB runs out of space in the middle of a log record,
+// it later appends after the torn record, acknowledges those writes, and loses them at the next open. Batches are
+// atomic, so the caller can check after reopening whether the failed write was applied.
 
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -24,11 +23,11 @@ export interface LevelDatabaseOptions {
   readonly writeBufferBytes: number;
 }
 
-/** How often a database that could not be opened again is tried, when it is needed. */
+/** The minimum interval between attempts to reopen the database. */
 export const REOPEN_EVERY_MS = 1000;
 /**
- * Not enumerable: abstract-level copies what is into each operation, and V8 (Node 20) then makes a hidden class for
- * each, which takes ten times as long as all else.
+ * Non-enumerable, because abstract-level copies enumerable options into each operation. V8 (Node 20) then creates a
+ * hidden class per operation, which makes a batch ten times slower.
  */
 const SYNCED: { readonly sync: true } = Object.defineProperty({ sync: true }, 'sync', { enumerable: false });
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
@@ -41,14 +40,14 @@ export class LevelDatabase {
   #triedMs = 0;
   #reopening: Promise<void> | undefined;
 
-  /** Opens a directory. StorageError UNAVAILABLE when another process holds it, FAILED when the database is damaged. */
+  /** Opens a database. Rejects with UNAVAILABLE if another process has locked it, and with FAILED if it is damaged. */
   static async open(options: LevelDatabaseOptions, clock: Clock, levelClass?: typeof Level): Promise<LevelDatabase> {
     const chosen = levelClass ?? (await loadLevel());
-    // LevelDB would make one that every account of the machine may read, with files that all may read.
+    // LevelDB would create a world-readable directory.
     await mkdir(options.directory, { recursive: true, mode: 0o750 }).catch((error: unknown) => {
       throw storageErrorOf(error, `the directory ${options.directory} cannot be made`);
     });
-    const database = new LevelDatabase(options, clock, chosen); // it begins to open at once
+    const database = new LevelDatabase(options, clock, chosen); // starts opening immediately
     await database.#open();
     return database;
   }
@@ -68,10 +67,7 @@ export class LevelDatabase {
     return keys.length === 0 ? [] : await this.#reading((level) => level.getMany([...keys]));
   }
 
-  /**
-   * Returns at most `limit` entries of the range in order; fewer when their values reach `bytesMax`, but one if there
-   * is one.
-   */
+  /** Returns up to `limit` entries of the range in order, stopping after the entry whose value reaches `bytesMax`. */
   async entries(range: KeyRange, limits: { limit: number; bytesMax: number }): Promise<LevelEntry[]> {
     const { limit, bytesMax } = limits;
     return await this.#reading(async (level) => {
@@ -103,14 +99,14 @@ export class LevelDatabase {
   }
 
   /**
-   * Writes all or nothing; `durable` survives a loss of power once it resolves. After a rejection nothing may be
-   * written before reopen() has resolved.
+   * Writes atomically. A `durable` write survives power loss once it resolves. After a rejection, call reopen() before
+   * writing again.
    */
   async write(operations: readonly LevelOperation[], durability: 'durable' | 'later'): Promise<void> {
     await (durability === 'durable' ? this.#level.batch([...operations], SYNCED) : this.#level.batch([...operations]));
   }
 
-  /** Closes and opens again. Rejects when that cannot be done now; a later call or read tries again. */
+  /** Closes and reopens the database. If that fails, a later call or read retries it. */
   reopen(): Promise<void> {
     this.#reopening ??= this.#closeAndOpen().finally(() => {
       this.#reopening = undefined;
@@ -157,10 +153,10 @@ export class LevelDatabase {
   }
 }
 
-/** Loads LevelDB when it is needed: its native binding is of no use to brokers on other storage. */
+/** Loads LevelDB lazily, because brokers with other storage do not need its native binding. */
 async function loadLevel(): Promise<typeof Level> {
   try {
-    const { default: level } = await import('level'); // a CommonJS module: a bundle may give no other name of it
+    const { default: level } = await import('level'); // CommonJS, so a bundle may expose only the default export
     return level.Level;
   } catch (cause) {
     const advice = 'Install level with its prebuilt binaries for this platform, or choose another storage';
@@ -174,13 +170,13 @@ interface ThrownShape {
   readonly cause?: ThrownShape;
 }
 
-/** The storage error for a failure of LevelDB. */
+/** Converts a LevelDB failure into a StorageError. */
 export function storageErrorOf(error: unknown, what: string): StorageError {
   if (error instanceof StorageError) return error;
   const chain: string[] = [];
   const codes = new Set<unknown>();
-  // Errors are told by shape, not by class: those of the binding may be of another realm.
-  let thrown = error as ThrownShape | undefined; // whatever was thrown: every field may be missing
+  // Match errors by shape instead of class, because the binding's errors may come from another realm.
+  let thrown = error as ThrownShape | undefined; // any field may be missing
   while (thrown && chain.length < 5) {
     chain.push(String(thrown.message ?? thrown));
     codes.add(thrown.code);

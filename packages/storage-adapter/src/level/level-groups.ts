@@ -1,6 +1,6 @@
-// Keeps the offsets of consumer groups, and the highest generation of each group that has one. Only this process writes
-// the database, so the generations are compared in memory. They are stored with every commit: the one that raised it
-// may have failed.
+// Stores the offsets and highest generation of each consumer group. Generations are compared in memory, because only
+// this process writes the database. Every commit stores the generation, because the commit that raised it may have
+// failed.
 
 import type { ShardId } from '../contract/record.js';
 import { assertGeneration } from '../contract/refusals.js';
@@ -45,14 +45,14 @@ export class LevelGroups {
   async committed(group: string): Promise<readonly GroupOffset[]> {
     const entries = await this.#database.entries(groupRange(group), ALL);
     return entries.map(([key, value]) => ({
-      shard: shardOfGroupKey(key) as ShardId, // stored as one
+      shard: shardOfGroupKey(key) as ShardId, // validated before it was stored
       offset: decodeOffset(value),
     }));
   }
 
   async delete(group: string): Promise<void> {
     const generation = this.#generations.get(group);
-    this.#generations.delete(group); // now: what is committed from here on is stored behind the deletion
+    this.#generations.delete(group); // immediately, because later commits are queued after the deletion
     try {
       await this.#queue.alone(async () => {
         const keys = [generationKey(group), ...(await this.#database.keys(groupRange(group), -1))];

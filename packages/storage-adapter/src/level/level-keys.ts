@@ -1,19 +1,19 @@
-// The keys of the level driver. One database holds all shards. Numbers are big-endian, so that the order of keys is the
-// order of offsets; `shard` is the number a shard got when it was created (u32, never given out again).
+// The key layout of the LevelDB driver. One database holds all shards. Numbers are big-endian, so that keys sort by
+// offset. `shard` is a u32 that is assigned at creation and never reused.
 //
 //   byte 0  rest of the key                                       value (level-values.ts)
 //   'V'     -                                                     format version, u32
-//   'N'     -                                                     the number the next shard gets, u32
-//   'S'     name of the shard (UTF-8)                             its number and configuration
-//   'D'     shard u32                                             nothing; the shard is being deleted
-//   'H'     shard u32                                             its head: logStart, end, last time, bytes
+//   'N'     -                                                     next shard number, u32
+//   'S'     shard name (UTF-8)                                    shard number and configuration
+//   'D'     shard u32                                             empty; marks a deletion in progress
+//   'H'     shard u32                                             head: logStart, end, last timestamp, bytes
 //   'R'     shard u32 | offset u64                                one record
-//   'K'     shard u32 | key (UTF-8)                               the newest record of the key: offset, size, tags
-//   'T'     shard u32 | length of the tag u16 | tag | offset u64  nothing; the record carries the tag
-//   'X'     shard u32 | time u64 | offset u64                     the key of a tombstone of that time (compacted shards)
-//   'P'     shard u32 | producer id (UTF-8)                       its epoch and last batches
-//   'G'     length of the group u16 | group | name of the shard   the committed offset, u64
-//   'F'     name of the group (UTF-8)                             the highest generation it has seen, u64; none: 0
+//   'K'     shard u32 | key (UTF-8)                               the key's latest record: offset, size, tags
+//   'T'     shard u32 | tag length u16 | tag | offset u64         empty; the tag index
+//   'X'     shard u32 | time u64 | offset u64                     the key of a tombstone (compacted shards)
+//   'P'     shard u32 | producer id (UTF-8)                       producer epoch and latest batches
+//   'G'     group length u16 | group | shard name                 committed offset, u64
+//   'F'     group name (UTF-8)                                    highest generation, u64; 0 if absent
 //
 // Example: record 258 of shard 7 is at 52 00000007 0000000000000102.
 
@@ -78,7 +78,7 @@ export function offsetOfTombstoneKey(key: Buffer): number {
   return new ByteReader(key, 13).u64();
 }
 
-/** Tombstones of a shard from before a time. */
+/** Returns the key range of a shard's tombstones before a time. */
 export function tombstoneRange(shard: number, beforeMs: number): KeyRange {
   return { gte: tombstoneKey(shard, 0, 0), lt: tombstoneKey(shard, Math.max(0, beforeMs), 0) };
 }
@@ -95,12 +95,12 @@ export function shardOfGroupKey(key: Buffer): string {
   return key.toString('utf8', 3 + key.readUInt16BE(1));
 }
 
-/** Records of a shard in [from, to). */
+/** Returns the key range of a shard's records in [from, to). */
 export function recordRange(shard: number, from: number, to: number): KeyRange {
   return { gte: recordKey(shard, from), lt: recordKey(shard, to) };
 }
 
-/** Records of a shard in [from, to) that carry the tag. */
+/** Returns the key range of a tag's index entries in [from, to). */
 export function tagRange(shard: number, tag: string, from: number, to: number): KeyRange {
   return { gte: tagKey(shard, tag, from), lt: tagKey(shard, tag, to) };
 }
@@ -117,12 +117,12 @@ export function groupOfGenerationKey(key: Buffer): string {
   return key.toString('utf8', 1);
 }
 
-/** The keys of all shards, of all that are being deleted, or of all generations of groups. */
+/** Returns the key range of all shards (S), pending deletions (D) or group generations (F). */
 export function kindRange(kind: 'S' | 'D' | 'F'): KeyRange {
   return { gte: Buffer.from([code(kind)]), lt: Buffer.from([code(kind) + 1]) };
 }
 
-/** The keys of everything that a shard owns but its name. */
+/** Returns the key ranges of all of a shard's data, except its name. */
 export function shardRanges(shard: number): KeyRange[] {
   return ['H', 'R', 'K', 'T', 'X', 'P'].map((kind) => prefixRange(start(kind, shard).finish()));
 }

@@ -3,28 +3,28 @@ import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
 import { invalidArgument } from '../contract/errors.js';
 
 export interface LevelStorageOptions {
-  /** The directory of the database; created when missing. */
+  /** The database directory. It is created if missing. */
   readonly directory: string;
-  /** Accepted and not durable yet, in bytes; beyond it appends are refused with OVERLOADED. */
+  /** The limit for accepted but not yet durable bytes. Further appends are rejected with OVERLOADED. */
   readonly pendingBytesMax?: number;
-  /** How often retention is enforced, in milliseconds. */
+  /** The retention interval in milliseconds. */
   readonly retentionEveryMs?: number;
   /** LevelDB's block cache, in bytes. */
   readonly cacheBytes?: number;
-  /** LevelDB's memory table, in bytes. */
+  /** LevelDB's memtable size in bytes. */
   readonly writeBufferBytes?: number;
 }
 
 export type ResolvedLevelStorageOptions = Required<LevelStorageOptions>;
 
 const RANGES = {
-  /** Half a second of a slow disk; a longer queue only adds latency. */
+  /** About half a second of writes to a slow disk. A longer queue only adds latency. */
   pendingBytesMax: { standard: 192 * MiB, low: 4 * KiB, high: 4096 * MiB },
-  /** Retention is stated in minutes and more; half a minute late is on time. */
+  /** Retention periods are minutes or longer, so a 30 s delay does not matter. */
   retentionEveryMs: { standard: 30_000, low: 1, high: 24 * 60 * 60 * 1000 },
-  /** LevelDB's own default; most reads are of what was just written, and that is in the memory table. */
+  /** LevelDB's default. Most reads are of recent records, which are in the memtable. */
   cacheBytes: { standard: 8 * MiB, low: 0, high: 4096 * MiB },
-  /** Four times LevelDB's default: fewer table files for the same stream of appends, still quick to replay. */
+  /** Four times LevelDB's default, which yields fewer table files and still replays quickly. */
   writeBufferBytes: { standard: 16 * MiB, low: 64 * KiB, high: 1024 * MiB },
 } satisfies Record<string, OptionRange>;
 

@@ -1,5 +1,5 @@
-// How the level driver reads. `end` is taken from the shard's head, which moves when records are durable, so nothing
-// above it is seen although the database may show it already.
+// The read path of the LevelDB driver. Reads stop at the log end in the shard's head, which advances only when records
+// are durable, even if the database already shows later records.
 
 import { StorageError } from '../contract/errors.js';
 import type { Offset, StoredRecord } from '../contract/record.js';
@@ -9,7 +9,7 @@ import { offsetOfRecordKey, offsetOfTagKey, recordKey, recordRange, tagRange } f
 import type { LevelShard } from './level-shard.js';
 import { decodeRecord } from './level-values.js';
 
-/** Tagged records are fetched this many at a time. */
+/** The batch size for fetching tagged records. */
 const TAGGED_AT_ONCE = 64;
 
 export async function readRecords(
@@ -21,7 +21,7 @@ export async function readRecords(
   const records: StoredRecord[] = [];
   let bytes = 0;
   let next: number = from;
-  // Payloads are shorter than the values that hold them, so one round may bring fewer bytes than may be returned.
+  // Values are larger than their payloads, so one round may not reach maxBytes.
   while (next < end && records.length < maxRecords && bytes < maxBytes) {
     const limits = { limit: Math.min(maxRecords - records.length, 1024), bytesMax: maxBytes - bytes };
     const entries = await database.entries(recordRange(shard.number, next, end), limits);
@@ -34,7 +34,7 @@ export async function readRecords(
       if (bytes >= maxBytes) break;
     }
   }
-  return { records, next: next as Offset, end }; // at most the end, which is one
+  return { records, next: next as Offset, end }; // at most the log end
 }
 
 export async function readTagged(database: LevelDatabase, shard: LevelShard, query: TagQuery): Promise<ReadResult> {
@@ -56,13 +56,13 @@ export async function readTagged(database: LevelDatabase, shard: LevelShard, que
       if (bytes >= maxBytes) break;
     }
   }
-  return { records, next: next as Offset, end }; // at most the end, which is one
+  return { records, next: next as Offset, end }; // at most the log end
 }
 
-/** The end of the shard, when `from` lies in it. */
+/** Returns the log end. Throws OFFSET_OUT_OF_RANGE if `from` is outside the shard. */
 function endFor({ name, head }: LevelShard, from: number): Offset {
   const { logStart, end } = head;
-  if (from >= logStart && from <= end) return end as Offset; // kept as one
+  if (from >= logStart && from <= end) return end as Offset;
   throw new StorageError('OFFSET_OUT_OF_RANGE', `offset ${from} of shard ${name}, which holds ${logStart} to ${end}`);
 }
 
@@ -75,7 +75,7 @@ export async function readRecord(
   return value && decodeRecord(offset, value);
 }
 
-/** Times never fall from one record to the next, so halving finds the first one at or after the given time. */
+/** Finds the first record at or after a time by binary search. Timestamps never decrease. */
 export async function findOffsetAtTime(
   database: LevelDatabase,
   shard: LevelShard,
@@ -90,9 +90,9 @@ export async function findOffsetAtTime(
   let high = end;
   while (low < high) {
     const middle = low + Math.floor((high - low) / 2);
-    const record = await firstFrom(middle); // behind a gap, where compaction left one
+    const record = await firstFrom(middle); // skips compaction gaps
     if (!record || record.timestampMs >= timestampMs) high = middle;
     else low = record.offset + 1;
   }
-  return (await firstFrom(low))?.offset ?? (end as Offset); // the end is an offset
+  return (await firstFrom(low))?.offset ?? (end as Offset);
 }

@@ -1,8 +1,8 @@
-// Shards in one LevelDB database: for one node, durable against loss of power.
+// The LevelDB driver. It stores all shards of one node in one database, and survives power loss.
 //
-// Appends are synced and share their syncs (level-commit-queue.ts); the index by key and by tag is in the same batch
-// as the record. LevelDB is trusted with acknowledged records only as far as level-database.ts says: a flipped bit
-// in its files may lose records silently, so a node that must not lose any keeps them in the journal.
+// Appends use group commit (level-commit-queue.ts), and the key and tag indexes are written in the same batch as the
+// record. A flipped bit in LevelDB's files can lose records silently, so a node that must not lose any should use the
+// journal. See also level-database.ts.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -42,7 +42,7 @@ import { decodeNewest, encodeRecord } from './level-values.js';
 export interface LevelStorageDeps {
   readonly clock: Clock;
   readonly logger?: Logger;
-  /** LevelDB itself; the one of the package `level` unless given. Tests give one that fails when told to. */
+  /** The LevelDB class, by default from the `level` package. Tests pass one that injects faults. */
   readonly level?: typeof Level;
 }
 
@@ -70,8 +70,8 @@ export class LevelShardStorage extends ShardStorage {
   readonly #retention: Rounds;
 
   /**
-   * Opens or creates the database. StorageError INVALID_ARGUMENT, UNAVAILABLE (held by another process), DISK_FULL, or
-   * FAILED (damaged, or of another format).
+   * Opens or creates the database. Rejects with INVALID_ARGUMENT, UNAVAILABLE (locked by another process), DISK_FULL,
+   * or FAILED (damaged or unknown format).
    */
   static async open(given: LevelStorageOptions, deps: LevelStorageDeps): Promise<LevelShardStorage> {
     const options = resolveLevelStorageOptions(given);
@@ -124,7 +124,7 @@ export class LevelShardStorage extends ShardStorage {
 
   protected override async _describeShard(shard: ShardId): Promise<ShardDescription> {
     const { config, head } = this.#shard(shard);
-    return { shard, config, logStart: head.logStart as Offset, end: head.end as Offset }; // kept as offsets
+    return { shard, config, logStart: head.logStart as Offset, end: head.end as Offset };
   }
 
   protected override _append(
@@ -159,7 +159,7 @@ export class LevelShardStorage extends ShardStorage {
 
   protected override async _readByKey(shard: ShardId, { key }: KeyQuery): Promise<StoredRecord | undefined> {
     const target = this.#shard(shard);
-    // Compaction may take the record away between the two reads; the entry then names a newer one.
+    // Compaction may delete the record between the two reads. The index then points to a newer one.
     for (let attempt = 0; attempt < 3; attempt++) {
       const entry = await this.#database.get(newestKey(target.number, key));
       if (!entry) return undefined;

@@ -15,13 +15,12 @@ import {
 import { type LevelShard, moveHead } from './level-shard.js';
 import { decodeNewest, decodeRecord, encodeHead, type ShardHead } from './level-values.js';
 
-/** The largest deletion of one step. The queue is free between two, so that an append waits for one step. */
+/** The deletion limit per step. The queue runs other work between steps, so an append waits for at most one. */
 const STEP = { limit: 256, bytesMax: 4 * 1024 * 1024 } as const;
 
 /**
- * Takes records away from the beginning of a shard: because trim() said so, or because they are too old or too many.
- * logStart is durable before the first record below it is deleted. A crash in between leaves records that nobody can
- * read, and the next tick deletes them.
+ * Deletes records from the start of a shard, for trim() and for retention. logStart is made durable first. A crash
+ * before the deletion leaves unreadable records, which the next retention pass removes.
  */
 export class LevelTrimming {
   readonly #database: LevelDatabase;
@@ -36,13 +35,13 @@ export class LevelTrimming {
     this.#logger = logger;
   }
 
-  /** Resolves when the step under way is done; the next start deletes what is left. */
+  /** Resolves when the current step is done. The remaining records are deleted after the next startup. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     await Promise.all(this.#sweeps);
   }
 
-  /** Raises logStart, durably. The records below it go later. */
+  /** Durably raises logStart. The records below it are deleted later. */
   async trimTo(shard: LevelShard, before: number): Promise<void> {
     await this.#queue.alone(async () => {
       if (before <= shard.head.logStart || shard.state === 'deleted') return;
@@ -50,7 +49,7 @@ export class LevelTrimming {
     });
   }
 
-  /** Deletes what lies below logStart, in the background. */
+  /** Deletes the records below logStart in the background. */
   sweepLater(shard: LevelShard): void {
     const sweep = this.#sweep(shard).catch((error: unknown) => {
       this.#logger.warn({ shard: shard.name, err: error }, 'level storage: sweeping failed, the next tick tries again');
@@ -65,26 +64,26 @@ export class LevelTrimming {
     }
   }
 
-  /** Applies the retention of a shard. */
+  /** Applies a shard's retention policy. */
   async enforce(shard: LevelShard, wallTimeMs: number): Promise<void> {
     const { cleanup, retentionMs, retentionBytes } = shard.config;
     if (cleanup === 'delete' && (retentionMs !== undefined || retentionBytes !== undefined)) {
       while (this.#state === 'running') {
         await this.#sweep(shard);
-        // Records below logStart still count in payloadBytes. A stop leaves some, or a trim that came meanwhile.
+        // Records below logStart still count in payloadBytes. They can remain after stop() or a concurrent trim.
         if (shard.cleanFrom < shard.head.logStart) break;
         const before = await this.#expired(shard, wallTimeMs);
         if (before <= shard.head.logStart) break;
         await this.trimTo(shard, before);
       }
     }
-    await this.#sweep(shard); // what a crash or an earlier failure left
+    await this.#sweep(shard); // leftovers from a crash or an earlier failure
     const beforeMs = wallTimeMs - (shard.config.tombstoneMs ?? TOMBSTONE_MS);
     while (cleanup === 'compact' && this.#state === 'running' && shard.state === 'live')
       if (!(await this.#queue.alone(() => this.#dropTombstones(shard, beforeMs)))) return;
   }
 
-  /** Takes a step's worth of tombstones away. Returns whether there may be more. */
+  /** Deletes one step of expired tombstones. Returns whether there may be more. */
   async #dropTombstones({ number }: LevelShard, beforeMs: number): Promise<boolean> {
     const entries = await this.#database.entries(tombstoneRange(number, beforeMs), STEP);
     if (entries.length === 0) return false;
@@ -94,25 +93,25 @@ export class LevelTrimming {
       const operation: LevelOperation = { type: 'del', key: at };
       const [key, entry] = [keys[i], newest[i]];
       const offset = offsetOfTombstoneKey(at);
-      if (!key || !entry || decodeNewest(entry).offset !== offset) return [operation]; // a newer record replaced it
+      if (!key || !entry || decodeNewest(entry).offset !== offset) return [operation]; // replaced by a newer record
       const tags = decodeNewest(entry).tags.map((tag) => tagKey(number, tag, offset));
       return [
         operation,
         ...[key, recordKey(number, offset), ...tags].map((gone) => ({ type: 'del' as const, key: gone })),
       ];
     });
-    await this.#database.write(operations, 'later'); // lost by a crash: the next tick does it again
+    await this.#database.write(operations, 'later'); // if a crash loses this, the next pass repeats it
     return entries.length >= STEP.limit;
   }
 
-  /** Returns where the first step's worth of expired records ends; logStart when nothing has expired. */
+  /** Returns the offset after one step of expired records, or logStart if none has expired. */
   async #expired({ number, head, config }: LevelShard, wallTimeMs: number): Promise<number> {
     const { logStart, end, payloadBytes } = head;
     const { retentionMs, retentionBytes = Number.POSITIVE_INFINITY } = config;
     const oldestMs = retentionMs === undefined ? 0 : wallTimeMs - retentionMs;
     let keepFrom = logStart;
     let bytes = payloadBytes;
-    // Mostly nothing has expired, and the first record alone shows it.
+    // Usually nothing has expired, which the first record shows.
     for (const step of [{ limit: 1, bytesMax: 1 }, STEP]) {
       for (const [key, value] of await this.#database.entries(recordRange(number, keepFrom, end), step)) {
         const record = decodeRecord(offsetOfRecordKey(key), value);
@@ -132,7 +131,8 @@ export class LevelTrimming {
       return;
     }
     const { operations, payloadBytes, next } = await this.#deletionOf(shard, entries);
-    // Counted already, where a loss of power took back a step and nothing after it: LevelDB syncs one of its log files.
+    // The bytes may already have been subtracted: LevelDB syncs only its current log file, so a power loss can undo one
+    // step and keep later ones.
     const left = Math.max(0, head.payloadBytes - payloadBytes);
     await this.#storeHead(shard, { ...head, payloadBytes: left }, operations);
     shard.cleanFrom = next;

@@ -1,11 +1,11 @@
-// The values of the level driver. Numbers are big-endian; a string has its length in bytes in front, u32.
+// The value encodings of the LevelDB driver. Numbers are big-endian, and strings have a u32 length prefix.
 //
 //   shard     number u32 | cleanup u8 (0 delete, 1 compact, 2 keep) | retentionMs u64 + 1, 0 for none
-//             | retentionBytes u64 + 1, 0 for none | tombstoneMs u64 + 1, 0 for none: as many of SHARD_BOUNDS as there were
-//   head      logStart u64 | end u64 | time of the last record u64 | payload bytes of all records u64
-//   record    timestamp u64 | has a key u8 | key string, when it has one | tags u16 | each a string | payload to the end
-//   newest    offset u64 | payload bytes u32 | tags u16 | each a string
-//   producer  epoch u64 | batches u8 | each: sequence u64, records u32, first offset u64
+//             | retentionBytes u64 + 1, 0 for none | tombstoneMs u64 + 1, 0 for none (older values may end earlier)
+//   head      logStart u64 | end u64 | last timestamp u64 | total payload bytes u64
+//   record    timestamp u64 | has key u8 | key string, if any | tag count u16 | tag strings | payload (the rest)
+//   newest    offset u64 | payload bytes u32 | tag count u16 | tag strings
+//   producer  epoch u64 | batch count u8 | each: sequence u64, records u32, first offset u64
 //   offset    u64
 
 import { ByteReader } from '@robustmq/stdx/byte-reader';
@@ -27,7 +27,7 @@ export interface ShardHead {
   readonly payloadBytes: number;
 }
 
-/** The newest record of a key. */
+/** The index entry for a key's latest record. */
 export interface NewestEntry {
   readonly offset: number;
   readonly payloadBytes: number;
@@ -49,7 +49,7 @@ export function encodeOffset(value: number): Buffer {
 }
 
 export function decodeOffset(bytes: Buffer): Offset {
-  return new ByteReader(bytes).u64() as Offset; // written as one
+  return new ByteReader(bytes).u64() as Offset;
 }
 
 export function encodeShard({ number, config }: ShardEntry): Buffer {
@@ -58,7 +58,7 @@ export function encodeShard({ number, config }: ShardEntry): Buffer {
   return writer.finish();
 }
 
-/** Writes one more than the bound, so 2^53 at most, which u64() would refuse. */
+/** Writes the bound plus one. That can be 2^53, which u64() would reject. */
 function writeBound(writer: ByteWriter, bound = -1): void {
   writer.u32(Math.floor((bound + 1) / 2 ** 32)).u32((bound + 1) % 2 ** 32);
 }
@@ -85,7 +85,7 @@ export function decodeHead(bytes: Buffer): ShardHead {
   return { logStart: reader.u64(), end: reader.u64(), lastTimestampMs: reader.u64(), payloadBytes: reader.u64() };
 }
 
-/** The time is not known yet when a record is encoded: see stampRecord(). */
+/** Encodes a record without its timestamp, which stampRecord() adds later. */
 export function encodeRecord({ key, tags = [], payload }: AppendRecord): Buffer {
   const writer = new ByteWriter(64 + payload.length).u64(0).u8(key === undefined ? 0 : 1);
   if (key !== undefined) writer.string(key);
@@ -101,7 +101,7 @@ export function decodeRecord(offset: number, bytes: Buffer): StoredRecord {
   const timestampMs = reader.u64();
   const key = reader.u8() === 1 ? reader.string() : undefined;
   const tags = readTags(reader);
-  // from the record's key
+  // The offset comes from the database key.
   return { offset: offset as Offset, timestampMs, key, tags, payload: reader.raw(reader.left) };
 }
 

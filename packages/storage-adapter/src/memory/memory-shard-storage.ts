@@ -1,4 +1,4 @@
-// The plainest driver: everything in this process, gone with it. For tests and for brokers that promise nothing.
+// The in-memory driver, for tests and for brokers without durability. All data is lost when the process exits.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -31,11 +31,11 @@ import { type MemoryGroup, type MemoryShard, MemoryShards } from './memory-shard
 export interface MemoryShardStorageDeps {
   readonly clock: Clock;
   /**
-   * The offset at which shards begin; 0 unless given. A user that keeps offsets longer than this process lives gives a
-   * higher one at every start, so that an old offset is one that is gone and not one to come.
+   * The first offset of new shards; default 0. If offsets are stored beyond this process's lifetime, pass a higher
+   * value at each startup, so that old offsets are below the log start instead of being reused.
    */
   readonly firstOffset?: Offset;
-  /** Shards that several storages have in common. Each has its own unless given. */
+  /** Shards to share with other storages. By default each storage has its own. */
   readonly shards?: MemoryShards;
 }
 
@@ -130,7 +130,7 @@ export class MemoryShardStorage extends ShardStorage {
 
   protected override async _describeShard(shard: ShardId): Promise<ShardDescription> {
     const { config, logStart, end } = this.#shard(shard);
-    return { shard, config, logStart: logStart as Offset, end: end as Offset }; // kept as offsets by append
+    return { shard, config, logStart: logStart as Offset, end: end as Offset };
   }
 
   protected override _append(
@@ -152,7 +152,7 @@ export class MemoryShardStorage extends ShardStorage {
       target.lastTimestampMs = Math.max(target.lastTimestampMs, this.#clock.wallTime());
       for (const record of records) this.#push(target, record);
       this.#enforceRetention(target);
-      for (const listener of target.listeners) listener(target.end as Offset); // the shard's end
+      for (const listener of target.listeners) listener(target.end as Offset);
       return Promise.resolve(appendResult(first, records.length));
     } catch (error) {
       return Promise.reject(error);
@@ -160,8 +160,8 @@ export class MemoryShardStorage extends ShardStorage {
   }
 
   #push(target: MemoryShard, { key, tags, payload }: AppendRecord): void {
-    const offset = target.end++ as Offset; // the next offset by definition
-    // A copy: the caller's buffer may be a view of something large or reused.
+    const offset = target.end++ as Offset;
+    // Copy the payload, because the caller's buffer may be reused or be a view of a large one.
     target.records.push({
       offset,
       timestampMs: target.lastTimestampMs,
@@ -185,7 +185,7 @@ export class MemoryShardStorage extends ShardStorage {
     if (dropped) target.payloadBytes -= dropped.payload.length;
   }
 
-  /** Drops expired tombstones. There is no background work here: it is done at reads. */
+  /** Drops expired tombstones. It runs on access, because this driver has no background work. */
   #dropTombstones(target: MemoryShard): void {
     const { config, tombstones, newestByKey } = target;
     const oldestMs = this.#clock.wallTime() - (config.tombstoneMs ?? TOMBSTONE_MS);
@@ -256,12 +256,12 @@ export class MemoryShardStorage extends ShardStorage {
       found.push(record);
       bytes += record.payload.length;
     }
-    return { records: found, next: next as Offset, end: end as Offset }; // both were offsets before
+    return { records: found, next: next as Offset, end: end as Offset };
   }
 
   protected override async _offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
     const { records, end } = this.#shard(shard);
-    return records.find((record) => record.timestampMs >= timestampMs)?.offset ?? (end as Offset); // the end is one
+    return records.find((record) => record.timestampMs >= timestampMs)?.offset ?? (end as Offset);
   }
 
   protected override async _readByKey(shard: ShardId, { key }: KeyQuery): Promise<StoredRecord | undefined> {
@@ -273,7 +273,7 @@ export class MemoryShardStorage extends ShardStorage {
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
     const { listeners } = this.#shard(shard);
     const told = (end: Offset) => {
-      if (this.state === 'open') listener(end); // others may go on with the shard
+      if (this.state === 'open') listener(end); // other storages may still append
     };
     listeners.add(told);
     return () => listeners.delete(told);
@@ -326,7 +326,7 @@ export class MemoryShardStorage extends ShardStorage {
   }
 }
 
-/** The place of the first record at or behind an offset. */
+/** Returns the index of the first record at or after an offset. */
 function lowerBound(records: readonly StoredRecord[], offset: number): number {
   return firstWhere(0, records.length, (index) => at(records, index).offset >= offset);
 }

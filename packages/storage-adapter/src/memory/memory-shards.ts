@@ -6,16 +6,16 @@ import type { ClaimedEpochs } from '../contract/writer-claim.js';
 
 export interface MemoryShard {
   config: ShardConfig;
-  /** The records in the order of their offsets, with gaps where compaction dropped a record. */
+  /** The records in offset order, with gaps after compaction. */
   records: StoredRecord[];
   logStart: number;
   end: number;
   payloadBytes: number;
-  /** Memory for the payloads of a shard that loses its oldest records first; a compacted shard may keep any of them. */
+  /** An arena for payloads that are freed in FIFO order. Compacted shards do not use it. */
   readonly packed: PackedBytes;
   lastTimestampMs: number;
   readonly newestByKey: Map<string, number>;
-  /** The keys of a compacted shard whose newest record is a tombstone, oldest first, with its time. */
+  /** The time of each key's current tombstone in a compacted shard, oldest first. */
   readonly tombstones: Map<string, number>;
   readonly producers: ProducerTable;
   readonly listeners: Set<EndListener>;
@@ -27,7 +27,7 @@ export interface MemoryGroup {
 }
 
 /**
- * The shards of several MemoryShardStorage, each as the storage of a process of its own. They outlive these storages.
+ * Shards shared by several MemoryShardStorage instances that simulate separate processes. They outlive the instances.
  */
 export class MemoryShards {
   readonly shards = new Map<ShardId, MemoryShard>();

@@ -1,5 +1,5 @@
-// A group of appends as one transaction. The row of the shard is locked from before anything is decided until the
-// commit, so the next append sees it. The changes of an attempt and its answer are committed together.
+// Appends a group in one transaction. The shard's row is locked from the start until the commit, so the next append
+// sees the result. An attempt's records and outcomes are committed together.
 
 import { createHash } from 'node:crypto';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -37,7 +37,7 @@ interface PlacedRecord extends AppendRecord {
 
 export const hashOf = (text: string): Buffer => createHash('sha256').update(text).digest();
 
-/** Locks the row of a shard, for a writer with this claim. StorageError SHARD_NOT_FOUND, CLAIM_FENCED. */
+/** Locks a shard's row and checks the claim. Rejects with SHARD_NOT_FOUND or CLAIM_FENCED. */
 export async function lockShard(ask: Ask, shard: ShardId, claim?: OwnClaim): Promise<ShardRow> {
   const [row] = await ask('SELECT * FROM shard WHERE name = $1 FOR UPDATE', [shard]);
   const locked = shardOf(shard, row);
@@ -111,10 +111,12 @@ export async function appendInTransaction(
   return outcomes;
 }
 
-/** The size from which a payload is sent by itself, as it is: in a list it is written as text, of twice its length. */
+/**
+ * Payloads of at least this size get their own statement, because arrays are sent as text, which doubles their size.
+ */
 const LARGE_BYTES = 65_536;
 
-/** Stores the records of a group, and returns by how many payload bytes the shard has grown. */
+/** Stores a group's records, and returns the shard's net growth in payload bytes. */
 async function store(
   ask: Ask,
   { id, config }: ShardRow,

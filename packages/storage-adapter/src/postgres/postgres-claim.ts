@@ -1,20 +1,18 @@
-// Decides which writers may write, as contract/writer-claim.ts says: one after the other, or several side by side under
-// names.
+// Implements the fencing rules of contract/writer-claim.ts in PostgreSQL.
 //
-//   - An append compares what is claimed when it has locked the row of its shard. So a claim is in force for appends
-//     when it has had that lock of every shard once.
-//   - Everything else holds the rows of its claim until it commits, and a claim waits for them.
-//   - Everybody locks the row of the one writer first, then those of writers by name, then those of shards: nobody
-//     waits in a circle.
+//   - An append checks the claim after locking its shard's row. A claim therefore fences appends once it has acquired
+//     every shard's lock.
+//   - Other writes lock their claim's rows until they commit, and a new claim waits for them.
+//   - Locks are taken in a fixed order to prevent deadlocks: the exclusive claim, named claims by name, then shards.
 
 import type { StorageError } from '../contract/errors.js';
 import { type Claim, type ClaimedEpochs, claimRefusal, type WriterClaim } from '../contract/writer-claim.js';
 import type { Ask, Row } from './postgres-connections.js';
 
-/** The claim of a storage; undefined while it has made none: then nothing is locked or compared for it. */
+/** A storage's claim. Without one, nothing is locked or checked. */
 export type OwnClaim = Claim | undefined;
 
-/** Makes `epoch` the one that writes. Changing the rows of the shards waits for the appends that have locked them. */
+/** Claims `epoch` as the exclusive writer. Updating the shard rows waits for appends in flight. */
 export async function claimAll(ask: Ask, epoch: number): Promise<void> {
   const [claimed] = await ask('SELECT epoch FROM claim FOR UPDATE');
   refuse({ claimedEpoch: epochOf(claimed) }, { epoch });
@@ -22,7 +20,7 @@ export async function claimAll(ask: Ask, epoch: number): Promise<void> {
   await ask('UPDATE shard SET claimed = $1 WHERE claimed < $1', [epoch]);
 }
 
-/** Makes `epoch` the one that writes under the name. */
+/** Claims an epoch for a named writer. */
 export async function claimAs(ask: Ask, claim: WriterClaim): Promise<void> {
   const [claimed] = await ask('SELECT epoch FROM claim FOR SHARE');
   const highest = await raise(ask, claim);
@@ -30,9 +28,9 @@ export async function claimAs(ask: Ask, claim: WriterClaim): Promise<void> {
   await passShards(ask);
 }
 
-/** Raises the claim of another writer on its behalf. It does not matter which of the two is faster. */
+/** Raises another writer's claim on its behalf. It is safe to race with that writer's own claim. */
 export async function fenceWriter(ask: Ask, other: WriterClaim, own: OwnClaim): Promise<void> {
-  // Two writers that fence each other must not wait in a circle.
+  // Lock in name order, so that two writers that fence each other do not deadlock.
   if (own?.writer !== undefined && own.writer > other.writer) {
     await ask('SELECT epoch FROM claim FOR SHARE');
     await raise(ask, other);
@@ -44,7 +42,7 @@ export async function fenceWriter(ask: Ask, other: WriterClaim, own: OwnClaim): 
   await passShards(ask);
 }
 
-/** Holds the claim during a change that locks no shard. To be called first. StorageError CLAIM_FENCED. */
+/** Locks and checks the claim for a change that locks no shard. Call it first. Rejects with CLAIM_FENCED. */
 export async function holdClaim(ask: Ask, own: OwnClaim): Promise<void> {
   if (own === undefined) return;
   const [claimed] = await ask('SELECT epoch FROM claim FOR SHARE');
@@ -53,15 +51,14 @@ export async function holdClaim(ask: Ask, own: OwnClaim): Promise<void> {
 }
 
 /**
- * Compares the claim with the one in the locked row of a shard: all earlier claims are seen there. StorageError
- * CLAIM_FENCED.
+ * Checks the claim while a shard's row is locked, which makes all earlier claims visible. Rejects with CLAIM_FENCED.
  */
 export async function compareClaim(ask: Ask, claimedEpoch: number, own: OwnClaim): Promise<void> {
   if (own === undefined) return;
   refuse({ claimedEpoch, claims: own.writer === undefined ? {} : await claimsOf(ask, own.writer) }, own);
 }
 
-/** Raises the claim of a writer. Returns the highest epoch that was claimed under its name. */
+/** Raises a writer's claim, and returns its highest epoch. */
 async function raise(ask: Ask, { writer, epoch }: WriterClaim): Promise<number> {
   const [raised] = await ask(
     `INSERT INTO writer_claim VALUES ($1, $2) ON CONFLICT (writer) DO UPDATE
@@ -71,7 +68,7 @@ async function raise(ask: Ask, { writer, epoch }: WriterClaim): Promise<number> 
   return epochOf(raised);
 }
 
-/** Waits for the appends that have locked the rows of their shards. */
+/** Waits for the appends in flight, which hold their shards' row locks. */
 async function passShards(ask: Ask): Promise<void> {
   await ask('SELECT id FROM shard ORDER BY id FOR SHARE');
 }

@@ -1,4 +1,4 @@
-// Connections to a PostgreSQL server, transactions on them, and what its errors mean.
+// The PostgreSQL connection pool, with transactions and error mapping.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -8,53 +8,52 @@ import { STORAGE_LIMITS } from '../contract/shard-storage.js';
 import { loadClient } from '../engine/load-client.js';
 import type { ResolvedPostgresStorageOptions } from './postgres-options.js';
 
-/** A value in a statement. */
+/** A statement parameter. */
 export type Value = string | number | Buffer | null | readonly (string | number | Buffer | null)[];
 /** int8 arrives as text, bytea as a Buffer. */
 export type Row = Readonly<Record<string, string | Buffer | null>>;
 /**
- * How long a statement may take: as long as any other, as the largest record needs, or, where its work grows with the
- * shard, a day.
+ * A statement's timeout: the default, enough to transfer the largest record, or a day for work that grows with the
+ * shard.
  */
 export type TimeLimit = 'usual' | 'largest-record' | 'day';
 export type Ask = (text: string, values?: readonly Value[]) => Promise<Row[]>;
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /**
- * A process that stands still or has lost its machine keeps what it has locked for so long, in milliseconds, and all
- * who append wait for it. Longer than a collection of garbage takes.
+ * How long a stalled or dead process can hold its locks and block all appends. It exceeds a garbage collection pause.
  */
 const IDLE_MS_MAX = 2_000;
-/** The lowest speed of a connection and a disk with a large payload: 4 MB a second. */
+/** The minimum assumed throughput for large payloads: 4 MB/s. */
 const BYTES_PER_MS = 4_000;
 
 export class PostgresConnections {
   readonly #pool: Pool;
-  /** The statements that begin a transaction, with the settings that must hold in it. */
+  /** The statements that start a transaction and apply its settings. */
   readonly #begin: string;
-  /** How long an answer may take, in milliseconds. */
+  /** The response timeout in milliseconds. */
   readonly #answerMs: number;
-  /** Connections that were made since the server was last found to take no writes. */
+  /** The connections opened since the server was last found to be read-only. */
   #trusted = new WeakSet<PoolClient>();
 
   private constructor(pool: Pool, { schema, connectTimeoutMs }: ResolvedPostgresStorageOptions) {
     this.#pool = pool;
     this.#answerMs = connectTimeoutMs;
     pool.on('connect', (client) => this.#trusted.add(client));
-    // All of it is said in each transaction, because a pooler takes no such start-up parameters, and may give the next
-    // one another connection. READ COMMITTED: who has waited for the lock of a row must see what was committed
-    // meanwhile. Who waits for a lock would not notice that nobody waits for him: the server ends that by itself,
-    // before query_timeout. Warnings are needed by commit().
+    // Settings are applied per transaction, because a pooler rejects them as startup parameters and may switch
+    // connections. READ COMMITTED lets a transaction see what was committed while it waited for a row lock.
+    // lock_timeout ends lock waits before query_timeout, because the server would not notice that the client gave up.
+    // commit() needs warnings.
     this.#begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = "${schema}"; SET LOCAL synchronous_commit = on;
       SET LOCAL client_min_messages = warning; SET LOCAL lock_timeout = ${Math.ceil(connectTimeoutMs / 2)};
       SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX}`;
   }
 
-  /** Loads the client, which connects when it is first asked. StorageError CLIENT_MISSING or INVALID_ARGUMENT. */
+  /** Loads the client library, which connects on first use. Rejects with CLIENT_MISSING or INVALID_ARGUMENT. */
   static async open(options: ResolvedPostgresStorageOptions, logger: Logger): Promise<PostgresConnections> {
     const { Client, Pool } = await loadClient({ name: 'pg', range: '^8.11' }, () => import('pg'));
     try {
-      new Client({ connectionString: options.url }); // each connection reads the files that the URL names
+      new Client({ connectionString: options.url }); // validates the files that the URL names
     } catch (cause) {
       throw invalidArgument(`the url cannot be used: ${errorMessage(cause)}`);
     }
@@ -62,9 +61,9 @@ export class PostgresConnections {
       connectionString: options.url,
       max: options.connectionsMax,
       connectionTimeoutMillis: options.connectTimeoutMs,
-      // An answer that takes longer is not waited for: the outcome is unknown then, and the attempt is sent again.
+      // After this timeout the outcome is unknown, and the attempt is retried.
       query_timeout: options.connectTimeoutMs,
-      // Statements that may take a day have no other end when the machine of the server is gone.
+      // Only TCP keepalive ends a long-running statement if the server's machine dies.
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
       application_name: 'robustmq',
@@ -73,12 +72,12 @@ export class PostgresConnections {
     return new PostgresConnections(pool, options);
   }
 
-  /** Runs a statement outside of a transaction: it names the schema of its tables. */
+  /** Runs a statement outside a transaction. Its table names must be schema-qualified. */
   async ask(text: string, values: readonly Value[] = [], limit: TimeLimit = 'usual'): Promise<Row[]> {
     return await this.#with((client) => this.#rows(client, text, values, limit));
   }
 
-  /** Does all of it or nothing. An error of the statements rolls back; one of the commit is UNKNOWN_OUTCOME. */
+  /** Runs a transaction. A failed statement rolls it back, and a failed commit is UNKNOWN_OUTCOME. */
   async transact<T>(act: (ask: Ask) => Promise<T>, limit: TimeLimit = 'usual'): Promise<T> {
     return await this.#with(async (client) => {
       let result: T;
@@ -87,9 +86,9 @@ export class PostgresConnections {
         result = await act((text, values = []) => this.#rows(client, text, values, limit));
       } catch (error) {
         const failure = meaningOf(error, 'UNKNOWN_OUTCOME');
-        // A connection that does not answer would not answer this either. It is closed, and the server rolls back.
+        // Skip the ROLLBACK on an unresponsive connection. It is closed instead, and the server rolls back.
         if (failure.code !== 'UNKNOWN_OUTCOME')
-          await client.query('ROLLBACK').catch(() => this.#trusted.delete(client)); // its end rolls back
+          await client.query('ROLLBACK').catch(() => this.#trusted.delete(client)); // closing it rolls back
         throw failure;
       }
       await commit(client);
@@ -97,7 +96,7 @@ export class PostgresConnections {
     });
   }
 
-  /** Resolves when the server takes writes. StorageError UNAVAILABLE when it does not, or does not answer. */
+  /** Resolves if the server accepts writes. Rejects with UNAVAILABLE if it is read-only or unreachable. */
   async probe(): Promise<void> {
     await this.#with(async (client) => {
       const [row] = await this.#rows(client, "SELECT current_setting('transaction_read_only') AS state", [], 'usual');
@@ -118,7 +117,7 @@ export class PostgresConnections {
     } catch (error) {
       throw meaningOf(error, 'UNAVAILABLE');
     }
-    // A connection that breaks while it is ours fails its statement; the event alone must not end the process.
+    // A broken connection already fails its statement. An unhandled error event would crash the process.
     const ignore = () => {};
     client.on('error', ignore);
     let failure: StorageError | undefined;
@@ -141,7 +140,7 @@ export class PostgresConnections {
       answerBytes,
     );
     const query_timeout = limit === 'day' ? DAY_MS : this.#answerMs + Math.floor(bytes / BYTES_PER_MS);
-    const limited = { text, values: [...values], query_timeout }; // pg takes it, its types do not know
+    const limited = { text, values: [...values], query_timeout }; // supported by pg, but missing in its types
     return (await client.query<Row>(limited)).rows;
   }
 
@@ -153,7 +152,7 @@ export class PostgresConnections {
     }
   }
 
-  /** Makes all connections anew, for reads as well: after a failover the name may lead to another server. */
+  /** Replaces all connections, because after a failover the host name may resolve to another server. */
   #distrust(): void {
     this.#trusted = new WeakSet();
   }
@@ -182,23 +181,21 @@ async function commit(client: PoolClient): Promise<void> {
 }
 
 /**
- * Rolled back, and may work later: serialization failures, deadlocks, want of resources, locks, a server that starts, a
- * statement that was cancelled or waited too long, and a server that takes no writes (25006).
+ * SQLSTATEs that roll back and can be retried: serialization failure, deadlock, insufficient resources, lock timeout,
+ * server starting, statement cancelled or timed out, and read-only server (25006).
  */
 const LATER = /^(40|53|57P03|55P03|57014|25006|25P0[34])/;
 const READ_ONLY = '25006';
 export const READ_ONLY_TEXT =
   'postgres takes no writes: it is a standby, or was made read-only. Name the primary; during a failover it is waited for';
 
-/**
- * Judges an error of pg by its SQLSTATE. What has none is a connection that failed, and `lost` says what that means.
- */
+/** Maps a pg error by its SQLSTATE. An error without one is a connection failure, and gets the code `lost`. */
 export function meaningOf(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME'): StorageError {
   if (cause instanceof StorageError) return cause;
   const state = stateOf(cause);
   const text = `postgres: ${errorMessage(cause)}${isCertificate(cause) ? CERTIFICATE_ADVICE : ''}`;
   if (state === '53100') return new StorageError('DISK_FULL', text, { cause });
-  // The server had ended the connection before, and pg has not sent the statement.
+  // The connection was already closed, so pg did not send the statement.
   if (state === '' && /is not queryable$/.test(errorMessage(cause)))
     return new StorageError('UNAVAILABLE', text, { cause });
   if (LATER.test(state)) return new StorageError('UNAVAILABLE', text, { cause });
@@ -210,16 +207,16 @@ export function meaningOf(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME
 
 export const isMissingTable = (error: unknown): boolean => error instanceof Error && stateOf(error.cause) === '42P01';
 
-/** Returns the SQLSTATE of an error; empty for what is no answer of the server, such as EPIPE from the system. */
+/** Returns an error's SQLSTATE, or '' for errors that are not from the server, such as EPIPE. */
 function stateOf(cause: unknown): string {
-  const { code } = (cause ?? {}) as { code?: unknown }; // whatever was thrown
+  const { code } = (cause ?? {}) as { code?: unknown };
   return typeof code === 'string' && /^(?!E)[0-9A-Z]{5}$/.test(code) ? code : '';
 }
 
 const CERTIFICATE_ADVICE =
   '. The certificate of the server is checked with every sslmode but no-verify: name its authority with sslrootcert=FILE';
 
-/** Whether an error has a code of TLS, such as DEPTH_ZERO_SELF_SIGNED_CERT or UNABLE_TO_VERIFY_LEAF_SIGNATURE. */
+/** Returns whether an error has a TLS code, such as DEPTH_ZERO_SELF_SIGNED_CERT or UNABLE_TO_VERIFY_LEAF_SIGNATURE. */
 function isCertificate(cause: unknown): boolean {
-  return /CERT|SIGNATURE/.test(String((cause as { code?: unknown }).code)); // whatever was thrown
+  return /CERT|SIGNATURE/.test(String((cause as { code?: unknown }).code));
 }

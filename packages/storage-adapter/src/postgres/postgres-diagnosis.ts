@@ -1,10 +1,10 @@
-// Finds out why a PostgreSQL server that responds completes no commit.
+// Diagnoses why commits stall on a responsive PostgreSQL server.
 
 import type { PostgresConnections } from './postgres-connections.js';
 
 /**
- * Needs no privileges. Without pg_read_all_stats, sync_state is null, so every connected standby counts; commits that
- * wait for another one still show, because a user sees the wait events of its own sessions.
+ * Needs no privileges. Without pg_read_all_stats, sync_state is null, so every connected standby is counted. Commits
+ * that wait for another standby are still detected, because users can see their own sessions' wait events.
  */
 const REPLICATION_STATE = `SELECT current_setting('synchronous_standby_names') AS names,
   (SELECT count(*) FROM pg_stat_replication WHERE sync_state IS DISTINCT FROM 'async') AS connected,
@@ -12,7 +12,7 @@ const REPLICATION_STATE = `SELECT current_setting('synchronous_standby_names') A
     WHERE wait_event = 'SyncRep' AND query_start < now() - interval '5 seconds') AS waiting
   WHERE NOT pg_is_in_recovery()`;
 
-/** `connections` must not be the pool of the writes: stalled commits occupy all of its connections. */
+/** `connections` must not be the write pool, because stalled commits occupy all its connections. */
 export async function diagnosePostgres(connections: PostgresConnections): Promise<string | undefined> {
   const [row] = await connections.ask(REPLICATION_STATE);
   const names = String(row?.['names'] ?? '');

@@ -9,13 +9,13 @@ import { checkServerUrl } from '../engine/server-url.js';
 
 export interface PostgresStorageOptions extends ExternalStorageOptions {
   /**
-   * `postgres://user:password@host:port/database?sslmode=…`. `no-verify` checks no certificate, `disable` uses no TLS;
-   * all others check certificate and name, `require` as well, which psql takes otherwise.
+   * `postgres://user:password@host:port/database?sslmode=…`. `no-verify` skips certificate checks, and `disable` turns
+   * TLS off. All other modes verify the certificate and host name, including `require`, unlike in psql.
    */
   readonly url: string;
-  /** The schema of all tables, created when missing. Default `robustmq`. 1 to 63 of `[a-z0-9_]`. */
+  /** The schema for all tables, created if missing. 1 to 63 characters of `[a-z0-9_]`; default `robustmq`. */
   readonly schema?: string;
-  /** Connections at most. Default 4: one group per shard is under way, and the disk syncs for several at once. */
+  /** The pool size. Default 4, because each shard has one group in flight, and concurrent commits share fsyncs. */
   readonly connectionsMax?: number;
 }
 
@@ -29,14 +29,17 @@ export function resolvePostgresStorageOptions(given: PostgresStorageOptions): Re
   const { url, schema = 'robustmq', connectionsMax = 4 } = given;
   if (!/^postgres(ql)?:\/\/.+/.test(url)) throw invalidArgument('the url of a PostgreSQL begins with postgres://');
   checkServerUrl(url);
-  // The name is written into statements as it is.
+  // The name is interpolated into SQL.
   if (!/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/.test(schema))
     throw invalidArgument(`schema "${schema}": 1 to 63 of a-z 0-9 _, no digit and no pg_ first`);
   inRange('connectionsMax', connectionsMax, { low: 1, high: 1000 }, invalidArgument);
   return { ...resolveExternalStorageOptions(given), url: withPlainSslMode(url), schema, connectionsMax };
 }
 
-/** Releases of pg differ in what they check with these; `uselibpqcompat=true` in the URL asks for what psql does. */
+/**
+ * Normalizes the SSL modes that pg releases interpret differently. `uselibpqcompat=true` selects psql's behavior
+ * instead.
+ */
 function withPlainSslMode(url: string): string {
   return /[?&]uselibpqcompat=true/.test(url)
     ? url

@@ -1,5 +1,5 @@
-// Shards in PostgreSQL (postgres-tables.ts has the tables): durable as its commits are, and fenced by the lock of a
-// row.
+// The PostgreSQL driver (schema: postgres-tables.ts). It is as durable as the server's commits, and fences with row
+// locks.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -35,12 +35,12 @@ import { diagnosePostgres } from './postgres-diagnosis.js';
 import { type PostgresStorageOptions, resolvePostgresStorageOptions } from './postgres-options.js';
 import { createTables, createWriterClaim, judgeServer } from './postgres-tables.js';
 
-/** The records that one transaction deletes: appends to the shard wait for one such step at most. */
+/** The number of records deleted per transaction. Appends to the shard wait for at most one such step. */
 const STEP_RECORDS = 1000;
-/** The most records of one read: the server sorts and sends them as a whole. */
+/** The record limit per read, because the server sorts and sends the whole result. */
 const PAGE_RECORDS_MAX = 10_000;
 
-/** Opens storage in a PostgreSQL database. StorageError CLIENT_MISSING, UNAVAILABLE or ENGINE_UNFIT. */
+/** Opens storage in a PostgreSQL database. Rejects with CLIENT_MISSING, UNAVAILABLE or ENGINE_UNFIT. */
 export async function openPostgresStorage(
   given: PostgresStorageOptions,
   deps: ExternalStorageDeps = SYSTEM_DEPS,
@@ -76,10 +76,10 @@ class PostgresEngine implements ExternalEngine {
           [shards, writer],
         )
         .catch((error: unknown) => {
-          if (isMissingTable(error)) return []; // the server came back empty
+          if (isMissingTable(error)) return []; // the server restarted without its data
           throw error;
         });
-      // Checked in the same statement: behind a pooler or proxy, a probe may reach another server.
+      // Checked in the same statement, because with a pooler or proxy a probe may reach another server.
       if (rows[0]?.['standby'] === 'true')
         throw new StorageError('UNAVAILABLE', 'postgres is a standby, which may lag');
       const byName = new Map(rows.map((row) => [row['name'], row]));
@@ -98,12 +98,12 @@ class PostgresEngine implements ExternalEngine {
   readonly #connections: PostgresConnections;
   readonly #diagnostics: PostgresConnections;
   readonly #clock: Clock;
-  /** The schema in quotes, for statements outside of a transaction. */
+  /** The quoted schema name, for statements outside a transaction. */
   readonly #schema: string;
   #claim: OwnClaim;
   /**
-   * By shard, the offset from which on records may be committed on the primary only: an append ended with an unknown
-   * outcome. A reader that finds such records takes them for durable, so they are confirmed first.
+   * For each shard with an unknown append outcome, the first offset that may be committed only on the primary. Readers
+   * assume that records are durable, so such records are confirmed before they are returned.
    */
   readonly #unconfirmed = new Map<ShardId, { readonly from: number }>();
 
@@ -162,13 +162,13 @@ class PostgresEngine implements ExternalEngine {
       `SELECT name FROM ${this.#schema}.shard WHERE starts_with(name, $1) ORDER BY name`,
       [prefix],
     );
-    return rows.map(({ name }) => String(name) as ShardId); // were parsed when created
+    return rows.map(({ name }) => String(name) as ShardId); // validated at creation
   }
 
   async describeShard(shard: ShardId): Promise<ShardDescription> {
     const [row] = await this.#connections.ask(`SELECT * FROM ${this.#schema}.shard WHERE name = $1`, [shard]);
     const { config, logStart, next } = shardOf(shard, row);
-    return { shard, config, logStart: logStart as Offset, end: next as Offset }; // kept as offsets
+    return { shard, config, logStart: logStart as Offset, end: next as Offset };
   }
 
   async appendGroup(
@@ -198,8 +198,8 @@ class PostgresEngine implements ExternalEngine {
   }
 
   /**
-   * Reads in one statement, so at one moment: a record that a trim takes away meanwhile is either below logStart or
-   * there.
+   * Reads in one statement, and so from one snapshot: a concurrently trimmed record is either present or below
+   * logStart.
    */
   async #page(shard: ShardId, options: ReadOptions, tag: string | undefined): Promise<ReadResult> {
     const maxRecords = Math.min(options.maxRecords, PAGE_RECORDS_MAX);
@@ -229,10 +229,12 @@ class PostgresEngine implements ExternalEngine {
     const last = records.at(-1);
     if (last !== undefined) await this.#confirm(shard, last.offset);
     const isCut = last !== undefined && (records.length >= maxRecords || bytes >= maxBytes);
-    return { records, next: (isCut ? last.offset + 1 : end) as Offset, end: end as Offset }; // behind one, and one
+    return { records, next: (isCut ? last.offset + 1 : end) as Offset, end: end as Offset };
   }
 
-  /** Resolves when the record is on the synchronous standbys: locking a row is a write, whose commit waits for them. */
+  /**
+   * Resolves when the record is on the synchronous standbys. Locking a row is a write, so its commit waits for them.
+   */
   async #confirm(shard: ShardId, offset: Offset): Promise<void> {
     const unconfirmed = this.#unconfirmed.get(shard);
     if (unconfirmed === undefined || offset < unconfirmed.from) return;
@@ -268,7 +270,7 @@ class PostgresEngine implements ExternalEngine {
       [shard, timestampMs],
     );
     const { next } = shardOf(shard, row);
-    return Number(row?.['off'] ?? next) as Offset; // of a record, or the end
+    return Number(row?.['off'] ?? next) as Offset;
   }
 
   async trim(shard: ShardId, before: Offset): Promise<void> {
@@ -283,7 +285,7 @@ class PostgresEngine implements ExternalEngine {
     while (await this.#sweepStep(shard)) {}
   }
 
-  /** Deletes some of what lies below logStart. Returns whether there may be more. */
+  /** Deletes one step of records below logStart. Returns whether there may be more. */
   async #sweepStep(shard: ShardId): Promise<boolean> {
     return await this.#connections.transact(
       async (ask) => (await sweep(ask, await lockShard(ask, shard))) === STEP_RECORDS,
@@ -292,7 +294,7 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void> {
-    // The last offset of a shard counts, because a statement may touch a row once.
+    // Use only the last offset per shard, because a statement can update a row only once.
     const last = new Map(offsets.map(({ shard, offset }) => [shard, offset]));
     const upsert = `INSERT INTO group_offset SELECT $1, shard, off FROM unnest($2::text[], $3::bigint[]) AS o(shard, off)
        ON CONFLICT (grp, shard) DO UPDATE SET off = excluded.off`;
@@ -309,7 +311,7 @@ class PostgresEngine implements ExternalEngine {
     const rows = await this.#connections.ask(`SELECT shard, off FROM ${this.#schema}.group_offset WHERE grp = $1`, [
       hashOf(group),
     ]);
-    // were both when committed
+    // Both were validated on commit.
     return rows.map(({ shard, off }) => ({ shard: String(shard) as ShardId, offset: Number(off) as Offset }));
   }
 
@@ -342,17 +344,17 @@ class PostgresEngine implements ExternalEngine {
       try {
         while (await this.#expireStep(shard)) {}
       } catch (error) {
-        // it was deleted meanwhile
+        // The shard may have been deleted concurrently.
         if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND') throw error;
       }
     }
   }
 
-  /** Moves logStart over what is too old or too much, and lets old tombstones go. Returns whether there may be more. */
+  /** Applies one step of retention or tombstone expiry. Returns whether there may be more. */
   async #expireStep(shard: ShardId): Promise<boolean> {
     return await this.#connections.transact(async (ask) => {
       const row = await lockShard(ask, shard);
-      // Records that a trim has not deleted yet still count in `bytes`, and live records would be deleted for them.
+      // Sweep first. Trimmed records still count in `bytes`, which would cause live records to be deleted.
       if ((await sweep(ask, row)) > 0) return true;
       const { id, config, logStart, bytes } = row;
       const now = this.#clock.wallTime();
@@ -390,7 +392,7 @@ class PostgresEngine implements ExternalEngine {
     await Promise.all([this.#connections.close(), this.#diagnostics.close()]);
   }
 
-  /** Changes something that is not fenced by the row of one shard. */
+  /** Runs a change that is not fenced by a shard's row lock. */
   async #change(act: (ask: Ask) => Promise<unknown>, limit?: TimeLimit): Promise<void> {
     await this.#connections.transact(async (ask) => {
       await holdClaim(ask, this.#claim);
@@ -399,7 +401,7 @@ class PostgresEngine implements ExternalEngine {
   }
 }
 
-/** Deletes a step's worth of what lies below logStart, in a shard whose row is locked. Returns how many records. */
+/** Deletes one step of records below logStart, and returns their number. The shard's row must be locked. */
 async function sweep(ask: Ask, { id, logStart }: ShardRow): Promise<number> {
   const gone = await ask(
     `DELETE FROM record WHERE shard = $1 AND off IN (
@@ -415,7 +417,7 @@ async function sweep(ask: Ask, { id, logStart }: ShardRow): Promise<number> {
 function recordOf(row: Row): StoredRecord {
   const { off, ts, key, tags, payload } = row;
   return {
-    offset: Number(off) as Offset, // stored as one
+    offset: Number(off) as Offset,
     timestampMs: Number(ts),
     key: key instanceof Buffer ? key.toString() : undefined,
     tags: JSON.parse(String(tags)) as string[], // written by the append

@@ -1,27 +1,24 @@
-// The tables, and whether the server may be trusted with them.
+// The PostgreSQL schema, and the check of the server's settings.
 //
-//   claim         one row: the highest epoch that a process has claimed to write alone
-//   writer_claim  one row for each writer that writes beside others: the highest epoch claimed under its name. It is
-//                 created for the first of them: the user of an older schema may have no right to create tables
-//   shard         one row per shard: its configuration, head, and the epoch of `claim` again. The row is locked while records are
-//                 appended, so offsets have no gaps and become visible in order, which a sequence promises neither of.
-//   record        one row per record; key as bytes, because text holds no NUL; tags as JSON
-//   record_tag    finds records by the SHA-256 of a tag: an index entry has a limited size, a tag has not
-//   producer      by the SHA-256 of its id: epoch and last batches, as JSON
-//   attempt       the last group of each writer and its outcomes: a group that is sent again is answered, not done again
-//   group_offset  where groups of consumers are
-//   group_generation  the highest generation of each group; its row is locked while offsets of the group change
+//   claim         one row with the highest exclusive epoch
+//   writer_claim  the highest epoch of each named writer. It is created on first use, because the user of an existing
+//                 schema may lack the CREATE privilege
+//   shard         each shard's configuration, head, and a copy of the `claim` epoch. Appends lock the row, so that
+//                 offsets are dense and become visible in order; a sequence guarantees neither
+//   record        one row per record; the key is bytea because text cannot hold NUL, and the tags are JSON
+//   record_tag    indexes records by the SHA-256 of each tag, because index entries have a size limit
+//   producer      the epoch and latest batches as JSON, by the SHA-256 of the producer id
+//   attempt       each writer's last group of appends and its outcomes, to deduplicate retries
+//   group_offset  the committed offsets of consumer groups
+//   group_generation  each group's highest generation; the row is locked during a commit
 
 import type { Durability } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
 import { type Ask, type PostgresConnections, READ_ONLY_TEXT } from './postgres-connections.js';
 
-/** Releases before 13 get no more corrections. */
+/** Versions before 13 no longer receive fixes. */
 const VERSION_MIN = 130_000;
-/**
- * The number of the lock under which tables are created, so that two processes that start at once do not both create
- * them.
- */
+/** The advisory lock that serializes table creation between processes. */
 const CREATION_LOCK = 0x526f_6271;
 
 interface SchemaPart {
@@ -29,7 +26,7 @@ interface SchemaPart {
   readonly create: string;
 }
 
-/** Tables and indexes that are created in the first schema of the search path. */
+/** The tables and indexes, created in the first schema of the search path. */
 const PARTS: readonly SchemaPart[] = [
   { name: 'claim', create: 'TABLE claim (one boolean PRIMARY KEY DEFAULT true CHECK (one), epoch bigint NOT NULL)' },
   {
@@ -79,9 +76,7 @@ const WRITER_CLAIM: SchemaPart = {
   create: 'TABLE writer_claim (writer text COLLATE "C" PRIMARY KEY, epoch bigint NOT NULL)',
 };
 
-/**
- * Creates what is missing, and asks for nothing else: IF NOT EXISTS wants the right to create also where all is there.
- */
+/** Creates only what is missing. IF NOT EXISTS would require the CREATE privilege even if everything exists. */
 export async function createTables(connections: PostgresConnections, schema: string): Promise<void> {
   await connections.transact(async (ask) => {
     await ask('SELECT pg_advisory_xact_lock($1)', [CREATION_LOCK]);
@@ -93,8 +88,8 @@ export async function createTables(connections: PostgresConnections, schema: str
 }
 
 /**
- * Creates the table for claims of several writers. To be called before a claim under a name. StorageError ENGINE_UNFIT
- * when the user may not create it.
+ * Creates the table for named claims. Call it before the first such claim. Rejects with ENGINE_UNFIT if the user lacks
+ * the privilege.
  */
 export async function createWriterClaim(connections: PostgresConnections, schema: string): Promise<void> {
   try {
@@ -119,8 +114,8 @@ async function createMissing(ask: Ask, schema: string, parts: readonly SchemaPar
 }
 
 /**
- * Judges the server and derives what a commit survives. StorageError ENGINE_UNFIT names the setting to change;
- * UNAVAILABLE for a standby, to which a name may lead for a while after a failover.
+ * Checks the server's settings and derives its durability. Rejects with ENGINE_UNFIT, naming the setting to change.
+ * Rejects with UNAVAILABLE for a standby, because a host name may point to one briefly after a failover.
  */
 export async function judgeServer(connections: PostgresConnections): Promise<Durability> {
   const names = ['server_version_num', 'fsync', 'full_page_writes', 'synchronous_commit', 'synchronous_standby_names'];

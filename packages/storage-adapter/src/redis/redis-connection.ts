@@ -1,4 +1,4 @@
-// One connection to a Redis server, its scripts, and what its errors mean.
+// A Redis connection, with script execution and error mapping.
 
 import { createHash } from 'node:crypto';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -9,27 +9,27 @@ import { StorageError } from '../contract/errors.js';
 import { loadClient } from '../engine/load-client.js';
 import type { ResolvedRedisStorageOptions } from './redis-options.js';
 
-/** A reply is text, or a list of replies. */
+/** A reply is a string or a list of replies. */
 export type RedisReply = Buffer | null | readonly RedisReply[];
 
-/** What an error reply begins with, when the command was not done and may be done later. */
+/** Error prefixes for commands that had no effect and can be retried. */
 const LATER = /^(LOADING|READONLY|MASTERDOWN|TRYAGAIN|BUSY|CLUSTERDOWN|NOREPLICAS|ERR max number of clients)/;
-/** What an error reply begins with, when the server is out of memory or cannot write its file. */
+/** Error prefixes for a server that is out of memory or cannot write to disk. */
 const FULL = /^(OOM|MISCONF)/;
 const DENIED = /^(NOAUTH|WRONGPASS)/;
 const RIGHTS_ADVICE =
   'Give the user its rights: ACL SETUSER NAME ~PREFIX* +@read +@write +@scripting +@connection +info +config|get';
-/** Two answers to SELECT. */
+/** The two errors of SELECT. */
 const NO_SUCH_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed)/;
-/** What ioredis says of a command that was never written to a socket. */
+/** The ioredis error for a command that was never written to a socket. */
 const NEVER_SENT = "Stream isn't writeable";
 
-/** The pause before the Sentinels are asked again when none of them has named a master. */
+/** The retry delay after no Sentinel reported a master. */
 const SENTINEL_RETRY_MS = 250;
-/** A Sentinel that takes longer is skipped for the next one. */
+/** The timeout after which the next Sentinel is tried. */
 const SENTINEL_TIMEOUT_MS = 2_000;
 
-/** What ioredis says in events only: its promises tell that there is no connection, and not why. */
+/** The last connection error. ioredis reports the reason only in events, not in rejections. */
 interface Trouble {
   last: unknown;
 }
@@ -51,8 +51,8 @@ export class RedisConnection {
   }
 
   /**
-   * Connects. StorageError CLIENT_MISSING, UNAVAILABLE (no answer) or ENGINE_UNFIT (user, password or database is
-   * refused).
+   * Connects. Rejects with CLIENT_MISSING, UNAVAILABLE (no response) or ENGINE_UNFIT (wrong user, password or
+   * database).
    */
   static async open(
     options: ResolvedRedisStorageOptions,
@@ -63,18 +63,18 @@ export class RedisConnection {
       ...sentinelOptions(options),
       lazyConnect: true,
       connectTimeout: options.connectTimeoutMs,
-      // An answer that takes longer is not waited for: the outcome is unknown then, and the attempt is sent again.
+      // After this timeout the outcome is unknown, and the attempt is retried.
       commandTimeout: options.connectTimeoutMs,
-      // That alone keeps the connection. To a machine that is gone it would stay for a quarter of an hour, as long as
-      // the system sends again, and nobody would ask the server to which the name leads now.
+      // commandTimeout leaves the connection open. TCP would retransmit to a dead machine for 15 minutes, without
+      // resolving the host name again.
       socketTimeout: options.connectTimeoutMs,
-      // This package decides in one place which commands wait, and for how long.
+      // This package handles queueing and retries itself.
       enableOfflineQueue: false,
       autoResendUnfulfilledCommands: false,
-      // A connection that breaks fails its commands at once.
+      // A broken connection fails its commands immediately.
       maxRetriesPerRequest: 0,
       retryStrategy: (times) => Math.min(50 * times, 1000),
-      // After a failover the name may lead to another server: one that lost its role keeps its clients.
+      // A demoted master keeps its clients, so reconnect; the host name may now point to the new master.
       reconnectOnError: (error) => wordsOf(error).startsWith('READONLY'),
     });
     const trouble: Trouble = { last: undefined };
@@ -91,7 +91,7 @@ export class RedisConnection {
       await redis.connect();
       sentinelRefusal = undefined;
       await redis.ping();
-      if (trouble.last !== undefined) throw trouble.last; // ioredis goes on with database 0 where SELECT fails
+      if (trouble.last !== undefined) throw trouble.last; // ioredis falls back to database 0 if SELECT fails
     } catch (thrown) {
       redis.disconnect();
       const cause = trouble.last ?? thrown;
@@ -110,13 +110,13 @@ export class RedisConnection {
 
   async call(command: string, ...args: (string | number | Buffer)[]): Promise<RedisReply> {
     try {
-      return (await this.#redis.callBuffer(command, args)) as RedisReply; // what the protocol knows
+      return (await this.#redis.callBuffer(command, args)) as RedisReply;
     } catch (error) {
       throw meaningOf(error, this.#trouble);
     }
   }
 
-  /** Runs a script; the server keeps it after the first time. */
+  /** Runs a script, which the server caches after the first call. */
   async run(
     script: string,
     keys: readonly string[],
@@ -124,20 +124,20 @@ export class RedisConnection {
   ): Promise<readonly RedisReply[]> {
     const rest = [keys.length, ...keys, ...args];
     try {
-      return (await this.#evaluate(script, rest)) as readonly RedisReply[]; // all of ours return lists
+      return (await this.#evaluate(script, rest)) as readonly RedisReply[]; // all our scripts return lists
     } catch (error) {
       throw meaningOf(error, this.#trouble);
     }
   }
 
-  /** Returns what INFO says about the server. */
+  /** Returns a section of the INFO output. */
   async info(section: 'default' | 'replication'): Promise<string> {
     return String(await this.call('INFO', section));
   }
 
   /**
-   * Resolves when the server takes writes. StorageError UNAVAILABLE when it does not answer, or is no master any more:
-   * then the next one is looked for.
+   * Resolves if the server accepts writes. Rejects with UNAVAILABLE if it is unreachable or no longer the master, and
+   * reconnects in the second case.
    */
   async probe(): Promise<void> {
     if (takesWrites(await this.info('replication'))) return;
@@ -166,7 +166,7 @@ export class RedisConnection {
   }
 }
 
-/** With these options ioredis asks the Sentinels for the master before each connection. */
+/** Returns the options with which ioredis resolves the master through the Sentinels before each connection. */
 function sentinelOptions({ url, sentinel, connectTimeoutMs }: ResolvedRedisStorageOptions): SentinelOptions {
   if (sentinel === undefined) return {};
   const { addresses, username, password } = sentinel;
@@ -179,7 +179,7 @@ function sentinelOptions({ url, sentinel, connectTimeoutMs }: ResolvedRedisStora
     sentinelCommandTimeout: Math.min(connectTimeoutMs, SENTINEL_TIMEOUT_MS),
     sentinelRetryStrategy: () => null,
     sentinelReconnectStrategy: () => 1000,
-    // Leaves a replaced master as soon as a Sentinel announces the failover: it would go on confirming writes.
+    // Disconnect as soon as a Sentinel announces a failover, because the old master would keep acknowledging writes.
     failoverDetector: true,
   };
 }
@@ -209,7 +209,7 @@ function sentinelFailure({ url }: ResolvedRedisStorageOptions, cause: unknown): 
     : new StorageError('UNAVAILABLE', `${text}. Check storage.redis.sentinels, and the name in the url`, { cause });
 }
 
-/** Whether a server takes writes, by what INFO says. */
+/** Returns whether the INFO output is that of a master. */
 export const takesWrites = (info: string): boolean => /^role:master\r?$/m.test(info);
 
 export const REPLICA_TEXT =
@@ -220,8 +220,8 @@ export const SENTINEL_ADVICE =
 export const NAMES_SENTINEL = `the url names a Sentinel; ${SENTINEL_ADVICE}`;
 
 /**
- * Returns the error reply itself. Before version 7 that of a command in a script is wrapped: `ERR Error running script
- * (…): …: -OOM …`. Who gives no password is told how HELLO takes one, which ioredis sends first.
+ * Normalizes an error reply. Before Redis 7, script errors are wrapped as `ERR Error running script (…): …: -OOM …`. A
+ * missing password yields a long message about HELLO, which ioredis sends first.
  */
 function wordsOf(cause: unknown): string {
   const message = errorMessage(cause).replace(/^NOAUTH HELLO .*/, 'NOAUTH Authentication required');
@@ -243,12 +243,12 @@ function meaningOf(cause: unknown, trouble?: Trouble): StorageError {
     return new StorageError('ENGINE_UNFIT', `${text}. ${RIGHTS_ADVICE}`, { cause });
   if (NO_SUCH_DATABASE.test(message))
     return new StorageError('ENGINE_UNFIT', `${text}. Name another database at the end of the url`, { cause });
-  // any value may be thrown
+  // Any value may be thrown.
   if ((cause as Partial<Error>).name === 'ReplyError') return new StorageError('FAILED', text, { cause });
   return new StorageError('UNKNOWN_OUTCOME', text, { cause });
 }
 
-/** Returns the URL as messages may show it. */
+/** Redacts the credentials in a URL. */
 function withoutPassword(url: string): string {
   return url.replace(/\/\/[^@/]*@/, '//…@');
 }

@@ -1,4 +1,4 @@
-// Finds out from the output of INFO why a Redis master refuses writes. Pure.
+// Diagnoses from the INFO output why a Redis master rejects writes.
 
 export function diagnoseRedis(info: string): string | undefined {
   const field = (name: string) => new RegExp(`^${name}:(.*?)\\r?$`, 'm').exec(info)?.[1];

@@ -7,24 +7,24 @@ import {
 import { checkServerUrl } from '../engine/server-url.js';
 
 export interface RedisSentinelOptions {
-  /** At least one. They are reached over TLS if the url begins with `rediss://`. */
+  /** At least one address. Connections use TLS if the URL starts with `rediss://`. */
   readonly addresses: readonly { readonly host: string; readonly port: number }[];
-  /** The login at the Sentinels, which is not that at the master. */
+  /** The credentials for the Sentinels, which are separate from the master's. */
   readonly username?: string | undefined;
   readonly password?: string | undefined;
 }
 
 export interface RedisStorageOptions extends ExternalStorageOptions {
-  /** `redis://user:password@host:port/database`, or `rediss://` for TLS. One server; Redis Cluster is refused. */
+  /** `redis://user:password@host:port/database`, or `rediss://` for TLS. Redis Cluster is not supported. */
   readonly url: string;
-  /** With it the Sentinels are asked for the master, and the host of `url` is the name under which they monitor it. */
+  /** Resolves the master through Sentinel. The host in `url` is then the master's name in Sentinel. */
   readonly sentinel?: RedisSentinelOptions | undefined;
-  /** Begins every key. Default `robustmq:`, so that a server may be shared with others. */
+  /** The prefix of all keys, so that the server can be shared. Default `robustmq:`. */
   readonly prefix?: string;
   /**
-   * Whether the server's settings are read and judged at start. Default `required`: a server that evicts or that
-   * writes no append-only file loses what was acknowledged. `skipped` is for hosted servers that refuse CONFIG;
-   * then whoever sets it answers for them.
+   * Whether to verify the server's settings at startup. Default `required`, because a server with eviction or without
+   * an append-only file loses acknowledged records. Use `skipped` for hosted servers that forbid CONFIG, and verify the
+   * settings yourself.
    */
   readonly settingsCheck?: 'required' | 'skipped';
 }

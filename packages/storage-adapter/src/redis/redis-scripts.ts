@@ -1,26 +1,23 @@
-// What runs inside Redis. A script is one step: nobody sees half of it, nothing runs in between.
+// The Lua scripts of the Redis driver. Each script runs atomically.
 //
-// The keys of a shard, all beginning with KEYS[1], which is `<prefix>{<shard>}`:
-//   :h  hash    config (JSON), end, logStart, lastMs (time of the last record), bytes (of all payloads)
-//   :r  stream  one entry per record, id `<offset>-1` (0-0 is no legal id); fields t (time), d (payload),
-//               k (key, if any), g (a tag, as often as there are tags)
-//   :k  hash    key -> offset of its newest record
-//   :t  zset    `<tag> 00 <offset in 16 digits>`, all with score 0, so in the order of bytes
-//   :d  zset    keys whose newest record is a tombstone, by its time (compacted shards)
+// A shard's keys all start with KEYS[1], which is `<prefix>{<shard>}`:
+//   :h  hash    config (JSON), end, logStart, lastMs (last timestamp), bytes (total payload size)
+//   :r  stream  one entry per record, with id `<offset>-1` (0-0 is not a valid id); fields t (time), d (payload),
+//               k (key, if any), g (once per tag)
+//   :k  hash    key -> offset of its latest record
+//   :t  zset    `<tag> 00 <offset in 16 digits>`, all with score 0, so that they sort by bytes
+//   :d  zset    keys whose latest record is a tombstone, scored by its time (compacted shards)
 //   :p  hash    producer id -> msgpack [epoch, [sequence, records, first offset], ...up to 5]
-//   :w  hash    writer -> msgpack [attempt, reply]: an attempt that is sent again is answered, not done again
+//   :w  hash    writer -> msgpack [attempt, reply], to deduplicate retries
 //
-// What changes something has more: as its last key `<prefix>claimed`, the highest epoch that a process has claimed to
-// write alone, beside which the hash `<prefix>claimed:writers` has the highest one of each name; and as its last
-// arguments the name and the epoch of whoever asks. Both are empty for one that has claimed nothing, and the name is
-// for one that writes alone. Reply where the epoch is lower: FENCED.
+// Write scripts are fenced. Their last key is `<prefix>claimed`, the highest exclusive epoch, and the hash
+// `<prefix>claimed:writers` holds the highest epoch of each named writer. Their last two arguments are the caller's
+// name and epoch. The name is empty for an exclusive claim, and both are empty without a claim. A lower epoch gets the
+// reply FENCED.
 //
-// Offsets are doubles in Lua, exact to 2^53; '%.0f' writes them in full, which tostring() does not.
+// Lua numbers are doubles, exact up to 2^53. '%.0f' prints them in full, unlike tostring().
 
-/**
- * Refuses whoever has claimed less. A failover may have lost the newest claim: the next change of its holder puts it
- * again.
- */
+/** Rejects lower epochs. If a failover lost the latest claim, its holder's next write restores it. */
 const COMPARE_CLAIM = `
 local claim, writer, epoch = KEYS[#KEYS], ARGV[#ARGV - 1], tonumber(ARGV[#ARGV])
 local writers = claim..':writers'
@@ -38,8 +35,8 @@ end
 `;
 
 /**
- * Lets a script write although `maxmemory` is reached: Redis refuses a command that needs memory only if it is the
- * first write of its script, and DEL needs none. For the small writes that starting, consuming and trimming require.
+ * Lets a script write even at `maxmemory`. Redis checks memory only on a script's first write, and DEL needs none. Used
+ * for the small writes that startup, consuming and trimming require.
  */
 const IGNORE_MAXMEMORY = `redis.call('DEL', KEYS[#KEYS]..':none')`;
 const MAINTENANCE = `${IGNORE_MAXMEMORY}${COMPARE_CLAIM}`;
@@ -48,7 +45,7 @@ export const CLAIM = `${MAINTENANCE}
 return {'OK'}
 `;
 
-/** Claims for another writer, unless it has claimed more. ARGV: its name, the epoch. */
+/** Raises another writer's claim, unless it is already higher. ARGV: name, epoch. */
 export const FENCE = `${MAINTENANCE}
 if tonumber(redis.call('HGET', writers, ARGV[1]) or 0) < tonumber(ARGV[2]) then
   redis.call('HSET', writers, ARGV[1], ARGV[2])
@@ -57,8 +54,8 @@ return {'OK'}
 `;
 
 /**
- * Commits offsets. KEYS: the group. ARGV: generation, then shard and offset by turns. Reply where a higher generation
- * was seen: REPLACED.
+ * Commits offsets. KEYS: group. ARGV: generation, then pairs of shard and offset. Reply: REPLACED for a stale
+ * generation.
  */
 export const COMMIT = `${MAINTENANCE}
 local generation, newest = tonumber(ARGV[1]), tonumber(redis.call('HGET', KEYS[1], '') or 0)
@@ -100,11 +97,13 @@ end
 `;
 
 /**
- * Appends a group. ARGV: writer, attempt, now, appends, the expected end, the expected attempt, whether to ignore
- * `maxmemory`; each append: has a producer, id, epoch, sequence, the end it
- * depends on or nothing, records; each record: payload, has a key, key, tags, each tag. Reply: OK and per append [A
- * first last], [F epoch], [G next sequence] or [E end]; LATE when a later attempt of the writer was done
- * before; or BEHIND when the shard has less than expected.
+ * Appends a group.
+ *
+ * ARGV: writer, attempt, now, append count, expected end, expected attempt, whether to ignore `maxmemory`. Per append:
+ * has producer, id, epoch, sequence, ifEnd or empty, record count. Per record: payload, has key, key, tag count, tags.
+ *
+ * Reply: OK and, per append, [A first last], [F epoch], [G next sequence] or [E end]. LATE if a later attempt was
+ * already applied. BEHIND if the shard has less than expected.
  */
 export const APPEND = `if ARGV[7] == '1' then ${IGNORE_MAXMEMORY} end${COMPARE_CLAIM}${COMMON}
 local done = redis.call('HGET', W, ARGV[1])
@@ -177,7 +176,9 @@ redis.call('HSET', W, ARGV[1], cmsgpack.pack({ARGV[2], reply}))
 return reply
 `;
 
-/** KEYS: the bases of shards. ARGV: writer. Reply: per shard [end, last attempt of the writer], or [] if it is gone. */
+/**
+ * KEYS: the shards' base keys. ARGV: writer. Reply: per shard [end, the writer's last attempt], or [] if it is missing.
+ */
 export const PROGRESS = `
 local reply = {}
 for i, base in ipairs(KEYS) do
@@ -187,7 +188,7 @@ end
 return reply
 `;
 
-/** Raises the end of a shard. ARGV: the new end. */
+/** Raises a shard's log end. ARGV: the new end. */
 export const ADVANCE = `${MAINTENANCE}${COMMON}
 if last < tonumber(ARGV[1]) then redis.call('HSET', H, 'end', ARGV[1]) end
 return {'OK'}
@@ -212,7 +213,7 @@ while true do
 end
 `;
 
-/** Reads records with a tag. ARGV: from, records, bytes, tag. Reply as that of READ. */
+/** Reads records with a tag. ARGV: from, records, bytes, tag. Reply: as for READ. */
 export const READ_TAGGED = `${COMMON}
 local from, maxRecords, maxBytes, tag = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3]), ARGV[4]
 if from < logStart or from > last then return {'RANGE', num(logStart), num(last)} end
@@ -235,10 +236,7 @@ while true do
 end
 `;
 
-/**
- * Reads the newest record of a key. ARGV: key. Reply: OK and the entry, if there is one. A key whose newest record is a
- * tombstone has none.
- */
+/** Reads a key's latest record. ARGV: key. Reply: OK and the entry, unless it is missing or a tombstone. */
 export const READ_KEY = `${COMMON}
 local offset = redis.call('HGET', K, ARGV[1])
 if not offset or tonumber(offset) < logStart then return {'OK'} end
@@ -247,8 +245,8 @@ return {'OK', redis.call('XRANGE', R, offset..'-1', offset..'-1')[1]}
 `;
 
 /**
- * Finds the first record at or after a time. ARGV: time. Reply: OK and the offset. Times never fall, so halving finds
- * it, with gaps or without.
+ * Finds the first record at or after a time by binary search, which tolerates gaps. ARGV: time. Reply: OK and the
+ * offset.
  */
 export const AT_TIME = `${COMMON}
 local low, high, time, answer = logStart, last, tonumber(ARGV[1]), last
@@ -266,8 +264,8 @@ return {'OK', num(answer)}
 `;
 
 /**
- * Raises logStart and deletes what is below it. ARGV: the new logStart, entries to delete at most. Reply: OK and
- * whether some are left; or RANGE, logStart, end.
+ * Raises logStart and deletes the records below it. ARGV: the new logStart, maximum deletions. Reply: OK and whether
+ * more remain; or RANGE, logStart, end.
  */
 export const TRIM = `${MAINTENANCE}${COMMON}
 local before = tonumber(ARGV[1])
@@ -281,8 +279,8 @@ return {'OK', #entries == limit and '1' or '0'}
 `;
 
 /**
- * Applies retention. ARGV: now, records to look at, time a tombstone is kept by default. Reply: OK and whether there is
- * more to do.
+ * Applies retention. ARGV: now, maximum records to examine, default tombstone retention. Reply: OK and whether more
+ * remain.
  */
 export const EXPIRE = `${COMMON}
 local now, limit = tonumber(ARGV[1]), tonumber(ARGV[2])
@@ -311,7 +309,7 @@ if gone > 0 then redis.call('HSET', H, 'logStart', num(logStart), 'bytes', num(b
 return {'OK', gone >= limit and '1' or '0'}
 `;
 
-/** Creates a shard. KEYS: base, set of shards. ARGV: name, config. Reply: OK, or the config of the one that exists. */
+/** Creates a shard. KEYS: base, shard set. ARGV: name, config. Reply: OK, or EXISTS and the existing config. */
 export const CREATE = `${MAINTENANCE}
 local existing = redis.call('HGET', KEYS[1]..':h', 'config')
 if existing then return {'EXISTS', existing} end
@@ -320,7 +318,7 @@ redis.call('SADD', KEYS[2], ARGV[1])
 return {'OK'}
 `;
 
-/** Changes a configuration. KEYS: base. ARGV: the config as it was, the new one. Reply: OK, CHANGED or NONE. */
+/** Compares and sets a configuration. KEYS: base. ARGV: old config, new config. Reply: OK, CHANGED or NONE. */
 export const CONFIGURE = `${MAINTENANCE}
 local existing = redis.call('HGET', KEYS[1]..':h', 'config')
 if not existing then return {'NONE'} end

@@ -1,4 +1,4 @@
-// Whether a Redis server may be trusted with records, judged at start. What would lose them silently is refused.
+// Checks a Redis server at startup, and rejects settings that would lose records silently.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import { StorageError } from '../contract/errors.js';
@@ -11,12 +11,12 @@ import {
   takesWrites,
 } from './redis-connection.js';
 
-/** The first version with XTRIM by id and ranges that exclude their ends. */
+/** The first version with XTRIM by id and exclusive ranges. */
 const VERSION_MIN = [6, 2] as const;
 
 /**
- * Judges the server. StorageError ENGINE_UNFIT names the setting and the value it must have; UNAVAILABLE for a replica,
- * to which a name may lead for a while after a failover.
+ * Checks the server's version and mode. Rejects with ENGINE_UNFIT, naming the requirement. Rejects with UNAVAILABLE for
+ * a replica, because a host name may point to one briefly after a failover.
  */
 export async function checkServer(connection: RedisConnection): Promise<void> {
   const info = await connection.info('default');
@@ -29,7 +29,7 @@ export async function checkServer(connection: RedisConnection): Promise<void> {
   if (!takesWrites(info)) throw new StorageError('UNAVAILABLE', REPLICA_TEXT);
 }
 
-/** Judges the settings that decide what a loss of power costs. StorageError ENGINE_UNFIT. */
+/** Checks the eviction and persistence settings. Rejects with ENGINE_UNFIT. */
 export async function checkSettings(connection: RedisConnection, logger: Logger): Promise<void> {
   const policy = await setting(connection, 'maxmemory-policy');
   if (policy !== 'noeviction')
@@ -49,7 +49,7 @@ export async function checkSettings(connection: RedisConnection, logger: Logger)
   logger.warn({ engine: 'redis', appendfsync: sync }, `storage in redis is of class bounded-loss: ${loss}`);
 }
 
-/** Sentinels subscribe to this channel on every server that they monitor. */
+/** Warns if Sentinel monitors the server, which shows as subscribers on the hello channel. */
 export async function warnOfSentinel(connection: RedisConnection, logger: Logger): Promise<void> {
   const reply = await connection.call('PUBSUB', 'NUMSUB', '__sentinel__:hello').catch(() => null); // may be forbidden
   if (!Array.isArray(reply) || Number(String(reply[1])) === 0) return;

@@ -1,5 +1,5 @@
-// Shards in Redis Streams (redis-scripts.ts has the keys). Fast, and of class bounded-loss: what is acknowledged may be
-// lost by a failover, whatever the settings.
+// The Redis Streams driver (keys: redis-scripts.ts). It is fast, but only bounded-loss: with any settings, a failover
+// can lose acknowledged records.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -41,12 +41,12 @@ import {
 import * as scripts from './redis-scripts.js';
 import { checkServer, checkSettings, warnOfSentinel } from './redis-settings-check.js';
 
-/** The records that one script deletes: a millisecond or so, in which the server does nothing else. */
+/** The number of records deleted per script, which blocks the server for about a millisecond. */
 const STEP_RECORDS = 500;
 
 /**
- * Opens storage in a Redis server. StorageError CLIENT_MISSING, UNAVAILABLE, or ENGINE_UNFIT when its settings would
- * lose records.
+ * Opens storage in a Redis server. Rejects with CLIENT_MISSING, UNAVAILABLE, or ENGINE_UNFIT if its settings would lose
+ * records.
  */
 export async function openRedisStorage(
   given: RedisStorageOptions,
@@ -126,7 +126,7 @@ class RedisEngine implements ExternalEngine {
       const found = String(existing);
       if (configChange(shard, JSON.parse(found) as ShardConfig, config) === 'none') return; // written by this method
       const [change] = await this.#change(scripts.CONFIGURE, [this.#base(shard)], [found, wanted]);
-      if (String(change) === 'OK') return; // otherwise somebody else changed or deleted it: once more
+      if (String(change) === 'OK') return; // otherwise it was changed or deleted concurrently, so retry
     }
   }
 
@@ -137,7 +137,7 @@ class RedisEngine implements ExternalEngine {
 
   async listShards(prefix: string): Promise<ShardId[]> {
     const names = listOf(await this.#connection.call('SMEMBERS', this.#shards)).map(String);
-    return names.filter((name) => name.startsWith(prefix)).sort() as ShardId[]; // were parsed when created
+    return names.filter((name) => name.startsWith(prefix)).sort() as ShardId[]; // validated at creation
   }
 
   async describeShard(shard: ShardId): Promise<ShardDescription> {
@@ -209,10 +209,10 @@ class RedisEngine implements ExternalEngine {
   async committedOffsets(group: string): Promise<readonly GroupOffset[]> {
     const pairs = listOf(await this.#connection.call('HGETALL', this.#group(group)));
     const offsets = Array.from({ length: pairs.length / 2 }, (_, i) => ({
-      shard: String(pairs[2 * i]) as ShardId, // was one when it was committed
+      shard: String(pairs[2 * i]) as ShardId, // validated on commit
       offset: offsetOf(pairs[2 * i + 1]),
     }));
-    return offsets.filter(({ shard }) => shard.length > 0); // no shard: the generation
+    return offsets.filter(({ shard }) => shard.length > 0); // the empty field holds the generation
   }
 
   async deleteGroup(group: string): Promise<void> {
@@ -239,7 +239,7 @@ class RedisEngine implements ExternalEngine {
       for (let more = '1'; more === '1'; ) {
         const args = [`${this.#clock.wallTime()}`, `${STEP_RECORDS}`, `${TOMBSTONE_MS}`];
         const [outcome, rest] = await this.#connection.run(scripts.EXPIRE, [this.#base(shard)], args);
-        more = String(outcome) === 'OK' ? String(rest) : '0'; // otherwise it was deleted meanwhile
+        more = String(outcome) === 'OK' ? String(rest) : '0'; // otherwise the shard was deleted concurrently
       }
     }
   }
@@ -248,7 +248,7 @@ class RedisEngine implements ExternalEngine {
     this.#connection.close();
   }
 
-  /** Runs a script that changes something. StorageError CLAIM_FENCED when another process has claimed the storage. */
+  /** Runs a write script. Rejects with CLAIM_FENCED if another process has claimed the storage. */
   #change(script: string, keys: readonly string[], args: readonly (string | Buffer)[]): Promise<readonly RedisReply[]> {
     return this.#changeAs(this.#claim, script, keys, args);
   }
@@ -271,7 +271,7 @@ class RedisEngine implements ExternalEngine {
     return this.#heard(shard, await this.#connection.run(script, [this.#base(shard)], args));
   }
 
-  /** Returns what a script says after OK, or throws what it says instead. */
+  /** Returns the reply after OK, or throws the script's error. */
   #heard(shard: ShardId, [outcome, ...rest]: readonly RedisReply[]): readonly RedisReply[] {
     if (String(outcome) === 'NONE') throw shardNotFound(shard);
     if (String(outcome) === 'RANGE') {
@@ -294,7 +294,7 @@ class RedisEngine implements ExternalEngine {
   }
 }
 
-/** Tombstones count too: they delete retained and delayed messages. */
+/** Tombstones also reclaim memory, because they delete retained and delayed messages. */
 function reclaimsMemory({ priority, records }: GroupedAppend): boolean {
   return priority === 'reclaim' || records.every(({ key, payload }) => key !== undefined && payload.length === 0);
 }
@@ -325,10 +325,10 @@ function pageOf([next, end, entries]: readonly RedisReply[]): ReadResult {
   return { next: offsetOf(next), end: offsetOf(end), records: listOf(entries ?? null).map(recordOf) };
 }
 
-/** Reads an entry of a stream: its id, and its fields one after the other. */
+/** Decodes a stream entry, which is an id and a flat list of fields and values. */
 function recordOf(entry: RedisReply): StoredRecord {
   const [id, fields] = listOf(entry);
-  const list = listOf(fields ?? null) as readonly Buffer[]; // an entry's fields are texts
+  const list = listOf(fields ?? null) as readonly Buffer[]; // fields are strings
   const tags: string[] = [];
   let timestampMs = 0;
   let key: string | undefined;
@@ -338,15 +338,15 @@ function recordOf(entry: RedisReply): StoredRecord {
     const field = String(list[i]);
     if (field === 't') timestampMs = Number(String(value));
     else if (field === 'd')
-      payload = value as typeof payload; // the same class with another type argument
+      payload = value as typeof payload; // only the type argument differs
     else if (field === 'k') key = String(value);
     else tags.push(String(value));
   }
-  // ids are made of offsets
+  // An entry id starts with the offset.
   return { offset: Number.parseInt(String(id), 10) as Offset, timestampMs, key, tags, payload };
 }
 
 const listOf = (reply: RedisReply): readonly RedisReply[] => (Array.isArray(reply) ? reply : []);
-const offsetOf = (reply: RedisReply | undefined): Offset => Number(String(reply)) as Offset; // written as one
-/** Writes a bound for Lua, which does not read infinite ones. */
+const offsetOf = (reply: RedisReply | undefined): Offset => Number(String(reply)) as Offset;
+/** Formats a limit for Lua, which cannot parse Infinity. */
 const count = (bound: number): string => String(Math.min(bound, Number.MAX_SAFE_INTEGER));

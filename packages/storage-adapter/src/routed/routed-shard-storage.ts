@@ -1,6 +1,6 @@
-// Several storages as one: each shard lies in one of them. A shard that is to be kept in memory only lies in `memory`,
-// one whose name begins as a rule says in the storage of the rule, every other one in `fallback`. One name is never
-// created in two. Offsets of a group lie beside the shards they are of.
+// Combines several storages by routing each shard to one of them. Memory-only shards go to `memory`, shards that match
+// a route's prefix go to that route's storage, and all others go to `fallback`. A name exists in only one storage.
+// Committed offsets are stored with their shard.
 
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
@@ -22,27 +22,30 @@ import {
 import type { WriterClaim } from '../contract/writer-claim.js';
 
 export interface StorageRoute {
-  /** Shards whose names begin with this lie in `storage`. The first route that fits counts. */
+  /** The shard name prefix for this route. The first matching route wins. */
   readonly prefix: string;
   readonly storage: ShardStorage;
 }
 
 export interface RoutedStorageParts {
   readonly fallback: ShardStorage;
-  /** Takes shards of `memory` durability; without it they are refused. */
+  /** The storage for shards with `memory` durability. Without it, they are rejected. */
   readonly memory?: ShardStorage;
   readonly routes?: readonly StorageRoute[];
 }
 
 export class RoutedShardStorage extends ShardStorage {
-  /** What every part can do. The durability is the fallback's; a shard that is routed has the one of its storage. */
+  /**
+   * The capabilities common to all storages. The durability is the fallback's, although a routed shard has that of its
+   * own storage.
+   */
   readonly capabilities: Capabilities;
   readonly #fallback: ShardStorage;
   readonly #memory: ShardStorage | undefined;
   readonly #routes: readonly StorageRoute[];
   readonly #inMemory = new Set<ShardId>();
 
-  /** Closes the parts when it is closed. */
+  /** Takes ownership of the storages, and closes them when it is closed. */
   constructor({ fallback, memory, routes = [] }: RoutedStorageParts) {
     super();
     this.#fallback = fallback;
@@ -140,7 +143,7 @@ export class RoutedShardStorage extends ShardStorage {
     return this.#of(shard).trim(shard, before);
   }
 
-  /** A later generation takes the group over everywhere: the one before may commit for any shard. */
+  /** A new generation takes over the group in every storage, because the previous one may commit for any shard. */
   protected override async _commitOffsets(
     group: string,
     offsets: readonly GroupOffset[],

@@ -6,7 +6,7 @@ import type { AppendOutcome, Attempt, GroupedAppend } from '../engine/external-e
 import type { LogObject } from './s3-log-object.js';
 import { CLAIMANT } from './s3-producers.js';
 
-/** The end of a shard, and what decides about the next append. */
+/** A shard's log end, with the state that the next append depends on. */
 export interface LogEnd {
   readonly end: Offset;
   readonly lastTimestampMs: number;
@@ -19,23 +19,26 @@ export interface GroupToPlan {
   readonly wallTimeMs: number;
 }
 
-/** An object without records that takes one offset: whoever held that place for free finds it, and in it the epoch. */
+/**
+ * Plans a claim: an object without records that occupies one offset. A writer that tries that offset reads the epoch
+ * from it.
+ */
 export function planClaim(at: LogEnd, epoch: number, wallTimeMs: number): LogObject {
-  const timestampMs = Math.max(wallTimeMs, at.lastTimestampMs); // times never fall
+  const timestampMs = Math.max(wallTimeMs, at.lastTimestampMs); // timestamps never decrease
   const attempt = { writer: CLAIMANT, sequence: epoch };
   const producer = { id: CLAIMANT, epoch, sequence: 0 };
   const entry = { attempt, timestampMs, outcomes: [], producers: [{ producer, records: 1, firstOffset: at.end }] };
   return { base: at.end, count: 1, lastTimestampMs: timestampMs, groups: [entry], records: [] };
 }
 
-/** The object a group would be at this end. Without records when every append is refused or was done before. */
+/** Plans the object for a group at this log end. It has no records if every append is rejected or a duplicate. */
 export function planGroup(at: LogEnd, { group, attempt, wallTimeMs }: GroupToPlan): LogObject {
-  const timestampMs = Math.max(wallTimeMs, at.lastTimestampMs); // times never fall
+  const timestampMs = Math.max(wallTimeMs, at.lastTimestampMs); // timestamps never decrease
   const planned = new Map<string, ProducerState>();
   const records: StoredRecord[] = [];
   const producers: ProducerBatch[] = [];
   const outcomes = group.map((append): AppendOutcome => {
-    const firstOffset = (at.end + records.length) as Offset; // behind what is planned
+    const firstOffset = (at.end + records.length) as Offset;
     const { producer } = append;
     if (producer !== undefined) {
       const batch = { producer, records: append.records.length, firstOffset };
@@ -51,7 +54,6 @@ export function planGroup(at: LogEnd, { group, attempt, wallTimeMs }: GroupToPla
       }
     }
     append.records.forEach(({ key, tags = [], payload }, i) => {
-      // offsets follow each other
       records.push({ offset: (firstOffset + i) as Offset, timestampMs, key, tags, payload });
     });
     return { kind: 'appended', result: appendResult(firstOffset, append.records.length) };

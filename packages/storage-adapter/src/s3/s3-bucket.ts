@@ -1,4 +1,4 @@
-// What the driver asks of an object store, in its own words, over the AWS SDK.
+// The object store operations that the driver needs, implemented with the AWS SDK.
 
 import { createHash } from 'node:crypto';
 import type { PutObjectCommandInput, S3Client } from '@aws-sdk/client-s3';
@@ -12,21 +12,21 @@ type Sdk = typeof import('@aws-sdk/client-s3');
 export interface ListedObject {
   readonly key: string;
   readonly size: number;
-  /** When the object was written, by the clock of this machine, however far that of the store is from it. */
+  /** The modification time, converted to this machine's clock. */
   readonly modifiedMs: number;
 }
 
-/** The SDK gives Node 20 up with its releases of 2027. */
+/** The SDK's 2027 releases drop Node 20. */
 const SDK_RANGE = Number.parseInt(process.versions.node, 10) < 22 ? '3.1175' : '3';
 
-/** The SDK keeps 50 connections, and appends must find one free. */
+/** The SDK has 50 connections, and some must stay free for appends. */
 const DELETIONS_AT_ONCE = 16;
 
 export class S3Bucket {
   readonly #sdk: Sdk;
   readonly #client: S3Client;
   readonly #bucket: string;
-  /** A bucket that keeps its objects for a certain time (Object Lock) takes none without. */
+  /** A bucket with Object Lock retention requires Content-MD5 on uploads. */
   #digests: 'left out' | 'sent' = 'left out';
 
   private constructor(sdk: Sdk, client: S3Client, bucket: string) {
@@ -35,7 +35,7 @@ export class S3Bucket {
     this.#bucket = bucket;
   }
 
-  /** Loads the SDK; nothing is asked yet. StorageError CLIENT_MISSING. */
+  /** Loads the SDK without sending a request. Rejects with CLIENT_MISSING. */
   static async load(options: ResolvedS3StorageOptions): Promise<S3Bucket> {
     const { bucket, endpoint, region, credentials, connectTimeoutMs, silenceMs } = options;
     const sdk = await loadClient({ name: '@aws-sdk/client-s3', range: SDK_RANGE }, () => import('@aws-sdk/client-s3'));
@@ -44,14 +44,13 @@ export class S3Bucket {
       region: async () => (place.region ??= await usualRegion(sdk)),
       ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
       ...(credentials === undefined ? {} : { credentials }),
-      // The checksums the SDK adds by itself are answered 411 by stores that do not know them; objects carry a CRC of
-      // ours.
+      // Some stores respond 411 to the SDK's automatic checksums. Our objects have their own CRC.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
-      // Not requestTimeout: the SDK only warns when that is over, and a large object may take long on a slow line.
+      // Avoid requestTimeout: the SDK only warns when it expires, and a large object may be slow to transfer.
       requestHandler: { connectionTimeout: connectTimeoutMs, socketTimeout: silenceMs },
     });
-    // Amazon names the region of a bucket to those who look for it elsewhere.
+    // Amazon returns the bucket's region in response to a request to the wrong region.
     client.middlewareStack.add(
       (next) => async (args) => {
         const { region: asked } = place;
@@ -72,8 +71,8 @@ export class S3Bucket {
   }
 
   /**
-   * Creates an object unless there is one: the one step that decides between writers. UNKNOWN_OUTCOME when the answer
-   * is lost.
+   * Creates an object unless it exists. This is the only step that arbitrates between writers. Rejects with
+   * UNKNOWN_OUTCOME if the response is lost.
    */
   async putIfAbsent(key: string, body: Uint8Array): Promise<'created' | 'taken'> {
     const input = { Bucket: this.#bucket, Key: key, Body: body, IfNoneMatch: '*' };
@@ -86,7 +85,7 @@ export class S3Bucket {
     }
   }
 
-  /** Creates or replaces. */
+  /** Creates or replaces an object. */
   async put(key: string, body: Uint8Array): Promise<void> {
     const input = { Bucket: this.#bucket, Key: key, Body: body };
     await this.#upload(input).catch((error: unknown) => {
@@ -107,12 +106,12 @@ export class S3Bucket {
     }
   }
 
-  /** Returns an object, or its first bytes; undefined when there is none. */
+  /** Returns an object or its first bytes, or undefined if it does not exist. */
   async get(key: string, bytes?: number): Promise<Buffer | undefined> {
     return await this.#get(key, bytes === undefined ? undefined : `bytes=0-${bytes - 1}`);
   }
 
-  /** Returns a part of an object: fewer bytes where it ends, none behind it, undefined when there is no object. */
+  /** Returns a byte range, truncated at the object's end, or undefined if the object does not exist. */
   async getRange(
     key: string,
     { from, bytes }: { readonly from: number; readonly bytes: number },
@@ -133,7 +132,7 @@ export class S3Bucket {
     }
   }
 
-  /** Objects below a prefix in the order of their keys, at most `max`; all when it is left out. */
+  /** Lists the objects with a prefix in key order, up to `max` if it is given. */
   async list(prefix: string, { after, max }: { after?: string; max?: number } = {}): Promise<ListedObject[]> {
     const found: ListedObject[] = [];
     let token: string | undefined;
@@ -148,7 +147,7 @@ export class S3Bucket {
       const page = await this.#client.send(new this.#sdk.ListObjectsV2Command(input)).catch((error: unknown) => {
         throw this.#failed(error, 'read');
       });
-      const { systemClockOffset } = this.#client.config; // the SDK reads it from each answer's date
+      const { systemClockOffset } = this.#client.config; // derived from each response's Date header
       for (const { Key: key = '', Size: size = 0, LastModified } of page.Contents ?? [])
         found.push({ key, size, modifiedMs: (LastModified?.getTime() ?? 0) - systemClockOffset });
       token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
@@ -157,8 +156,8 @@ export class S3Bucket {
   }
 
   /**
-   * A request for each key: stores differ in the checksum they want where many are named at once. Missing ones count as
-   * deleted. When it rejects, some may be left.
+   * Deletes objects with one request per key, because stores require different checksums for bulk deletes. Missing
+   * objects count as deleted. After a rejection, some may remain.
    */
   async delete(keys: readonly string[]): Promise<void> {
     const left = keys.values();
@@ -168,7 +167,7 @@ export class S3Bucket {
         if (failure) return;
         const command = new this.#sdk.DeleteObjectCommand({ Bucket: this.#bucket, Key });
         await this.#client.send(command).catch((error: unknown) => {
-          failure = this.#failed(error, 'read'); // deleting again is harmless
+          failure = this.#failed(error, 'read'); // deletes are idempotent
         });
       }
     };
@@ -180,7 +179,7 @@ export class S3Bucket {
     this.#client.destroy();
   }
 
-  /** Refusals of the store were not carried out; anything without a clear answer may have been. */
+  /** Maps an SDK error. A rejected request had no effect, but a write without a clear response may have succeeded. */
   #failed(error: unknown, kind: 'read' | 'write'): StorageError {
     const status = statusOf(error);
     const name = error instanceof Error ? error.name : 'Error';
@@ -193,7 +192,8 @@ export class S3Bucket {
     if (advice) return new StorageError('ENGINE_UNFIT', `${text}; ${advice}`, { cause: error });
     if (UNFIT_KEY.includes(name))
       return new StorageError('INVALID_ARGUMENT', `${text}; use a shorter prefix or another name`, { cause: error });
-    const isRefusal = status !== undefined && status >= 400 && status < 500; // 409: two conditional writes at once
+    // includes 409 for concurrent conditional writes
+    const isRefusal = status !== undefined && status >= 400 && status < 500;
     const isUnsent = name === 'CredentialsProviderError' || NEVER_SENT.test(text);
     const code = kind === 'read' || isRefusal || isUnsent ? 'UNAVAILABLE' : 'UNKNOWN_OUTCOME';
     return new StorageError(code, text, { cause: error });
@@ -206,8 +206,8 @@ type RetryStrategy = Extract<
 >;
 
 /**
- * What the SDK repeats, but for requests whose time was used up, because who asked has waited as long as was said, and
- * for those with an answer: where the store's clock is minutes away, it takes each of them for a refusal of that.
+ * Limits the SDK's retries. Timeouts are not retried, because the caller has already waited long enough. Expected
+ * statuses are not retried either, because with clock skew the SDK mistakes each of them for a skew error.
  */
 function unlessSilent(retries: RetryStrategy): RetryStrategy {
   return {
@@ -221,47 +221,47 @@ function unlessSilent(retries: RetryStrategy): RetryStrategy {
   };
 }
 
-/** There is no such object; there is one already; it ends before. */
+/** The expected statuses: object not found, object exists, and range beyond the end. */
 const ANSWERS: readonly number[] = [404, 412, 416];
 
-/** A connection that was cut has the same name, and a code of its own. */
+/** A reset connection has the same error name, but a different code. */
 function isSilence(error: { readonly name?: string; readonly code?: string } | undefined): boolean {
   return error?.name === 'TimeoutError' && (error.code === undefined || error.code === 'ETIMEDOUT');
 }
 
 /**
- * What Amazon S3 and MinIO answer. MinIO keeps objects in files, so it refuses a key with a level that is empty, `.`,
- * `..` or longer than 255 bytes.
+ * The invalid-key errors of Amazon S3 and MinIO. MinIO stores objects as files, so it rejects a path segment that is
+ * empty, `.`, `..` or longer than 255 bytes.
  */
 const UNFIT_KEY: readonly string[] = ['KeyTooLongError', 'XMinioInvalidObjectName', 'XMinioInvalidResourceName'];
 
-/** Errors of a request that no server has received. */
+/** Errors of requests that reached no server. */
 const NEVER_SENT = /\b(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH)\b/;
 
-/** As the SDK finds it: in the environment and in shared files. */
+/** Returns the region that the SDK finds in the environment or in shared configuration files. */
 async function usualRegion(sdk: Sdk): Promise<string> {
   const client = new sdk.S3Client();
-  const found = await client.config.region().catch(() => USUAL_REGION); // nobody has named one
+  const found = await client.config.region().catch(() => USUAL_REGION); // no region is configured
   client.destroy();
   return found;
 }
 
-/** 400: a region that is younger than the one that was asked. */
+/** Status 400 occurs if the bucket's region is newer than the requested one. */
 function regionNamedBy(error: unknown): string | undefined {
   if (![301, 307, 400].includes(statusOf(error) ?? 0)) return undefined;
-  const { $response } = error as { $response?: { headers?: Record<string, string> } }; // the SDK's errors carry it
+  const { $response } = error as { $response?: { headers?: Record<string, string> } }; // set on SDK errors
   return $response?.headers?.['x-amz-bucket-region'];
 }
 
-/** What the SDK says when the store gave a name only. */
+/** The SDK's message if the store returned only an error name. */
 const NO_MESSAGE = 'UnknownError';
 
 function statusOf(error: unknown): number | undefined {
-  const { $metadata } = (error ?? {}) as { $metadata?: { httpStatusCode?: number } }; // the SDK's errors carry it
+  const { $metadata } = (error ?? {}) as { $metadata?: { httpStatusCode?: number } }; // set on SDK errors
   return $metadata?.httpStatusCode;
 }
 
-/** What to do about a refusal that repeating does not change; undefined for others. */
+/** Returns advice for a permanent error, or undefined for other errors. */
 function adviceFor(name: string, status: number | undefined): string | undefined {
   if (name === 'NoSuchBucket') return 'create it, or correct its name';
   if (status === 401 || status === 403)

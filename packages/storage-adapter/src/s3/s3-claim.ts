@@ -1,8 +1,8 @@
-// Writers that follow each other in one bucket. An object store compares nothing but whether a key is taken, so the
-// epoch stands in the chains of objects: in the versions of a shard (s3-shard-meta.ts) and in its log
-// (s3-shard-log.ts). Whatever has no chain asks here first.
+// Fences successive writers of one bucket. An object store can only check whether a key exists, so the epoch is
+// recorded in each shard's metadata chain (s3-shard-meta.ts) and log chain (s3-shard-log.ts). Writes outside those
+// chains check this class first.
 //
-//   claims/{epoch}   exists when the epoch was claimed; empty
+//   claims/{epoch}   an empty object for each claimed epoch
 
 import { StorageError } from '../contract/errors.js';
 import type { S3Bucket } from './s3-bucket.js';
@@ -11,7 +11,7 @@ import { downwards, numberOf, type S3Keys } from './s3-keys.js';
 export class S3Claim {
   readonly #bucket: S3Bucket;
   readonly #keys: S3Keys;
-  /** What this storage has claimed; 0 while it has claimed nothing. */
+  /** This storage's epoch, or 0 without a claim. */
   epoch = 0;
 
   constructor(bucket: S3Bucket, keys: S3Keys) {
@@ -19,16 +19,16 @@ export class S3Claim {
     this.#keys = keys;
   }
 
-  /** Claims an epoch. StorageError CLAIM_FENCED when a higher one was claimed before. */
+  /** Claims an epoch. Rejects with CLAIM_FENCED if a higher one was already claimed. */
   async raise(epoch: number): Promise<void> {
     await this.#bucket.put(`${this.#keys.claims}${downwards(epoch)}`, Buffer.alloc(0));
     const [newest, ...older] = (await this.#bucket.list(this.#keys.claims)).map(({ key }) => key);
     this.compare(newest === undefined ? 0 : numberOf(newest), epoch);
     this.epoch = epoch;
-    await this.#bucket.delete(older).catch(() => {}); // the newest counts; the next claim finds them again
+    await this.#bucket.delete(older).catch(() => {}); // best effort; the next claim retries it
   }
 
-  /** Asks the store whether the claim still holds. StorageError CLAIM_FENCED when a higher epoch was claimed. */
+  /** Checks the claim against the store. Rejects with CLAIM_FENCED if a higher epoch was claimed. */
   async check(): Promise<void> {
     if (this.epoch === 0) return;
     const [newest] = await this.#bucket.list(this.#keys.claims, { max: 1 });

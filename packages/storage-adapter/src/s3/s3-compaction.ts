@@ -2,7 +2,8 @@ import type { StoredRecord } from '../contract/record.js';
 import { endOf, type LogObject, payloadBytesOf } from './s3-log-object.js';
 
 /**
- * What a merged object holds at most, unless one object alone holds more. Read as a whole, so not larger than a group.
+ * The size limit for a merged object, unless a single object is larger. It equals the group limit, because objects are
+ * read whole.
  */
 const MERGED_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -11,7 +12,10 @@ export interface CompactionRule {
   readonly tombstoneMs: number;
 }
 
-/** The newest record of each key, records without one, and tombstones that are young enough. */
+/**
+ * Selects the records that survive compaction: each key's latest record, records without a key, and unexpired
+ * tombstones.
+ */
 export class NewestOfKeys {
   readonly #newest = new Map<string, number>();
 
@@ -27,14 +31,14 @@ export class NewestOfKeys {
 }
 
 /**
- * Gathers old neighbours until they are as large as an object should be. Nobody asks for the
- * attempts of their groups any more.
+ * Merges adjacent old objects up to the size limit. Their attempt records are dropped, because no retry can still need
+ * them.
  */
 export class ObjectMerger {
   #gathered: LogObject[] = [];
   #bytes = 0;
 
-  /** Adds an object. Returns what is ready to be written, because this one did not fit any more. */
+  /** Adds an object. If it does not fit, returns the previous objects merged and ready to write. */
   add(object: LogObject): MergedObject | undefined {
     const bytes = payloadBytesOf(object.records);
     const ready = this.#bytes + bytes > MERGED_BYTES_MAX ? this.finish() : undefined;
@@ -63,6 +67,6 @@ export class ObjectMerger {
 
 export interface MergedObject {
   readonly merged: LogObject;
-  /** The bases of the objects that it takes the place of, itself first. */
+  /** The base offsets of the objects that it replaces, starting with its own. */
   readonly of: readonly number[];
 }

@@ -1,4 +1,4 @@
-// Retention, compaction, and the removal of objects nobody needs, in one shard.
+// Applies retention and compaction to one shard, and deletes unneeded objects.
 
 import type { Offset } from '../contract/record.js';
 import { type ShardConfig, TOMBSTONE_MS } from '../contract/shard-storage.js';
@@ -7,10 +7,7 @@ import { endOf, type LogObject } from './s3-log-object.js';
 import type { ListedLogObject, S3ShardLog } from './s3-shard-log.js';
 import { REMOVABLE_AFTER_MS, type ShardMetaChain } from './s3-shard-meta.js';
 
-/**
- * What the last pass over a compacted shard saw: without anything new, the next one has nothing to do before a
- * tombstone is old.
- */
+/** The result of the last compaction pass. Without new records, the next pass has no work until a tombstone expires. */
 export interface CompactionMark {
   readonly end: number;
   readonly nextTombstoneAtMs: number;
@@ -23,7 +20,7 @@ export interface ShardToKeep {
   readonly wallTimeMs: number;
 }
 
-/** Makes one pass over a shard, and returns what compaction saw. */
+/** Runs one pass over a shard, and returns the new compaction mark. */
 export async function housekeepShard({
   meta,
   log,
@@ -38,13 +35,13 @@ export async function housekeepShard({
   const start = config.cleanup === 'delete' ? retainedFrom(chain, config, wallTimeMs) : first.base;
   await meta.update((newest) =>
     newest?.meta.state === 'live' && start > newest.meta.logStart
-      ? { ...newest.meta, logStart: start as Offset } // the base of an object, or the end
+      ? { ...newest.meta, logStart: start as Offset } // an object's base, or the log end
       : undefined,
   );
-  await log.keepProducers(); // first: what follows may take away the objects they were known from
+  await log.keepProducers(); // first, because later steps may delete the objects that hold producer state
   const { logStart } = await meta.live();
   const removable = ({ modifiedMs }: { readonly modifiedMs: number }) => wallTimeMs - modifiedMs > REMOVABLE_AFTER_MS;
-  // the newest holds the end
+  // Never delete the latest object, which defines the log end.
   const passed = chain.filter((object) => endOf(object) <= logStart && object !== chain.at(-1));
   await log.remove([...covered, ...passed.map(({ listed }) => listed)].filter(removable));
   await meta.removeOld(wallTimeMs);
@@ -53,7 +50,7 @@ export async function housekeepShard({
   return isDone ? compacted : await compact(log, { chain, config, wallTimeMs });
 }
 
-/** Returns where the log begins when its oldest objects have gone, as far as age or size ask for it. */
+/** Returns the log start after applying retention by age and size. */
 function retainedFrom(chain: readonly ListedLogObject[], config: ShardConfig, wallTimeMs: number): number {
   const { retentionMs = Number.POSITIVE_INFINITY, retentionBytes = Number.POSITIVE_INFINITY } = config;
   let bytes = chain.reduce((sum, { payloadBytes }) => sum + payloadBytes, 0);
@@ -72,7 +69,7 @@ interface CompactionTask {
   readonly wallTimeMs: number;
 }
 
-/** Drops records where they are; what is old besides is merged with its neighbours. */
+/** Compacts each object in place, and merges adjacent old objects. */
 async function compact(log: S3ShardLog, { chain, config, wallTimeMs }: CompactionTask): Promise<CompactionMark> {
   const rule = { nowMs: wallTimeMs, tombstoneMs: config.tombstoneMs ?? TOMBSTONE_MS };
   const newest = new NewestOfKeys();
@@ -81,12 +78,12 @@ async function compact(log: S3ShardLog, { chain, config, wallTimeMs }: Compactio
   let nextTombstoneAtMs = Number.POSITIVE_INFINITY;
   for (const { base, listed } of chain) {
     const object = await log.objectAt(base);
-    if (object === undefined) break; // another process has done more
+    if (object === undefined) break; // another process is ahead
     const records = object.records.filter((one) => newest.keeps(one, rule));
     for (const { key, payload, timestampMs } of records)
       if (key !== undefined && payload.length === 0)
         nextTombstoneAtMs = Math.min(nextTombstoneAtMs, timestampMs + rule.tombstoneMs);
-    const isOld = wallTimeMs - listed.modifiedMs > REMOVABLE_AFTER_MS; // older than anybody's idea of the end
+    const isOld = wallTimeMs - listed.modifiedMs > REMOVABLE_AFTER_MS; // older than any cached log end
     if (isOld) await writer.merge({ ...object, records });
     else await writer.shrink(object, records);
   }

@@ -1,23 +1,23 @@
-// The keys of the driver, below its prefix. Names are encoded, so that a slash in one is no level.
+// The key layout of the S3 driver, under its prefix. Names are URL-encoded, so that their slashes do not create levels.
 //
-//   names/{shard}                          exists while the shard does; empty
-//   meta/{shard}/{version}                 one version of what the shard is: see s3-shard-meta.ts
-//   log/{shard}/{incarnation}/{base}       records from offset `base` on: see s3-log-object.ts
-//   producers/{shard}/{incarnation}/{end}  what is known of producers at offset `end`: see s3-producers.ts
-//   groups/{group}/{shard}/{epoch}         an offset committed under that epoch, in decimal digits; the newest epoch counts
-//   long-groups/{group}/{shard}/{epoch}    the same, a blank and the shard's name, where the key above would be too long;
-//                                          group and shard as their SHA-256 in hexadecimal digits
+//   names/{shard}                          an empty object that exists while the shard does
+//   meta/{shard}/{version}                 one version of the shard's metadata (s3-shard-meta.ts)
+//   log/{shard}/{incarnation}/{base}       the records from offset `base` (s3-log-object.ts)
+//   producers/{shard}/{incarnation}/{end}  a snapshot of the producer state at offset `end` (s3-producers.ts)
+//   groups/{group}/{shard}/{epoch}         a committed offset in decimal; the highest epoch wins
+//   long-groups/{group}/{shard}/{epoch}    used if the key above is too long: group and shard are SHA-256 in hexadecimal,
+//                                          and the value is followed by a space and the shard name
 //   claims/{epoch}                         see s3-claim.ts
 //
-// Numbers count downwards: the first key of a list is the newest, and the first at or behind that of an offset is the
-// object the offset lies in.
+// Numbers are encoded in descending order. The first key of a listing is thus the latest, and the first key at or after
+// an offset's key is the object that contains the offset.
 
 import { createHash } from 'node:crypto';
 import type { Offset, ShardId } from '../contract/record.js';
 import type { GroupOffset } from '../contract/shard-storage.js';
 
 const DIGITS = 16;
-/** The protocol allows keys of this many bytes in UTF-8. */
+/** S3's key length limit, in UTF-8 bytes. */
 const KEY_BYTES_MAX = 1_024;
 
 const fits = (key: string): boolean => Buffer.byteLength(key) <= KEY_BYTES_MAX;
@@ -33,7 +33,7 @@ export function keysBelow(prefix: string) {
     log: (shard: ShardId, incarnation: number) => `${prefix}log/${of(shard)}/${incarnation}/`,
     producers: (shard: ShardId, incarnation: number) => `${prefix}producers/${of(shard)}/${incarnation}/`,
     allProducers: (shard: ShardId) => `${prefix}producers/${of(shard)}/`,
-    /** Returns the prefixes that the offsets of a group are kept below. */
+    /** Returns the prefixes under which a group's offsets are stored. */
     group: (group: string): readonly string[] => {
       const plain = `${prefix}groups/${of(group)}/`;
       const long = `${prefix}long-groups/${digestOf(group)}/`;
@@ -55,32 +55,32 @@ export function keysBelow(prefix: string) {
   };
 }
 
-/** Encoded: 255 characters, of which all but the ends may be slashes. */
+/** The longest encoded shard name: 255 characters, all slashes except the first and last. */
 const LONGEST_SHARD = `x${'%2F'.repeat(253)}x`;
 
 function offsetKey(group: string, shard: string, epoch = 0): string {
   return `${group}${shard}/${downwards(epoch)}`;
 }
 
-/** What the object at a key of groupOffset() says. */
+/** Decodes an object written for groupOffset(). */
 export function groupOffsetOf(key: string, value: string): GroupOffset {
   const [offset, shard = nameOf(key.slice(0, key.lastIndexOf('/')))] = value.split(' ');
-  return { shard: shard as ShardId, offset: Number(offset) as Offset }; // written as both
+  return { shard: shard as ShardId, offset: Number(offset) as Offset }; // validated on commit
 }
 
 export type S3Keys = ReturnType<typeof keysBelow>;
 
-/** Falls as the number rises. */
+/** Encodes a number so that larger numbers sort first. */
 export function downwards(number: number): string {
   return String(Number.MAX_SAFE_INTEGER - number).padStart(DIGITS, '0');
 }
 
-/** The number at the end of a key that ends in downwards(number). */
+/** Decodes the number at the end of a key. */
 export function numberOf(key: string): number {
   return Number.MAX_SAFE_INTEGER - Number(key.slice(-DIGITS));
 }
 
-/** The name at the end of a key. */
+/** Decodes the name at the end of a key. */
 export function nameOf(key: string): string {
   return decodeURIComponent(key.slice(key.lastIndexOf('/') + 1));
 }

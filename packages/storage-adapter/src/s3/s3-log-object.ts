@@ -1,20 +1,20 @@
-// An object of a shard's log: the records of one group of appends, or of several that were merged.
+// The format of a log object, which holds one group of appends or several merged groups.
 //
-// Big-endian. Strings and payloads have their length in four bytes in front.
+// Big-endian. Strings and payloads have a four-byte length prefix.
 //
 //    0  4  "RMS3"
 //    4  4  format version, 1
 //    8  8  base: the first offset
-//   16  8  count: offsets from base on that belong here; more than records where compaction dropped some
-//   24  8  time of the last record, milliseconds since 1970
-//   32  8  payload bytes of the records
-//   40  4  CRC-32 of bytes 0 to 39, so that an index can be made from the first 44 bytes alone
-//   44     groups: 4, then for each, which is one attempt of a writer:
+//   16  8  count: the number of offsets covered; exceeds the record count after compaction
+//   24  8  last timestamp, milliseconds since 1970
+//   32  8  total payload bytes
+//   40  4  CRC-32 of bytes 0 to 39, so that an index can be built from the first 44 bytes
+//   44     groups: 4, then for each group (one attempt of a writer):
 //            writer string, sequence 8, time 8
 //            appends: 4, then for each: 1 kind     0 appended: first 8, last 8; 1 refused: code string, text string
 //            producers: 4, then for each: id string, epoch 8, sequence 8, records 4, first offset 8
 //          records: 4, then for each: offset 8, time 8, tags 1, key 1 (0 none, 1 string follows), [key], tags, payload
-//   end-4  4  CRC-32 of everything before
+//   end-4  4  CRC-32 of the preceding bytes
 
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
@@ -29,10 +29,10 @@ const VERSION = 1;
 const CRC_BYTES = 4;
 const SUMMARY_CRC_AT = 40;
 
-/** The bytes that one takes at least, with empty names. */
+/** The minimum encoded size of each item, with empty names. */
 const LEAST_BYTES = { group: 28, outcome: 9, producer: 32, record: 22 } as const;
 
-/** The bytes at the beginning that hold the summary. */
+/** The size of the summary at the start of an object. */
 export const SUMMARY_BYTES = SUMMARY_CRC_AT + CRC_BYTES;
 
 export interface LogObjectSummary {
@@ -42,7 +42,7 @@ export interface LogObjectSummary {
   readonly payloadBytes: number;
 }
 
-/** What one attempt of a writer did. Kept for a while, for the writer that did not hear it. */
+/** The result of one attempt. It is retained for a while, in case the writer missed the response. */
 export interface GroupEntry {
   readonly attempt: Attempt;
   readonly timestampMs: number;
@@ -58,7 +58,7 @@ export interface LogObject {
   readonly records: readonly StoredRecord[];
 }
 
-// the next base
+// Returns the next object's base.
 export const endOf = ({ base, count }: Pick<LogObject, 'base' | 'count'>): Offset => (base + count) as Offset;
 
 export function payloadBytesOf(records: readonly StoredRecord[]): number {
@@ -96,7 +96,7 @@ function encodeOutcome(writer: ByteWriter, outcome: AppendOutcome): void {
   else writer.u8(1).string(outcome.error.code).string(outcome.error.message);
 }
 
-/** Reads the first SUMMARY_BYTES of an object. StorageError FAILED for bytes that are none. */
+/** Decodes the first SUMMARY_BYTES of an object. Throws FAILED if they are corrupt. */
 export function decodeSummary(bytes: Buffer, key: string): LogObjectSummary {
   const isWhole = bytes.length >= SUMMARY_BYTES && bytes.subarray(0, MAGIC.length).equals(MAGIC);
   if (!isWhole || crc32(bytes.subarray(0, SUMMARY_CRC_AT)) !== bytes.readUInt32BE(SUMMARY_CRC_AT)) throw corrupt(key);
@@ -106,11 +106,11 @@ export function decodeSummary(bytes: Buffer, key: string): LogObjectSummary {
     const text = `the object ${key} has format version ${version}, and this program knows ${VERSION}`;
     throw new StorageError('FAILED', `${text}: a newer one wrote it; run that`);
   }
-  const base = reader.u64() as Offset; // written as one
+  const base = reader.u64() as Offset;
   return { base, count: reader.u64(), lastTimestampMs: reader.u64(), payloadBytes: reader.u64() };
 }
 
-/** Reads an object. StorageError FAILED for bytes that are no whole one: what cannot be read is never skipped. */
+/** Decodes an object. Throws FAILED if it is corrupt, because unreadable data must never be skipped. */
 export function decodeLogObject(bytes: Buffer, key: string): LogObject {
   const { base, count, lastTimestampMs } = decodeSummary(bytes, key);
   const crcAt = bytes.length - CRC_BYTES;
@@ -136,11 +136,11 @@ function decodeGroup(reader: ByteReader): GroupEntry {
 
 function decodeOutcome(reader: ByteReader): AppendOutcome {
   if (reader.u8() === 0) {
-    const firstOffset = reader.u64() as Offset; // written as one
-    return { kind: 'appended', result: { firstOffset, lastOffset: reader.u64() as Offset } }; // written as one
+    const firstOffset = reader.u64() as Offset;
+    return { kind: 'appended', result: { firstOffset, lastOffset: reader.u64() as Offset } };
   }
   const code = reader.string();
-  const known = code in STORAGE_ERRORS ? (code as StorageErrorCode) : 'FAILED'; // just looked up
+  const known = code in STORAGE_ERRORS ? (code as StorageErrorCode) : 'FAILED'; // checked by `in`
   return { kind: 'refused', error: new StorageError(known, reader.string()) };
 }
 
@@ -150,7 +150,7 @@ function decodeProducer(reader: ByteReader): ProducerBatch {
 }
 
 function decodeRecord(reader: ByteReader): StoredRecord {
-  const offset = reader.u64() as Offset; // written as one
+  const offset = reader.u64() as Offset;
   const timestampMs = reader.u64();
   const tagCount = reader.u8();
   const key = reader.u8() === 0 ? undefined : reader.string();

@@ -1,10 +1,10 @@
 import type { S3Bucket } from './s3-bucket.js';
 import { decodeLogObject, type LogObject } from './s3-log-object.js';
 
-/** The newest objects of some busy shards: who reads behind the end asks the store for each once. */
+/** Enough for the latest objects of a few busy shards, so that tailing readers fetch each object once. */
 const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Log objects that were read or written not long ago. */
+/** An LRU cache of log objects. */
 export class S3ObjectCache {
   readonly #bucket: S3Bucket;
   /** Least recently used first. */
@@ -16,7 +16,8 @@ export class S3ObjectCache {
   }
 
   /**
-   * Returns an object, from memory or the store; undefined when there is none. StorageError FAILED for a damaged one.
+   * Returns an object from the cache or the store, or undefined if it does not exist. Rejects with FAILED if it is
+   * corrupt.
    */
   async get(key: string): Promise<LogObject | undefined> {
     const found = this.#objects.get(key);

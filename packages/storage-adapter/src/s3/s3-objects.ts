@@ -1,4 +1,4 @@
-// Plain objects in a bucket, for who keeps more than shards there: the journal's tiering. Nothing is ever replaced.
+// Plain immutable objects in a bucket, used by the journal's tiered storage.
 
 import { randomUUID } from 'node:crypto';
 import { StorageError } from '../contract/errors.js';
@@ -9,13 +9,13 @@ export type S3ObjectsOptions = Pick<
   S3StorageOptions,
   'bucket' | 'endpoint' | 'region' | 'credentials' | 'connectTimeoutMs' | 'silenceMs'
 > & {
-  /** Begins every key; those that are given and returned come after it. */
+  /** The prefix of all keys. Keys in arguments and results are relative to it. */
   readonly prefix: string;
 };
 
 /**
- * Objects of a bucket. All rejections are StorageError: UNAVAILABLE, ENGINE_UNFIT (bucket, permission), UNKNOWN_OUTCOME
- * (a write).
+ * A bucket's objects. Methods reject with UNAVAILABLE, ENGINE_UNFIT (wrong bucket or permissions), or UNKNOWN_OUTCOME
+ * (writes).
  */
 export class S3Objects {
   readonly #bucket: S3Bucket;
@@ -26,13 +26,13 @@ export class S3Objects {
     this.#prefix = prefix;
   }
 
-  /** Loads the SDK and asks the store nothing yet. StorageError CLIENT_MISSING, INVALID_ARGUMENT. */
+  /** Loads the SDK without sending a request. Rejects with CLIENT_MISSING or INVALID_ARGUMENT. */
   static async load(given: S3ObjectsOptions): Promise<S3Objects> {
     const options = resolveS3StorageOptions(given);
     return new S3Objects(await S3Bucket.load(options), options.prefix);
   }
 
-  /** Resolves when an object could be stored, read back and removed. ENGINE_UNFIT, UNAVAILABLE, UNKNOWN_OUTCOME. */
+  /** Stores, reads and deletes a test object. Rejects with ENGINE_UNFIT, UNAVAILABLE or UNKNOWN_OUTCOME. */
   async probe(): Promise<void> {
     const key = `probe/${randomUUID()}`;
     await this.put(key, Buffer.from('probe'));
@@ -42,7 +42,7 @@ export class S3Objects {
       throw new StorageError('ENGINE_UNFIT', 'the object store does not give back what was stored; use another one');
   }
 
-  /** Stores an object; one that is there already stays as it is. */
+  /** Stores an object, unless it already exists. */
   async put(key: string, bytes: Uint8Array): Promise<void> {
     await this.#bucket.putIfAbsent(this.#prefix + key, bytes);
   }

@@ -9,22 +9,18 @@ import {
 export interface S3StorageOptions extends ExternalStorageOptions {
   /** The bucket, which must exist. */
   readonly bucket: string;
-  /** `http://host:port` or `https://…` of a store that is not Amazon's. Default: Amazon S3 of the region. */
+  /** The `http://` or `https://` URL of an S3-compatible store. Default: Amazon S3 in the region. */
   readonly endpoint?: string;
   /**
-   * The region. By default the AWS SDK looks for it, in `AWS_REGION` and shared files; where it finds none, and with an
-   * `endpoint`, it is `us-east-1`, which stores that know no regions expect.
+   * The region. By default the AWS SDK reads it from `AWS_REGION` or shared configuration files. If it finds none, or
+   * with an `endpoint`, the default is `us-east-1`, which stores without regions expect.
    */
   readonly region?: string;
-  /** Begins every key. Default `robustmq/`, so that a bucket may be shared with others. */
+  /** The prefix of all keys, so that the bucket can be shared. Default `robustmq/`. */
   readonly prefix?: string;
-  /**
-   * The credentials. By default the AWS SDK looks for them: in the environment, shared files and the machine's role.
-   */
+  /** By default, the AWS SDK finds the credentials in the environment, shared files or the instance role. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string };
-  /**
-   * How long a connection may be silent before its request is given up, in milliseconds. 30,000: a loaded store pauses.
-   */
+  /** The socket idle timeout in milliseconds. Default 30,000, because a loaded store can pause. */
   readonly silenceMs?: number;
 }
 
@@ -39,9 +35,9 @@ export interface ResolvedS3StorageOptions extends ResolvedExternalStorageOptions
 
 export const USUAL_REGION = 'us-east-1';
 const SILENCE_MS = 30_000;
-/** Every question is paid for: other processes' records may wait a second. */
+/** Every request costs money, so other processes' records are polled only once a second. */
 const POLL_EVERY_MS = 1_000;
-/** A pass lists every object of a shard. */
+/** Each pass lists every object of a shard. */
 const RETENTION_EVERY_MS = 300_000;
 
 export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3StorageOptions {
@@ -49,8 +45,7 @@ export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3Stor
   const region = given.region ?? (endpoint === undefined ? undefined : USUAL_REGION);
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket))
     throw invalidArgument(`"${bucket}" is no bucket: 3 to 63 of a-z 0-9 . -`);
-  // Buckets of S3 Express list their objects in no order, and the newest must come first. Amazon keeps the ending for
-  // these buckets.
+  // S3 Express buckets, for which Amazon reserves this suffix, list objects unordered, but the driver needs key order.
   if (bucket.endsWith('--x-s3') && (endpoint === undefined || /\bamazonaws\./.test(endpoint)))
     throw invalidArgument(`"${bucket}" is a directory bucket; a general purpose bucket is needed`);
   if (endpoint !== undefined && !/^https?:\/\/.+/.test(endpoint))

@@ -3,14 +3,14 @@ import { StorageError } from '../contract/errors.js';
 import type { S3Bucket } from './s3-bucket.js';
 
 /**
- * Finds out whether the store decides between writers: an object that was created with `If-None-Match: *` must not be
- * created again, and must be read back at once. Stores that ignore the condition (s3rver does) would let two
- * writers take the same offsets. It must also let go what was stored: a claim, retention and deletion need it.
- * StorageError ENGINE_UNFIT, UNAVAILABLE.
+ * Verifies that the store supports conditional writes: an object created with `If-None-Match: *` must not be
+ * overwritten, and must be readable immediately. A store that ignores the condition (such as s3rver) would give two
+ * writers the same offsets. It also verifies deletion, which claims and retention need. Rejects with ENGINE_UNFIT or
+ * UNAVAILABLE.
  */
 export async function probeConditionalPut(bucket: S3Bucket, prefix: string): Promise<void> {
   const key = `${prefix}probe/${randomUUID()}`;
-  await bucket.putIfAbsent(key, Buffer.from('first')); // `taken`: the SDK has repeated one whose answer was lost
+  await bucket.putIfAbsent(key, Buffer.from('first')); // may be `taken` if the SDK retried
   const outcome = await bucket.putIfAbsent(key, Buffer.from('second'));
   const kept = (await bucket.get(key))?.toString();
   await bucket.delete([key]);

@@ -1,7 +1,7 @@
-// What a shard knows of its producers at one offset, so that an opening need not read the log from its beginning.
+// A snapshot of a shard's producer state at one offset, so that opening the shard need not read the whole log.
 //
 // Big-endian: "RMSP", format version 4 (1), producers 4, then for each: id string, epoch 8, batches 4, then for each:
-// sequence 8, records 4, first offset 8. At the end CRC-32 of everything before.
+// sequence 8, records 4, first offset 8. It ends with the CRC-32 of the preceding bytes.
 
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
@@ -23,7 +23,7 @@ export function encodeProducers(producers: Pick<ProducerTable, 'size' | 'entries
   return writer.u32(crc32(writer.finish())).finish();
 }
 
-/** Reads what encodeProducers() wrote. StorageError FAILED for other bytes. */
+/** Decodes the output of encodeProducers(). Throws FAILED if it is corrupt. */
 export function decodeProducers(bytes: Buffer, key: string): Map<string, ProducerState> {
   const crcAt = bytes.length - CRC_BYTES;
   const isWhole = crcAt >= MAGIC.length && crc32(bytes.subarray(0, crcAt)) === bytes.readUInt32BE(crcAt);
@@ -57,5 +57,5 @@ function readProducers(reader: ByteReader): Map<string, ProducerState> {
   return producers;
 }
 
-/** Stands among the producers for whoever has claimed the shard, with the epoch that was claimed. */
+/** The reserved producer id that records the shard's claimed epoch. */
 export const CLAIMANT = '\0claimant';

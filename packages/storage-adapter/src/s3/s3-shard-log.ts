@@ -1,9 +1,9 @@
-// The log of one shard, as a chain of objects: each is created once, at the offset where the one before it ends. A
-// writer that creates the object at the end has appended; a writer that finds it taken reads it and tries behind it. So
-// offsets are dense, given once, and visible in order, whoever writes.
+// A shard's log as a chain of objects, each created once at the offset where its predecessor ends. A writer appends by
+// creating the object at the log end. If that object exists, the writer reads it and retries after it. Offsets are thus
+// dense, unique and visible in order, with any number of writers.
 //
-// An object may be replaced by one with fewer records at any time. It is merged with others, or removed, only when what
-// is known of producers is kept behind it and it is older than anybody's idea of the end (TRUST_MS).
+// An object may be replaced by a compacted version at any time. It is merged or deleted only once a producer snapshot
+// covers it and it is older than any cached log end (TRUST_MS).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -29,7 +29,7 @@ import type { S3ObjectCache } from './s3-object-cache.js';
 import { CLAIMANT, decodeProducers, encodeProducers } from './s3-producers.js';
 import { TRUST_MS } from './s3-shard-meta.js';
 
-/** What others appended within this time may be missing from a read, in milliseconds; a poll tells of it no sooner. */
+/** A read may miss other processes' appends from this long ago. Polling would not find them sooner. */
 const RECENT_MS = 1_000;
 
 export interface S3LogDeps {
@@ -53,7 +53,7 @@ export class S3ShardLog {
   #end = 0;
   #lastTimestampMs = 0;
   readonly #producers = new ProducerTable(PRODUCERS_KEPT, CLAIMANT);
-  /** The offset producers were kept at, in the store. */
+  /** The offset of the latest stored producer snapshot. */
   #producersKeptAt = 0;
   #seenAt = LONG_AGO;
   #own: { readonly writer: string; readonly sequence: number; readonly outcomes: readonly AppendOutcome[] } | undefined;
@@ -66,18 +66,18 @@ export class S3ShardLog {
     this.#producersPrefix = deps.keys.producers(shard, incarnation);
   }
 
-  /** Returns the end as the store has it now. */
+  /** Fetches the current log end from the store. */
   end(): Promise<Offset> {
     return this.#alone(async () => {
       await this.#catchUp();
-      return this.#end as Offset; // the next offset by definition
+      return this.#end as Offset;
     });
   }
 
-  /** Returns the end as it was known a moment ago, if the offset lies before it, and asks the store otherwise. */
+  /** Returns the cached log end if it is recent and after the offset. Otherwise fetches it. */
   async recentEnd(offset: number): Promise<Offset> {
     const isRecent = !isOver(later(this.#seenAt, RECENT_MS), this.#deps.clock);
-    return isRecent && offset < this.#end ? (this.#end as Offset) : await this.end(); // the next offset by definition
+    return isRecent && offset < this.#end ? (this.#end as Offset) : await this.end();
   }
 
   append(group: readonly GroupedAppend[], attempt: Attempt): Promise<readonly AppendOutcome[]> {
@@ -85,7 +85,7 @@ export class S3ShardLog {
       this.#own ??= { writer: attempt.writer, sequence: 0, outcomes: [] };
       if (this.#isOld()) await this.#catchUp();
       for (;;) {
-        if (this.#own.sequence === attempt.sequence) return this.#own.outcomes; // sent again: it was done
+        if (this.#own.sequence === attempt.sequence) return this.#own.outcomes; // a retry of an applied attempt
         this.#deps.claim.compare(this.#claimed);
         const outcomes = await this.#tryAt({ group, attempt, wallTimeMs: this.#deps.clock.wallTime() });
         if (outcomes !== undefined) return outcomes;
@@ -95,8 +95,8 @@ export class S3ShardLog {
   }
 
   /**
-   * Makes the epoch of this storage the one that writes, by appending an object that says so: earlier writers find
-   * their place taken, read it, and write no more. StorageError CLAIM_FENCED.
+   * Claims the log by appending an object with this storage's epoch. Earlier writers find that offset taken, read the
+   * epoch and stop. Rejects with CLAIM_FENCED.
    */
   takeOver(): Promise<void> {
     return this.#alone(async () => {
@@ -114,11 +114,10 @@ export class S3ShardLog {
   }
 
   get #logEnd(): LogEnd {
-    // the next offset
     return { end: this.#end as Offset, lastTimestampMs: this.#lastTimestampMs, producers: this.#producers };
   }
 
-  /** Appends the group at the known end. Returns undefined when another object has taken the place. */
+  /** Appends the group at the known log end. Returns undefined if another object already has that offset. */
   async #tryAt(toPlan: GroupToPlan): Promise<readonly AppendOutcome[] | undefined> {
     const object = planGroup(this.#logEnd, toPlan);
     const outcomes = object.groups.flatMap((entry) => entry.outcomes);
@@ -126,7 +125,7 @@ export class S3ShardLog {
     return outcomes;
   }
 
-  /** Takes the place at the end. */
+  /** Creates the object at the log end. */
   async #create(object: LogObject): Promise<'created' | 'taken'> {
     assert(object.base === this.#end, 'an object begins where the one before it ends');
     const { bucket, cache, clock } = this.#deps;
@@ -135,20 +134,21 @@ export class S3ShardLog {
     const sent = momentOf(clock);
     if ((await bucket.putIfAbsent(key, bytes)) === 'taken') return 'taken';
     if (isOver(later(sent, TRUST_MS), clock)) {
-      // This process stood still, and the place may be free because what lay there was merged and removed.
+      // This process stalled, so the key may have been free only because its object was merged and deleted.
       this.#seenAt = LONG_AGO;
       throw new StorageError(
         'UNKNOWN_OUTCOME',
         `the object store took the object ${key} after more than ${TRUST_MS} ms`,
       );
     }
-    cache.keep(key, decodeLogObject(bytes, key), bytes.length); // the caller's buffers are the caller's again
+    // cache a copy, because the caller may reuse its buffers
+    cache.keep(key, decodeLogObject(bytes, key), bytes.length);
     this.#apply(object);
     this.#seenAt = momentOf(clock);
     return 'created';
   }
 
-  /** Returns the object an offset lies in; undefined when there is none any more. */
+  /** Returns the object that contains an offset, or undefined if it was deleted. */
   async objectAt(offset: number): Promise<LogObject | undefined> {
     const { bucket, cache } = this.#deps;
     const direct = await cache.get(this.keyOf(offset));
@@ -159,7 +159,7 @@ export class S3ShardLog {
     return found !== undefined && endOf(found) > offset ? found : undefined;
   }
 
-  /** Returns the objects the log consists of, from the oldest on; those that were merged into others are `covered`. */
+  /** Returns the log's objects, oldest first. Objects that were merged into others are listed as `covered`. */
   async objects(): Promise<{ readonly chain: readonly ListedLogObject[]; readonly covered: readonly ListedObject[] }> {
     const listing = (await this.#deps.bucket.list(this.#prefix)).reverse();
     const chain: ListedLogObject[] = [];
@@ -168,7 +168,7 @@ export class S3ShardLog {
       const base = numberOf(listed.key);
       let before = chain.at(-1);
       if (before !== undefined && endOf(before) < base) {
-        // Another process merged objects into it since it was looked at.
+        // The cached summary is stale, because another process merged objects into this one.
         this.#summaries.delete(before.base);
         before = await this.#summarize(before.listed);
         chain[chain.length - 1] = before;
@@ -179,7 +179,7 @@ export class S3ShardLog {
     return { chain, covered };
   }
 
-  /** Replaces an object by one that begins where it does and carries at least its offsets. */
+  /** Replaces an object with one that has the same base and covers at least the same offsets. */
   async replace(object: LogObject): Promise<void> {
     const key = this.keyOf(object.base);
     const bytes = encodeLogObject(object);
@@ -196,7 +196,7 @@ export class S3ShardLog {
     await this.#deps.bucket.delete(listed.map(({ key }) => key));
   }
 
-  /** Keeps what is known of producers, so that objects up to here may be merged and removed. */
+  /** Stores a producer snapshot, so that the objects up to the log end can be merged and deleted. */
   keepProducers(): Promise<void> {
     return this.#alone(async () => {
       const { bucket } = this.#deps;
@@ -205,7 +205,7 @@ export class S3ShardLog {
       await bucket.put(key, encodeProducers(this.#producers));
       this.#producersKeptAt = this.#end;
       const [, ...older] = await bucket.list(this.#producersPrefix);
-      await bucket.delete(older.slice(1).map((one) => one.key)); // one more stays: somebody may be about to read it
+      await bucket.delete(older.slice(1).map((one) => one.key)); // keep one older snapshot for concurrent readers
     });
   }
 
@@ -217,7 +217,7 @@ export class S3ShardLog {
     return isOver(later(this.#seenAt, TRUST_MS), this.#deps.clock);
   }
 
-  /** Follows the chain to its end, object by object: one of them may hold an attempt of ours whose answer was lost. */
+  /** Follows the chain object by object, because one may contain our own attempt whose response was lost. */
   async #catchUp(): Promise<void> {
     const { cache, clock } = this.#deps;
     const asked = momentOf(clock);
@@ -230,12 +230,12 @@ export class S3ShardLog {
     this.#seenAt = asked;
   }
 
-  /** Reads what was kept last and the newest object, to follow the chain from there. */
+  /** Loads the latest producer snapshot and timestamp, as a starting point for following the chain. */
   async #load(): Promise<void> {
     const { bucket } = this.#deps;
     const [kept] = await bucket.list(this.#producersPrefix, { max: 1 });
     const bytes = kept && (await bucket.get(kept.key));
-    // the chain goes on from where we are
+    // Without a newer snapshot, continue from the known log end.
     if (kept === undefined || bytes === undefined || numberOf(kept.key) <= this.#end) return;
     const [newest] = await bucket.list(this.#prefix, { max: 1 });
     this.#producers.load(decodeProducers(bytes, kept.key));
@@ -267,7 +267,7 @@ export class S3ShardLog {
     return { ...summary, listed };
   }
 
-  /** Runs one piece of work at a time: what is known of the end moves with each. */
+  /** Serializes operations, because each one advances the known log end. */
   #alone<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(work);
     this.#turn = done.catch(() => {});

@@ -1,6 +1,6 @@
-// What a shard is, as a chain of versions: each is created once and never changed, so that two processes that want to
-// write the next one are told apart by the store. Its number is one above the newest, also when a shard was deleted and
-// is created again. The version a shard was created with is its incarnation, and names its log.
+// A shard's metadata as a chain of immutable versions. A conditional write of the next version arbitrates between
+// processes. Version numbers keep increasing even if a shard is deleted and recreated. The version that created a shard
+// is its incarnation, and names its log.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { isOver, LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/moment';
@@ -11,16 +11,13 @@ import type { S3Bucket } from './s3-bucket.js';
 import type { S3Claim } from './s3-claim.js';
 import { downwards, numberOf, type S3Keys } from './s3-keys.js';
 
-/** What a version says, as JSON in the object. */
+/** The JSON content of a version. */
 export interface ShardMeta {
   readonly state: 'live' | 'deleted';
   readonly incarnation: number;
   readonly config: ShardConfig;
   readonly logStart: Offset;
-  /**
-   * The highest epoch that was claimed: who has claimed less writes no version behind it. 0 or absent when nobody has
-   * claimed.
-   */
+  /** The highest claimed epoch. Lower epochs cannot write further versions. 0 or absent without a claim. */
   readonly claimed?: number;
 }
 
@@ -29,17 +26,14 @@ export interface MetaVersion {
   readonly meta: ShardMeta;
 }
 
-/** How long what was read counts as known, in milliseconds. A deletion elsewhere is seen this late. */
+/** The metadata cache TTL. A deletion by another process is noticed this late. */
 const FRESH_MS = 2_000;
 /**
- * How long a process may go on from what it knows, in milliseconds. Until then the next version or object, if there is
- * one, is still there; later it may have come and gone, and the newest one is looked for.
+ * How long a process may follow a chain from its cached position. Within this time, the next version or object cannot
+ * have been deleted. After it, the process must list the latest one.
  */
 export const TRUST_MS = 600_000;
-/**
- * Objects younger than this are not removed: whoever trusts what they know must not find the place of the next one
- * free.
- */
+/** The minimum age for deleting an object, so that a process with a cached position never finds a used key free. */
 export const REMOVABLE_AFTER_MS = 3_600_000;
 
 export interface ShardMetaDeps {
@@ -66,7 +60,7 @@ export class ShardMetaChain {
     this.#claim = deps.claim;
   }
 
-  /** Returns the shard as it is, or was a moment ago. StorageError SHARD_NOT_FOUND. */
+  /** Returns the shard's current or recently cached metadata. Rejects with SHARD_NOT_FOUND. */
   async live(): Promise<ShardMeta> {
     const isOld = isOver(later(this.#readAt, FRESH_MS), this.#clock);
     const found = isOld ? await this.newest() : this.#newest;
@@ -74,7 +68,7 @@ export class ShardMetaChain {
     return found.meta;
   }
 
-  /** Returns the newest version there is; undefined for a name that was never used. */
+  /** Returns the latest version, or undefined if the name was never used. */
   async newest(): Promise<MetaVersion | undefined> {
     const asked = momentOf(this.#clock);
     const known = isOver(later(this.#readAt, TRUST_MS), this.#clock) ? undefined : this.#newest;
@@ -89,8 +83,8 @@ export class ShardMetaChain {
   }
 
   /**
-   * Writes what `change` makes of the newest version behind it, and tries again when another process was faster.
-   * Nothing is written when it returns undefined. StorageError CLAIM_FENCED.
+   * Writes the result of `change` as the next version, and retries on a conflict. Writes nothing if `change` returns
+   * undefined. Rejects with CLAIM_FENCED.
    */
   async update(change: (newest: MetaVersion | undefined, version: number) => ShardMeta | undefined): Promise<void> {
     for (;;) {
@@ -108,7 +102,7 @@ export class ShardMetaChain {
     }
   }
 
-  /** Removes versions nobody can take for the newest any more. */
+  /** Deletes the versions that no process can still consider the latest. */
   async removeOld(wallTimeMs: number): Promise<void> {
     const [, ...older] = await this.#bucket.list(this.#keys.metas(this.#shard));
     const old = older.filter(({ modifiedMs }) => wallTimeMs - modifiedMs > REMOVABLE_AFTER_MS);

@@ -1,5 +1,5 @@
-// Shards in an object store (s3-keys.ts has the keys). Durable and unlimited; an append takes one request, tens of
-// milliseconds and a price, whatever it holds. For few busy shards, or many that rest.
+// The S3 driver (keys: s3-keys.ts). It is durable and has unlimited capacity, but each append is a billed request that
+// takes tens of milliseconds, regardless of size. It suits a few busy shards or many idle ones.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { StorageError, shardNotFound } from '../contract/errors.js';
@@ -28,8 +28,8 @@ import { S3ShardLog } from './s3-shard-log.js';
 import { ShardMetaChain } from './s3-shard-meta.js';
 
 /**
- * Opens storage in a bucket. StorageError CLIENT_MISSING, UNAVAILABLE, or ENGINE_UNFIT when the bucket cannot be
- * written or the store cannot decide between two writers.
+ * Opens storage in a bucket. Rejects with CLIENT_MISSING, UNAVAILABLE, or ENGINE_UNFIT if the bucket is not writable or
+ * the store lacks conditional writes.
  */
 export async function openS3Storage(
   given: S3StorageOptions,
@@ -54,10 +54,10 @@ interface OpenShard {
 
 class S3Engine implements ExternalEngine {
   readonly name = 's3';
-  /** The store compares nothing but whether a key is taken: a commit under way could not be held off. */
+  /** The store can only check whether a key exists, so it cannot fence a commit in flight. */
   readonly groupGenerations = false;
   readonly manyWriters = undefined;
-  /** The store has said that it keeps the object. How many copies it makes is not ours to know. */
+  /** The store acknowledges durability, but its replication factor is unknown. */
   readonly durability = 'single-fsync';
   readonly #bucket: S3Bucket;
   readonly #keys: S3Keys;
@@ -90,18 +90,14 @@ class S3Engine implements ExternalEngine {
   async createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     await this.#claim.check();
     await this.#open(shard).meta.update((newest, version) => {
-      // the first
       if (newest?.meta.state !== 'live') return { state: 'live', incarnation: version, config, logStart: 0 as Offset };
       return configChange(shard, newest.meta.config, config) === 'none' ? undefined : { ...newest.meta, config };
     });
     await this.#bucket.put(this.#keys.name(shard), Buffer.alloc(0));
-    await this.#claim.check(); // whoever has claimed the bucket meanwhile may have listed the shards before
+    await this.#claim.check(); // a concurrent claim may have listed the shards before this one existed
   }
 
-  /**
-   * Deletes a shard, and finishes a deletion that was cut off or whose answer was lost: the name is there until the
-   * end.
-   */
+  /** Deletes a shard. It also completes an interrupted or unacknowledged deletion, because the name is removed last. */
   async deleteShard(shard: ShardId): Promise<void> {
     let wasLive = false;
     const { meta } = this.#open(shard);
@@ -113,7 +109,7 @@ class S3Engine implements ExternalEngine {
     await this.#removeObjects(shard);
   }
 
-  /** Removes the name last: by it housekeeping finds what an interrupted deletion left. */
+  /** Removes the name last, so that housekeeping can find the leftovers of an interrupted deletion. */
   async #removeObjects(shard: ShardId): Promise<void> {
     for (const prefix of [this.#keys.logs(shard), this.#keys.allProducers(shard)])
       await this.#bucket.delete((await this.#bucket.list(prefix)).map(({ key }) => key));
@@ -123,7 +119,7 @@ class S3Engine implements ExternalEngine {
 
   async listShards(prefix: string): Promise<ShardId[]> {
     const names = (await this.#bucket.list(this.#keys.names)).map(({ key }) => nameOf(key));
-    return names.filter((name) => name.startsWith(prefix)).sort() as ShardId[]; // were parsed when created
+    return names.filter((name) => name.startsWith(prefix)).sort() as ShardId[]; // validated at creation
   }
 
   async describeShard(shard: ShardId): Promise<ShardDescription> {
@@ -139,7 +135,7 @@ class S3Engine implements ExternalEngine {
     attempt: Attempt,
   ): Promise<readonly AppendOutcome[]> {
     const { log, claimed = 0 } = await this.#log(shard);
-    this.#claim.compare(claimed); // of a shard that another one has created; its log says nothing yet
+    this.#claim.compare(claimed); // a new shard's log has no claim yet
     return await log.append(group, attempt);
   }
 
@@ -164,7 +160,7 @@ class S3Engine implements ExternalEngine {
     let bytes = 0;
     while (next < end) {
       const object = await log.objectAt(next);
-      if (object === undefined) throw outOfRange(shard, { logStart, end }); // it was trimmed meanwhile
+      if (object === undefined) throw outOfRange(shard, { logStart, end }); // trimmed concurrently
       for (const record of object.records) {
         if (record.offset < next || !isWanted(record)) continue;
         records.push(record);
@@ -176,11 +172,11 @@ class S3Engine implements ExternalEngine {
     return pageUpTo(next);
 
     function pageUpTo(position: number): ReadResult {
-      return { records, next: position as Offset, end: Math.max(end, position) as Offset }; // both are behind a record
+      return { records, next: position as Offset, end: Math.max(end, position) as Offset };
     }
   }
 
-  /** Reads the whole shard: there is no index of keys in the store. */
+  /** Scans the whole shard, because the store has no key index. */
   async readByKey(shard: ShardId, { key }: KeyQuery): Promise<StoredRecord | undefined> {
     const { config, logStart, log } = await this.#log(shard);
     const end = await log.end();
@@ -217,8 +213,8 @@ class S3Engine implements ExternalEngine {
   }
 
   /**
-   * Commits offsets. One that is on its way while another process claims the bucket is stored under its own epoch,
-   * where it replaces no newer one.
+   * Commits offsets. A commit that races with another process's claim is stored under its own epoch, so it cannot
+   * overwrite a newer one.
    */
   async commitOffsets(group: string, offsets: readonly GroupOffset[]): Promise<void> {
     await this.#claim.check();
@@ -238,7 +234,7 @@ class S3Engine implements ExternalEngine {
     const found = await Promise.all(
       [...newest.values()].map(async (key) => {
         const value = await this.#bucket.get(key);
-        return value === undefined ? [] : [groupOffsetOf(key, value.toString())]; // it was deleted meanwhile
+        return value === undefined ? [] : [groupOffsetOf(key, value.toString())]; // deleted concurrently
       }),
     );
     return found.flat();

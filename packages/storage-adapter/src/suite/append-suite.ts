@@ -3,7 +3,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { type AppendRecord, type Offset, type ShardId, STORAGE_LIMITS } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
 
-/** Appending, reading, and following the end of a shard. */
+/** Tests appending, reading and log end notifications. */
 export function appendSuite(context: SuiteContext): void {
   describe('append and read', () => {
     it('gives offsets from 0 on and returns what was appended', async () => {
@@ -50,7 +50,7 @@ export function appendSuite(context: SuiteContext): void {
       const shard = await context.shard();
       await context.append(shard, 'a');
       const read = (from: number, maxRecords: number, maxBytes: number) =>
-        codeOf(context.storage.read(shard, { from: from as Offset, maxRecords, maxBytes })); // some are none
+        codeOf(context.storage.read(shard, { from: from as Offset, maxRecords, maxBytes })); // includes invalid offsets
       expect(await read(2, 1, 1)).toBe('OFFSET_OUT_OF_RANGE');
       for (const bad of [read(-1, 1, 1), read(0.5, 1, 1), read(0, 0, 1), read(0, 1, 0), read(Number.NaN, 1, 1)])
         expect(await bad).toBe('INVALID_ARGUMENT');
@@ -147,7 +147,7 @@ export function appendSuite(context: SuiteContext): void {
       const other = await context.shard('other');
       const seen: Promise<string[]>[] = [];
       const stop = context.storage.onEnd(shard, (end) => {
-        // One record: the read may come behind the next append.
+        // Read only one record, because the read may run after the next append.
         const read = context.storage.read(shard, { from: offset(end - 1), maxRecords: 1, maxBytes: 99 });
         seen.push(read.then(({ records }) => texts(records)));
       });

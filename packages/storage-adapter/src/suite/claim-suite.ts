@@ -5,14 +5,14 @@ import { codeOf, nextTurn, offset, record, type SuiteContext, texts } from './su
 
 const keep = { cleanup: 'keep' } as const;
 
-/** Processes that follow each other as the one writer; where only one can open the storage there is nobody to fence. */
+/** Tests fencing of successive exclusive writers. Skipped for storage that only one process can open. */
 export function claimSuite(context: SuiteContext): void {
   describe('claims', () => {
     const isPrivate = () => context.options.openers !== 'many';
 
     it('refuse every kind of write of one that claimed less, and tell it once', async () => {
       if (isPrivate()) return;
-      const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage]; // as many as asked for
+      const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       await first.claim(1);
       const shard = await first.createShard('shard', keep);
       await first.append(shard, [record('first')]);
@@ -55,7 +55,7 @@ export function claimSuite(context: SuiteContext): void {
 
     it('leave whoever never claimed alone', async () => {
       if (isPrivate()) return;
-      const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage]; // as many as asked for
+      const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       const shard = await first.createShard('shard', keep);
       await second.claim(5);
       await first.append(shard, [record('a')]);
@@ -78,7 +78,7 @@ export function claimSuite(context: SuiteContext): void {
         const seen = texts(await context.readAll(shard));
         expect(before.filter((text) => !seen.includes(text))).toEqual([]);
         await Promise.all(writing);
-        // nothing later, by whoever was overtaken
+        // The fenced writer acknowledged nothing afterwards.
         expect(acknowledged.filter((text) => !seen.includes(text))).toEqual([]);
         await writer.append(shard, [record(`${epoch}`)]);
         acknowledged.push(`${epoch}`);
@@ -92,7 +92,7 @@ export function claimSuite(context: SuiteContext): void {
         const claiming = writer.claim(epoch).finally(() => {
           state = 'claimed';
         });
-        // Some look now and then only whether they were overtaken: time has to pass for them.
+        // Advance the clock, because some drivers check for fencing only periodically.
         while (state === 'claims') await context.clock.advanceAndSettle(50);
         await claiming;
       }

@@ -16,11 +16,11 @@ const HALVES = {
 } as const;
 
 /**
- * The tests every driver passes. To be called in a jest test file:
+ * The conformance suite for drivers. Call it in a jest test file:
  *
  *     describeShardStorage('my engine', { open: (directory) => openMyEngine(directory), persistent: true });
  *
- * What the driver claims in its capabilities is tested; what it does not claim must be refused with NOT_SUPPORTED.
+ * It tests every capability that the driver declares, and checks that all others are rejected with NOT_SUPPORTED.
  */
 export function describeShardStorage(name: string, options: SuiteOptions): void {
   describe(`shard storage on ${name}`, () => {
