@@ -143,7 +143,7 @@ module.exports = {
       'lost-nodes',
       'repair',
       'recovery',
-      'labels',
+      'secondary-index',
       'retention',
       'tier',
       'cluster',

@@ -19,7 +19,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { AppendRecord, AppendResult, Offset, Producer, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
-import { type MemoryConnection, MemoryObjects } from '../src/testing/memory-objects.js';
+import { type MemoryConnection, MemoryObjects } from '../src/testing/memory-object-store.js';
 import { SimMounts } from '../src/testing/simulation/sim-mounts.js';
 
 const SHARDS: Readonly<Record<string, ShardConfig>> = {

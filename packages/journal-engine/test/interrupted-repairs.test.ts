@@ -5,9 +5,9 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Offset } from '@robustmq/storage-adapter';
 import { copyFiles } from '@robustmq/wal';
 import type { SimDisk } from '@robustmq/wal/testing';
-import { assertNotGivenUp, giveUpNodes } from '../src/lost-nodes/give-up-nodes.js';
+import { assertNotGivenUp, giveUpNodes } from '../src/lost-nodes/declare-nodes-lost.js';
 import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
-import { decodeSegment, encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../src/model/records.js';
+import { decodeSegment, encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../src/model/meta-records.js';
 import { repairJournal } from '../src/repair/repair-disk.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 

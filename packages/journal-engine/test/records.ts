@@ -3,7 +3,7 @@
 import { expect } from '@jest/globals';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/without-nodes.js';
+import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/node-loss-plan.js';
 import type { RealNodes } from './real-nodes.js';
 import { texts } from './simulated-journal.js';
 

@@ -10,7 +10,7 @@ import type { JournalOptions } from '../src/model/options.js';
 import { JournalRegistry } from '../src/registry/journal-registry.js';
 import type { ObjectStore } from '../src/segment/object-store.js';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
-import { MemoryObjects } from '../src/testing/memory-objects.js';
+import { MemoryObjects } from '../src/testing/memory-object-store.js';
 import { SimMounts } from '../src/testing/simulation/sim-mounts.js';
 import { readAll, texts } from './simulated-journal.js';
 

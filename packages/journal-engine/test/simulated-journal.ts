@@ -7,7 +7,7 @@ import type { AppendRecord, Offset, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import type { JournalOptions } from '../src/model/options.js';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
-import { type MemoryConnection, MemoryObjects } from '../src/testing/memory-objects.js';
+import { type MemoryConnection, MemoryObjects } from '../src/testing/memory-object-store.js';
 
 export class SimulatedJournal {
   readonly disk = new SimDisk(createPrng('simulated journal'));

@@ -2,8 +2,8 @@
 
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng } from '@robustmq/stdx/prng';
+import { decodeSegment, type SegmentRecord } from '../src/model/meta-records.js';
 import type { JournalOptions } from '../src/model/options.js';
-import { decodeSegment, type SegmentRecord } from '../src/model/records.js';
 import type { SegmentKey } from '../src/model/replica-transport.js';
 import { JournalRegistry } from '../src/registry/journal-registry.js';
 import { type JournalLife, SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';

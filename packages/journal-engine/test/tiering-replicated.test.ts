@@ -9,7 +9,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { startJournal } from '../src/start-journal.js';
-import { MemoryObjects } from '../src/testing/memory-objects.js';
+import { MemoryObjects } from '../src/testing/memory-object-store.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
 import { REPLICA_SERVICE } from '../src/transport/journal-rpc.js';
 import { CLUSTER, JournalServer, newServer } from './rpc-server.js';

@@ -14,10 +14,15 @@ import {
   readOutcomes,
   writeAppend,
 } from '../src/transport/append-frame.js';
-import { answerFromWire, answerToWire, requestFromWire, requestToWire } from '../src/transport/ask-codec.js';
 import { decodeAnswers, decodePush, encodeAnswers, encodePush, pushFrameBytes } from '../src/transport/push-frame.js';
 import { MESSAGE_HEADER_BYTES, openMessage, sealMessage } from '../src/transport/raw-message.js';
 import { decodePage, encodePage } from '../src/transport/record-page.js';
+import {
+  answerFromWire,
+  answerToWire,
+  requestFromWire,
+  requestToWire,
+} from '../src/transport/replica-request-codec.js';
 
 const bytes = (maxLength = 40) => fc.uint8Array({ maxLength }).map((array) => Buffer.from(array));
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });

@@ -23,7 +23,7 @@ import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
 import type { Disk } from './disk/disk.js';
-import { datasyncOnce, syncDirectoryOnce } from './disk/final-sync.js';
+import { datasyncOnce, syncDirectoryOnce } from './disk/sync-failure.js';
 import { WalError } from './errors.js';
 
 export interface Checkpoint {

@@ -1,5 +1,5 @@
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue, errorMessage } from '@robustmq/stdx/coded-error';
-import { SyncFailure } from './disk/final-sync.js';
+import { SyncFailure } from './disk/sync-failure.js';
 
 export const WAL_ERRORS = {
   INVALID_ARGUMENT: { next: 'never', when: 'an option or an argument is out of its legal range' },

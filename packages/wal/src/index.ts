@@ -3,7 +3,7 @@ export { copyFiles } from './disk/copy-files.js';
 export { directoryHolder, isHeldElsewhere } from './disk/directory-lock.js';
 export type { Disk, DiskFile, DiskLock } from './disk/disk.js';
 export { nodeDisk } from './disk/node-disk.js';
-export { nextSpaceLookMs } from './disk/space-look.js';
+export { nextSpaceLookMs } from './disk/space-check-interval.js';
 export { isDiskFull, isForNow, WAL_ERRORS, WalError, type WalErrorCode } from './errors.js';
 export { FRAME_ALIGNMENT, frameBytes } from './frame.js';
 export type { WalOptions } from './options.js';

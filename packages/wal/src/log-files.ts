@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type Checkpoint, type NewestFile, storeCheckpoint } from './checkpoint-file.js';
 import type { Disk, DiskFile } from './disk/disk.js';
-import { datasyncOnce, syncDirectoryOnce } from './disk/final-sync.js';
+import { datasyncOnce, syncDirectoryOnce } from './disk/sync-failure.js';
 import type { ResolvedWalOptions } from './options.js';
 
 /** A file that holds frames. */

@@ -6,7 +6,7 @@
 import { KiB } from '@robustmq/stdx/byte-size';
 import { type Checkpoint, loadCheckpoint, storeCheckpoint } from './checkpoint-file.js';
 import type { Disk } from './disk/disk.js';
-import { datasyncOnce, syncDirectoryOnce } from './disk/final-sync.js';
+import { datasyncOnce, syncDirectoryOnce } from './disk/sync-failure.js';
 import { WalError } from './errors.js';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes, frameIsIntact, readFrameHeader } from './frame.js';
 import { GroupEncoder } from './group-encoder.js';

@@ -69,14 +69,14 @@ export const JOURNAL_PLANTED_FAULTS = [
     name: 'no-tail-copy',
     what: 'a segment is closed at an end that one disk has',
     from: 6,
-    file: `${JOURNAL}/recovery/take-over.ts`,
+    file: `${JOURNAL}/recovery/takeover.ts`,
     changes: [['for (let position = range.from; position < to; ) {', 'for (let position = to; position < to; ) {']],
   },
   {
     name: 'trusts-own-copy',
     what: 'a writer that restarts goes on from its own copy of its open segment',
     from: 84,
-    file: `${JOURNAL}/recovery/take-over.ts`,
+    file: `${JOURNAL}/recovery/takeover.ts`,
     changes: [
       [
         'const decision = decideEnd(votes, rules);',
@@ -116,7 +116,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'takes-the-change-of-another',
     what: 'a writer that asks meta again takes the epoch of the node that overtook it for its own',
-    file: `${JOURNAL}/recovery/take-over.ts`,
+    file: `${JOURNAL}/recovery/takeover.ts`,
     changes: [['epoch: found.record.epoch + 1, writer: this.#writer }', 'epoch: found.record.epoch + 1 }']],
   },
   {
@@ -129,7 +129,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'frees-before-it-is-stored',
     what: 'files go although the record does not say that the object store has them',
-    file: `${JOURNAL}/tier/tierer.ts`,
+    file: `${JOURNAL}/tier/tiering-scheduler.ts`,
     changes: [
       ['!stays && segment.tier !== undefined', '!stays'],
       ['if (!from?.record.tier || log.isDeleted) return false;', 'if (!from || log.isDeleted) return false;'],
@@ -162,7 +162,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'waits-for-a-disk-that-hangs',
     what: 'the others are not told of a disk on which a write does not return',
-    file: `${JOURNAL}/disk/hang-watch.ts`,
+    file: `${JOURNAL}/disk/hang-detector.ts`,
     changes: [['if (this.#beganMs === beganMs) this.#state.hang(this.#reason(beganMs));', 'void beganMs;']],
   },
 ];

@@ -17,12 +17,12 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, readOutcomes, writeAppend } from '../transport/append-frame.js';
-import { type CallIdentity, callMetadata, takesIfEnd } from '../transport/call-identity.js';
+import { type CallIdentity, callMetadata, takesIfEnd } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/journal-rpc.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/raw-message.js';
 import { storageError } from '../transport/rpc-failure.js';
 import type { AppendGroup } from './append-group.js';
-import { LongCall } from './long-call.js';
+import { LongCall } from './reconnecting-stream.js';
 
 /** Maximum message size, unless a single append is larger. Limits head-of-line blocking. */
 const MESSAGE_BYTES_MAX = 512 * KiB;

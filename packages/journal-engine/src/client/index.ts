@@ -6,11 +6,11 @@ export {
   isRecovered,
   lookAtGivingUp,
   lostRanges,
-} from '../lost-nodes/give-up-nodes.js';
-export type { OldDirectories } from '../lost-nodes/old-journal.js';
+} from '../lost-nodes/declare-nodes-lost.js';
+export type { OldDirectories } from '../lost-nodes/old-journal-reader.js';
 export { type JournalRestored, type JournalRestoreOptions, restoreJournal } from '../lost-nodes/restore-journal.js';
+export { JOURNAL_KEYS, type LostRange } from '../model/meta-records.js';
 export { countGoingOnAlone, plannedCopies } from '../model/placement.js';
-export { JOURNAL_KEYS, type LostRange } from '../model/records.js';
 export {
   forgetJournalNode,
   type JournalNodeHoldings,
@@ -18,8 +18,8 @@ export {
   listJournalNodes,
   mostCopiesOfShards,
   setJournalNodeMode,
-} from '../registry/journal-nodes.js';
-export type { DiskDamage, LostRecords } from '../repair/disk-damage.js';
+} from '../registry/node-admin.js';
+export type { DiskDamage, LostRecords } from '../repair/corruption-scan.js';
 export { type JournalRepairOptions, lookAtJournal, repairJournal } from '../repair/repair-disk.js';
 export type { JournalNode } from './node-connection.js';
 export type { RemoteStorageOptions } from './remote-options.js';

@@ -7,7 +7,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
 import { JournalServiceClient } from '../gen/robustmq/journal/v1/journal.js';
-import { type CallIdentity, callMetadata } from '../transport/call-identity.js';
+import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { CHANNEL_OPTIONS } from '../transport/channel-options.js';
 import { JOURNAL_SERVICE } from '../transport/journal-rpc.js';
 import { type FailedCall, fromRpcFailure } from '../transport/rpc-failure.js';

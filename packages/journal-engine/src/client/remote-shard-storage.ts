@@ -43,21 +43,21 @@ import {
 } from '@robustmq/storage-adapter';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
 import { decodePage } from '../transport/record-page.js';
-import { configFromWire, configToWire } from '../transport/wire-config.js';
-import { answeredByWriter } from './answered-by-writer.js';
+import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { AppendQueues } from './append-queues.js';
-import { EndWatch } from './end-watch.js';
+import { RemoteCalls } from './call-retries.js';
+import { EndWatch } from './log-end-watch.js';
 import type { JournalNode, NodeConnection, RequestOf, ResponseOf, UnaryMethod } from './node-connection.js';
 import { NodeConnections } from './node-connections.js';
-import { RemoteCalls } from './remote-calls.js';
+import { answeredByWriter } from './reject-if-shard-moved.js';
 import {
   type RemoteStorageOptions,
   type ResolvedRemoteStorageOptions,
   resolveRemoteStorageOptions,
 } from './remote-options.js';
-import { ShardWriters } from './shard-writers.js';
 import { TailFollower } from './tail-follower.js';
-import { UnreachedNodes } from './unreached-nodes.js';
+import { UnreachedNodes } from './unreachable-nodes.js';
+import { ShardWriters } from './writer-lookup.js';
 
 /** A claim updates every shard record. Concurrent updates share the syncs of the metadata service. */
 const CLAIMED_AT_ONCE = 128;

@@ -7,10 +7,10 @@ import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type ShardId, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
 import type { JournalServiceClient, TailRequest, TailResponse } from '../gen/robustmq/journal/v1/journal.js';
-import { type CallIdentity, callMetadata } from '../transport/call-identity.js';
+import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { decodePage } from '../transport/record-page.js';
 import { storageError } from '../transport/rpc-failure.js';
-import { type DuplexCall, LongCall } from './long-call.js';
+import { type DuplexCall, LongCall } from './reconnecting-stream.js';
 
 export interface TailListener {
   readonly shard: ShardId;

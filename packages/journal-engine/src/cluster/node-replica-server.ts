@@ -8,8 +8,8 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
+import type { Replica } from '../model/meta-records.js';
 import { isSameDisk } from '../model/placement.js';
-import type { Replica } from '../model/records.js';
 import type {
   PushAnswer,
   PushFrame,

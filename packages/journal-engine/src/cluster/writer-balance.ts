@@ -1,8 +1,8 @@
 // Plans moves that balance the number of shards written by each node. Pure.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { Replica, ShardRecord } from '../model/meta-records.js';
 import { isSameDisk, type NodeView } from '../model/placement.js';
-import type { Replica, ShardRecord } from '../model/records.js';
 import type { LoadedRegistry } from '../registry/journal-registry.js';
 
 export interface WriterMove {

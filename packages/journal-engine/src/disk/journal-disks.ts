@@ -2,8 +2,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { DiskStatus } from '../model/disk-state.js';
+import type { LiveRecord, Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk, roomiest } from '../model/placement.js';
-import type { LiveRecord, Replica, SegmentRecord } from '../model/records.js';
 import type { SegmentKey } from '../model/replica-transport.js';
 import type { LocalReplica } from '../replica/local-replica.js';
 import type { Segment } from '../segment/segment.js';

@@ -6,8 +6,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { type Disk, type DiskLock, Wal, type WalOptions } from '@robustmq/wal';
 import { DiskState } from '../model/disk-state.js';
+import type { Replica } from '../model/meta-records.js';
 import type { ResolvedJournalOptions } from '../model/options.js';
-import type { Replica } from '../model/records.js';
 import type { LoadedRegistry } from '../registry/journal-registry.js';
 import type { LocalReplica } from '../replica/local-replica.js';
 import { fenceOf } from '../replica/replica-store.js';
@@ -17,7 +17,7 @@ import { encodeFences } from '../wal-frames/fence-frame.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
 import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 import { FreeSpace } from './free-space.js';
-import { HangWatch } from './hang-watch.js';
+import { HangWatch } from './hang-detector.js';
 import type { JournalDirectory } from './journal-directory.js';
 import { recoverReplicas } from './recover-replicas.js';
 

@@ -1,5 +1,5 @@
 // Recovers a disk's replicas after a shutdown or crash. The end of an open segment is decided later by a vote
-// (recovery/take-over.ts).
+// (recovery/takeover.ts).
 //
 // Invariants:
 //   - A recovered replica has exactly the durable data and the fence that it had before. It is never truncated or
@@ -7,15 +7,15 @@
 //   - Recovery does not modify the metadata.
 
 import { readHeader } from '../batch/batch-format.js';
-import { StoredProducers } from '../batch/stored-producers.js';
+import { StoredProducers } from '../batch/producer-table.js';
+import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/placement.js';
-import type { Replica, SegmentRecord } from '../model/records.js';
 import type { LoadedRegistry } from '../registry/journal-registry.js';
 import { LocalReplica, type LocalReplicaOptions } from '../replica/local-replica.js';
 import { closeReplica } from '../replica/replica-store.js';
-import { holdsAll } from '../segment/holds-all.js';
 import { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
+import { holdsAll } from '../segment/verify-segment.js';
 import type { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 import { writeSidecar } from './flusher.js';
 import { recoverSegment } from './recover-segment.js';

@@ -10,13 +10,13 @@
 import { assert } from '@robustmq/stdx/assert';
 import { reportMiB } from '@robustmq/stdx/progress';
 import { readHeader } from '../batch/batch-format.js';
-import type { StoredProducers } from '../batch/stored-producers.js';
+import type { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
+import { decodeSidecar } from '../segment/index-sidecar.js';
 import type { Segment } from '../segment/segment.js';
 import { sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
 import { scanSegment } from '../segment/segment-scan.js';
-import { decodeSidecar } from '../segment/sidecar.js';
 import type { DurableSegment } from '../wal-frames/checkpoint-state.js';
 
 const WRITE_PARTS = 256;

@@ -11,7 +11,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Disk } from '@robustmq/wal';
 import { JournalError } from '../model/errors.js';
-import { disksOf, type KnownDisk } from '../model/records.js';
+import { disksOf, type KnownDisk } from '../model/meta-records.js';
 import type { LoadedRegistry } from '../registry/journal-registry.js';
 import { parseSegmentFileName } from '../segment/segment.js';
 import type { JournalDirectory } from './journal-directory.js';

@@ -22,15 +22,15 @@ import {
   type Replica,
   type SegmentRecord,
   type ShardRecord,
-} from '../model/records.js';
+} from '../model/meta-records.js';
 import { JournalRegistry } from '../registry/journal-registry.js';
 import { OPERATIONS_MAX, translated } from '../registry/meta-operations.js';
-import { closedRecordAt } from '../segment/closed-record.js';
+import { closedRecordAt } from '../segment/closed-segment-record.js';
 import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-files.js';
-import { batchesOfAny, type OldDirectories, OldJournal } from './old-journal.js';
-import { type ChainSegment, restoredChain } from './restored-chain.js';
-import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './without-nodes.js';
+import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
+import { batchesOfAny, type OldDirectories, OldJournal } from './old-journal-reader.js';
+import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
 
 export interface JournalRestoreOptions {
   /** The new node's journal directory. It must be empty or not exist. */

@@ -8,8 +8,8 @@
 //   - A replica set is always large enough to form a quorum.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { NodeMode, Replica } from './meta-records.js';
 import { ackQuorum } from './quorum.js';
-import type { NodeMode, Replica } from './records.js';
 
 /** The free space and load of a disk. */
 export interface DiskRoom {

@@ -20,7 +20,7 @@
 //   - `PushStream.bufferedBytes` counts accepted bytes that have not left the process, so that the writer can enforce
 //     its per-follower budget. Accepted data is dropped only by ending the stream.
 
-import type { Replica, SegmentRecord } from './records.js';
+import type { Replica, SegmentRecord } from './meta-records.js';
 
 /**
  * Maximum bytes of batches per message, unless a single batch is larger. A receiver must accept a batch of 64 MiB plus

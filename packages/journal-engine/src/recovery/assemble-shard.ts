@@ -2,17 +2,17 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { parseShardId } from '@robustmq/storage-adapter';
-import { StoredProducers } from '../batch/stored-producers.js';
+import { StoredProducers } from '../batch/producer-table.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
-import type { SegmentRecord } from '../model/records.js';
+import type { SegmentRecord } from '../model/meta-records.js';
+import { wholeSegment } from '../replica/read-whole-segment.js';
 import type { RemoteSegments } from '../replica/remote-segments.js';
-import { wholeSegment } from '../replica/whole-segment.js';
+import { decodeSidecar, describesAll } from '../segment/index-sidecar.js';
 import { Segment, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
-import { decodeSidecar, describesAll } from '../segment/sidecar.js';
 import type { TieredSegments } from '../segment/tiered-segments.js';
 import type { ShardLogState } from '../shard/shard-log-state.js';
-import type { TakenShard } from './take-over.js';
+import type { TakenShard } from './takeover.js';
 
 export interface AssemblyDeps {
   readonly disks: JournalDisks;

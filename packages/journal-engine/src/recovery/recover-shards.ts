@@ -12,24 +12,24 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { parseShardId } from '@robustmq/storage-adapter';
-import { StoredProducers } from '../batch/stored-producers.js';
+import { StoredProducers } from '../batch/producer-table.js';
 import { writeSidecar } from '../disk/flusher.js';
 import type { OpenDisk } from '../disk/open-disk.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
 import { recoverSegment } from '../disk/recover-segment.js';
-import { holeOf, OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/without-nodes.js';
+import { holeOf, OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
 import { JournalError } from '../model/errors.js';
+import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/placement.js';
-import type { Replica, SegmentRecord } from '../model/records.js';
 import type { JournalRegistry, LoadedRegistry, RegisteredShard, ShardChange } from '../registry/journal-registry.js';
 import { shardsIn } from '../registry/meta-operations.js';
-import { passedFiles } from '../registry/passed-files.js';
-import { closedRecord } from '../segment/closed-record.js';
+import { passedFiles } from '../registry/obsolete-files.js';
+import { closedRecord } from '../segment/closed-segment-record.js';
+import { decodeSidecar, describesAll } from '../segment/index-sidecar.js';
 import { filesOfSegment, parseSegmentFileName, Segment, segmentFileName, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
-import { decodeSidecar, describesAll } from '../segment/sidecar.js';
 import type { ShardLogState } from '../shard/shard-log-state.js';
-import { nextDisks } from './next-disks.js';
+import { nextDisks } from './disk-assignment.js';
 
 /** Shards recovered concurrently: enough to keep a disk busy without exhausting the thread pool. */
 const CONCURRENCY = 8;
@@ -285,7 +285,7 @@ function stateOf(
 
 /**
  * Deletes from each disk the unlisted files that have a tombstone, are obsolete, or belong on another disk of this node
- * (disk/node-files.ts).
+ * (disk/multi-disk-files.ts).
  */
 async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry): Promise<void> {
   const { disks, registry, isComplete } = context;

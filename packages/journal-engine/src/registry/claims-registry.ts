@@ -4,7 +4,7 @@
 import { type Compare, type MetaClient, MetaError, raiseFence, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { type Claim, type ClaimedEpochs, claimRefusal, StorageError, withClaim } from '@robustmq/storage-adapter';
-import { JOURNAL_KEYS } from '../model/records.js';
+import { JOURNAL_KEYS } from '../model/meta-records.js';
 
 interface ClaimsInMeta {
   readonly claimed: ClaimedEpochs;

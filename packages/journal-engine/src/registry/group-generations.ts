@@ -3,7 +3,7 @@
 
 import type { Compare, Operation, OperationResult } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import { JOURNAL_KEYS } from '../model/records.js';
+import { JOURNAL_KEYS } from '../model/meta-records.js';
 
 /** Maximum cached groups. Groups without a generation are not cached. */
 const REMEMBERED_MAX = 10_000;

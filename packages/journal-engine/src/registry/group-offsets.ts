@@ -35,9 +35,9 @@ import {
   type ShardId,
   StorageError,
 } from '@robustmq/storage-adapter';
-import { JOURNAL_KEYS, offsetPrefixesOf } from '../model/records.js';
+import { JOURNAL_KEYS, offsetPrefixesOf } from '../model/meta-records.js';
 import { GroupGenerations } from './group-generations.js';
-import { metaRefusal } from './meta-refusal.js';
+import { metaRefusal } from './meta-errors.js';
 
 /** Maximum operations per transaction, excluding the marker key. etcd's default limit is 128 per list. */
 const OPERATIONS_MAX = 120;

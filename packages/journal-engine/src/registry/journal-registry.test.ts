@@ -3,7 +3,7 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../model/records.js';
+import { encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../model/meta-records.js';
 import { JournalRegistry } from './journal-registry.js';
 
 const first: SegmentRecord = { epoch: 1, state: 'open', base: 0, generation: 0, replicas: [] };

@@ -25,10 +25,10 @@ import {
   type Replica,
   type SegmentRecord,
   type ShardRecord,
-} from '../model/records.js';
+} from '../model/meta-records.js';
 import { readClaims } from './claims-registry.js';
 import { buried, copiesOf, nameForAll, OPERATIONS_MAX, type Tombstone, translated } from './meta-operations.js';
-import { SegmentCopies } from './segment-copies.js';
+import { SegmentCopies } from './replica-sets.js';
 
 const PAGE_KEYS = 1_000;
 /** Uids that a node reserves at a time. A restart wastes the rest, but 2^32 uids last for 67 million restarts. */
@@ -100,7 +100,7 @@ export class JournalRegistry {
   }
 
   /**
-   * Rewrites the node record, which invalidates this node's earlier replica confirmations (segment-copies.ts). Call it
+   * Rewrites the node record, which invalidates this node's earlier replica confirmations (replica-sets.ts). Call it
    * before load(). A concurrent change to the record has the same effect.
    */
   async beginLife(): Promise<void> {

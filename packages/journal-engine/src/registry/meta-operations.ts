@@ -4,9 +4,9 @@ import { MetaError, type Operation } from '@robustmq/meta-raft/client';
 import { type CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { JournalError } from '../model/errors.js';
-import { JOURNAL_KEYS, type Replica, type SegmentRecord } from '../model/records.js';
+import { JOURNAL_KEYS, type Replica, type SegmentRecord } from '../model/meta-records.js';
 import { parseSegmentFileName, segmentFileName } from '../segment/segment.js';
-import { metaRefusal } from './meta-refusal.js';
+import { metaRefusal } from './meta-errors.js';
 
 /** Stays below etcd's default limit per transaction, because the journal must also run on etcd. */
 export const OPERATIONS_MAX = 120;

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { encodeRecord, JOURNAL_KEYS } from '../model/records.js';
+import { encodeRecord, JOURNAL_KEYS } from '../model/meta-records.js';
 import { NodeDirectory } from './node-directory.js';
 
 const disk = (incarnation: string) => ({ incarnation, directory: `/${incarnation}` });

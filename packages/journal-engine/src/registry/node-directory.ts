@@ -4,6 +4,15 @@ import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { JournalError } from '../model/errors.js';
 import {
+  decodeLive,
+  decodeNode,
+  disksOf,
+  JOURNAL_KEYS,
+  type JournalNodeRecord,
+  type LiveRecord,
+  type Replica,
+} from '../model/meta-records.js';
+import {
   countGoingOnAlone,
   countNodes,
   isSameDisk,
@@ -12,15 +21,6 @@ import {
   plannedCopies,
 } from '../model/placement.js';
 import { ackQuorum } from '../model/quorum.js';
-import {
-  decodeLive,
-  decodeNode,
-  disksOf,
-  JOURNAL_KEYS,
-  type JournalNodeRecord,
-  type LiveRecord,
-  type Replica,
-} from '../model/records.js';
 
 const NODES = 'journal/nodes/';
 

@@ -7,7 +7,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';
-import { isSameRecord, type ShardRecord } from '../model/records.js';
+import { isSameRecord, type ShardRecord } from '../model/meta-records.js';
 import type { JournalRegistry, RegisteredShard, ShardChange } from './journal-registry.js';
 
 /** Computes a change from the current record. Returns undefined if the change was already applied. */

@@ -19,7 +19,7 @@ import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-files.js';
 import { encodeCheckpointState } from '../wal-frames/checkpoint-state.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
-import { type DiskDamage, type SurveyedDisk, surveyDisk } from './disk-damage.js';
+import { type DiskDamage, type SurveyedDisk, surveyDisk } from './corruption-scan.js';
 
 export interface JournalRepairOptions extends Identity {
   readonly directories: readonly string[];

@@ -7,7 +7,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { BatchHeader } from '../batch/batch-format.js';
-import { StoredProducers } from '../batch/stored-producers.js';
+import { StoredProducers } from '../batch/producer-table.js';
 import type { SegmentKey, Vote } from '../model/replica-transport.js';
 import { Segment } from '../segment/segment.js';
 

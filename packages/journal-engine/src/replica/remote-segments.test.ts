@@ -9,7 +9,7 @@ import { noPeers, type ReplicaTransport } from '../model/replica-transport.js';
 import { JournalRegistry } from '../registry/journal-registry.js';
 import { Segment } from '../segment/segment.js';
 import { RemoteSegments } from './remote-segments.js';
-import { ReplicaAccess } from './replica-access.js';
+import { ReplicaAccess } from './replica-client.js';
 
 const MiB = 2 ** 20;
 /** How long the link needs for the record. */

@@ -6,11 +6,11 @@ import { StorageError } from '@robustmq/storage-adapter';
 import { readHeader } from '../batch/batch-format.js';
 import { splitBatches } from '../batch/split-batches.js';
 import { JournalError } from '../model/errors.js';
-import type { Replica } from '../model/records.js';
+import type { Replica } from '../model/meta-records.js';
 import type { ReadPlace, ReplicaAnswer } from '../model/replica-transport.js';
 import type { JournalRegistry } from '../registry/journal-registry.js';
 import type { Segment } from '../segment/segment.js';
-import type { ReplicaAccess } from './replica-access.js';
+import type { ReplicaAccess } from './replica-client.js';
 
 type Refusal = 'damaged' | 'absent';
 

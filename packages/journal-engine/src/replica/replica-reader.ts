@@ -6,9 +6,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ReplicaAnswer, ReplicaRequest } from '../model/replica-transport.js';
+import type { SegmentIndexes } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
-import type { SegmentIndexes } from '../segment/segment-indexes.js';
 import { scanDurable } from '../segment/segment-scan.js';
 import type { ReplicaStore } from './replica-store.js';
 

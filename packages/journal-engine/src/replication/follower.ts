@@ -9,7 +9,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type { Replica } from '../model/records.js';
+import type { Replica } from '../model/meta-records.js';
 import type { PushAnswer, RefusalReason, SegmentKey } from '../model/replica-transport.js';
 import type { StoredBatch } from '../shard/stored-batch.js';
 import type { PeerPush, PushedSegment } from './peer-push.js';

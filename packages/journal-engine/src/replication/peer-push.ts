@@ -8,7 +8,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type { Replica } from '../model/records.js';
+import type { Replica } from '../model/meta-records.js';
 import {
   PUSH_MESSAGE_BYTES_MAX,
   type PushAnswer,

@@ -7,7 +7,7 @@
 //   - One transaction swaps the segments, and only if the shard, the segments and the holders' node instances are
 //     unchanged. A deposed writer therefore changes nothing, and no trim, repair or takeover is overwritten.
 //   - A crash or failure leaves either the old segments or the new one. Unlisted files are deleted once they are
-//     obsolete (cluster/file-removal.ts).
+//     obsolete (cluster/segment-file-cleanup.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -16,22 +16,22 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { TOMBSTONE_MS } from '@robustmq/storage-adapter';
-import { StoredProducers } from '../batch/stored-producers.js';
+import { StoredProducers } from '../batch/producer-table.js';
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
 import { JournalError } from '../model/errors.js';
-import { RETRIED_WORK } from '../model/retried-work.js';
+import { RETRIED_WORK } from '../model/retry-log-limits.js';
 import type { JournalRegistry, RegisteredSegment } from '../registry/journal-registry.js';
 import { countAtOnce } from '../registry/meta-operations.js';
-import type { NodeLife } from '../registry/segment-copies.js';
+import type { NodeLife } from '../registry/replica-sets.js';
 import { LocalReplica } from '../replica/local-replica.js';
-import type { SegmentSpreader } from '../replica/segment-spreader.js';
-import { closedRecord } from '../segment/closed-record.js';
+import type { SegmentSpreader } from '../replica/segment-distributor.js';
+import { closedRecord } from '../segment/closed-segment-record.js';
 import { draftName, filesOfSegment, type Segment, type SegmentName, segmentFileName } from '../segment/segment.js';
-import type { Roller } from '../shard/roller.js';
+import type { Roller } from '../shard/segment-roller.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardHandle } from '../shard/shard-map.js';
-import { compactionRun } from './compaction-run.js';
+import { compactionRun } from './compaction-plan.js';
 import { type MergeOf, SegmentMerger, type SegmentMergerDeps } from './segment-merger.js';
 import type { ShardTrimmer } from './shard-trimmer.js';
 

@@ -13,7 +13,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { extendDigest } from '../batch/batch-format.js';
-import { RETRIED_WORK } from '../model/retried-work.js';
+import { RETRIED_WORK } from '../model/retry-log-limits.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
 import { scanSegment } from '../segment/segment-scan.js';

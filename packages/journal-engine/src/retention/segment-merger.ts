@@ -12,10 +12,10 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BatchCursor } from '../batch/batch-decoder.js';
 import { BATCH_HEADER_BYTES, type BatchHeader, writeBatchHeader } from '../batch/batch-format.js';
-import { StoredProducers } from '../batch/stored-producers.js';
+import { StoredProducers } from '../batch/producer-table.js';
 import { writeSidecar } from '../disk/flusher.js';
 import { JournalError } from '../model/errors.js';
-import { type WholeSegmentDeps, wholeSegment } from '../replica/whole-segment.js';
+import { type WholeSegmentDeps, wholeSegment } from '../replica/read-whole-segment.js';
 import { draftName, Segment, type SegmentName } from '../segment/segment.js';
 import type { DirectoryFiles } from '../segment/segment-files.js';
 

@@ -12,7 +12,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Disk, DiskFile } from '@robustmq/wal';
 import { stemOf } from './segment.js';
 
-/** Segment files by name, on any disk of this node (disk/node-files.ts). */
+/** Segment files by name, on any disk of this node (disk/multi-disk-files.ts). */
 export interface SegmentFiles {
   read(name: string, into: Uint8Array, position: number): Promise<number>;
   size(name: string): Promise<number>;

@@ -12,8 +12,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { type BatchHeader, extendDigest } from '../batch/batch-format.js';
-import type { Slab } from '../batch/batch-memory.js';
-import type { Replica, SegmentRecord, TierPlace } from '../model/records.js';
+import type { Slab } from '../batch/batch-memory-pool.js';
+import type { Replica, SegmentRecord, TierPlace } from '../model/meta-records.js';
 import { SparseIndex } from './sparse-index.js';
 
 /** An offset range whose bytes are corrupt. It is never skipped silently. */
@@ -373,7 +373,7 @@ export function sidecarFileName(logFileName: string): string {
   return logFileName.replace(/\.log$/, '.idx');
 }
 
-/** Returns the name of the key and tag index file (labels/label-index.ts). */
+/** Returns the name of the key and tag index file (secondary-index/label-index.ts). */
 export function labelFileName(logFileName: string): string {
   return logFileName.replace(/\.log$/, '.lbl');
 }

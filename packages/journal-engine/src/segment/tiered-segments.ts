@@ -3,12 +3,12 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { StorageError } from '@robustmq/storage-adapter';
-import type { TierPlace } from '../model/records.js';
-import { ObjectBlocks } from './object-blocks.js';
+import type { TierPlace } from '../model/meta-records.js';
+import { ObjectBlocks } from './object-block-cache.js';
 import type { ObjectStore } from './object-store.js';
 import type { Segment } from './segment.js';
 import type { SegmentBytes } from './segment-scan.js';
-import { indexKey, keysOf } from './tier-keys.js';
+import { indexKey, keysOf } from './tier-object-keys.js';
 
 /** The size of one read request: large enough to amortize its latency, small enough for short reads. */
 const BLOCK_BYTES = 512 * 1024;

@@ -12,9 +12,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseOffset, parseShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '../transport/append-frame.js';
-import { appendAbilities } from '../transport/call-identity.js';
+import { appendAbilities } from '../transport/call-metadata.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/raw-message.js';
-import { leaving } from './leaving.js';
+import { leaving } from './shutdown-error.js';
 
 /** Both directions carry raw frames; see journal-rpc.ts. */
 export type AppendCall = ServerDuplexStream<Buffer, Buffer>;

@@ -24,16 +24,16 @@ import {
   StorageError,
 } from '@robustmq/storage-adapter';
 import type { ClaimWriterRequest, JournalServiceServer } from '../gen/robustmq/journal/v1/journal.js';
-import { checkCall, claimOf } from '../transport/call-identity.js';
+import { checkCall, claimOf } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/journal-rpc.js';
 import { encodePage } from '../transport/record-page.js';
 import { toRpcFailure } from '../transport/rpc-failure.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
-import { configFromWire, configToWire } from '../transport/wire-config.js';
+import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { type AppendCall, AppendStream } from './append-stream.js';
-import { leaving } from './leaving.js';
 import { boundedRead, pageOf } from './page-bounds.js';
-import { SharedPages } from './shared-pages.js';
+import { SharedPages } from './page-cache.js';
+import { leaving } from './shutdown-error.js';
 import { TailStream } from './tail-stream.js';
 
 /** Maximum open streams of each kind. A cluster has tens of nodes with one stream each. */

@@ -15,8 +15,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseShardId, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { TailRequest, TailResponse, TailSubscribe } from '../gen/robustmq/journal/v1/journal.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
-import { leaving } from './leaving.js';
-import type { SharedPages } from './shared-pages.js';
+import type { SharedPages } from './page-cache.js';
+import { leaving } from './shutdown-error.js';
 
 /** The batching delay. A message costs more than the records that accumulate in this time. */
 const GATHER_MS = 5;

@@ -13,7 +13,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { AppendResult, EndListener, Offset, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { BatchSource, BatchWriter } from './batch-writer.js';
-import { RepeatedAppends, resultOf } from './repeated-appends.js';
+import { RepeatedAppends, resultOf } from './duplicate-appends.js';
 import type { BatchReplication, PendingAppend, StoredBatch, WaitingAppends } from './stored-batch.js';
 import { UnsyncedBatches, type UnsyncedLimits } from './unsynced-batches.js';
 

@@ -10,7 +10,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Wal, WalError } from '@robustmq/wal';
 import { summedParts } from '../batch/batch-format.js';
-import type { BatchMemory } from '../batch/batch-memory.js';
+import type { BatchMemory } from '../batch/batch-memory-pool.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { Segment } from '../segment/segment.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { BATCH_HEADER_BYTES, movedBatch, writeBatchHeader } from '../batch/batch-format.js';
-import type { Slab } from '../batch/batch-memory.js';
+import type { Slab } from '../batch/batch-memory-pool.js';
 import type { Segment } from '../segment/segment.js';
 import type { BatchTail, StoredBatch } from './stored-batch.js';
 

@@ -1,5 +1,5 @@
 import type { EndListener, ShardConfig, ShardId } from '@robustmq/storage-adapter';
-import type { StoredProducers } from '../batch/stored-producers.js';
+import type { StoredProducers } from '../batch/producer-table.js';
 import type { Segment } from '../segment/segment.js';
 
 export interface ShardLogOptions {

@@ -10,7 +10,7 @@
 //   - A replicated shard commits what a quorum has stored (replication/quorum-writer.ts). When it rolls, uncommitted
 //     batches move to the next segment in order, with the same offsets.
 //
-// An append is gathered (gathered-appends.ts), placed in a batch in the open segment (open-segment.ts), and then
+// An append is gathered (append-accumulator.ts), placed in a batch in the open segment (open-segment.ts), and then
 // committed and acknowledged (batch-commits.ts).
 
 import { assert } from '@robustmq/stdx/assert';
@@ -31,13 +31,13 @@ import { assertEnd, StorageError } from '@robustmq/storage-adapter';
 import { encodeBody, producerBytes, recordBytes } from '../batch/batch-encoder.js';
 import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import { assertProducer } from '../batch/producer-codec.js';
-import type { StoredProducers } from '../batch/stored-producers.js';
+import type { StoredProducers } from '../batch/producer-table.js';
 import { Segment } from '../segment/segment.js';
+import { GatheredAppends, type TakenAppends } from './append-accumulator.js';
 import { BatchCommits } from './batch-commits.js';
 import type { BatchSource, BatchWriter } from './batch-writer.js';
-import { GatheredAppends, type TakenAppends } from './gathered-appends.js';
+import { resultOf } from './duplicate-appends.js';
 import { OpenSegment } from './open-segment.js';
-import { resultOf } from './repeated-appends.js';
 import type { ShardLogOptions, ShardLogState } from './shard-log-state.js';
 import type { StoredBatch, WaitingAppends } from './stored-batch.js';
 import { ShardTail } from './tail-cache.js';

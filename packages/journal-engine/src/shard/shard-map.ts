@@ -2,7 +2,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { DiskState } from '../model/disk-state.js';
-import type { Replica } from '../model/records.js';
+import type { Replica } from '../model/meta-records.js';
 import type { ShardRegistration } from '../registry/shard-registration.js';
 import type { ReplicaStore } from '../replica/replica-store.js';
 import type { BatchWriter } from './batch-writer.js';

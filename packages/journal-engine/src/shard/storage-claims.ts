@@ -14,10 +14,10 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Claim, claimRefusal, StorageError, withClaim } from '@robustmq/storage-adapter';
-import type { ShardRecord } from '../model/records.js';
+import type { ShardRecord } from '../model/meta-records.js';
 import { fenceOffsets, isClaimed, raiseClaim, unlessOvertaken } from '../registry/claims-registry.js';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
-import { metaRefusal } from '../registry/meta-refusal.js';
+import { metaRefusal } from '../registry/meta-errors.js';
 import type { ShardHandle } from './shard-map.js';
 
 export interface StorageClaimsDeps {

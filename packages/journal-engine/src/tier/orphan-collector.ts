@@ -2,13 +2,13 @@
 // the store was unavailable.
 //
 // Invariant: an object is deleted only if it is a day old by the store's clock, and a linearizable metadata read after
-// the listing finds no reference to it. An upload that old is never recorded (tierer.ts).
+// the listing finds no reference to it. An upload that old is never recorded (tiering-scheduler.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { JournalRegistry } from '../registry/journal-registry.js';
 import type { ObjectStore } from '../segment/object-store.js';
-import { parseTierKey, TIER_PREFIX } from '../segment/tier-keys.js';
+import { parseTierKey, TIER_PREFIX } from '../segment/tier-object-keys.js';
 
 export const ORPHAN_AGE_MS = 24 * 3_600_000;
 /** Listing is billed per thousand keys, so it runs rarely. */

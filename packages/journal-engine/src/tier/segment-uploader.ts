@@ -6,18 +6,18 @@
 //   - Only one part is in memory at a time.
 
 import { assert } from '@robustmq/stdx/assert';
-import { StoredProducers } from '../batch/stored-producers.js';
+import { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
-import type { TierPlace } from '../model/records.js';
-import { holdsAll } from '../segment/holds-all.js';
-import { ObjectBlocks } from '../segment/object-blocks.js';
+import type { TierPlace } from '../model/meta-records.js';
+import type { SegmentIndexes } from '../segment/index-cache.js';
+import { decodeSidecar, describesAll, encodeSidecar } from '../segment/index-sidecar.js';
+import { ObjectBlocks } from '../segment/object-block-cache.js';
 import type { ObjectStore } from '../segment/object-store.js';
 import { type Segment, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
-import type { SegmentIndexes } from '../segment/segment-indexes.js';
 import { allBytesOf } from '../segment/segment-scan.js';
-import { decodeSidecar, describesAll, encodeSidecar } from '../segment/sidecar.js';
-import { indexKey, partKey } from '../segment/tier-keys.js';
+import { indexKey, partKey } from '../segment/tier-object-keys.js';
+import { holdsAll } from '../segment/verify-segment.js';
 
 export interface SegmentUploaderDeps {
   readonly store: ObjectStore;

@@ -22,7 +22,7 @@ import {
   type ReplicaServiceServer,
 } from '../gen/robustmq/journal/v1/replica.js';
 import { JournalError } from '../model/errors.js';
-import type { Replica } from '../model/records.js';
+import type { Replica } from '../model/meta-records.js';
 import type {
   PushReceiver,
   PushStream,
@@ -31,12 +31,12 @@ import type {
   ReplicaService,
   ReplicaTransport,
 } from '../model/replica-transport.js';
-import { answerFromWire, answerToWire, requestFromWire, requestToWire } from './ask-codec.js';
-import { type CallIdentity, callMetadata, checkCall, diskOf, senderOf, withDisk } from './call-identity.js';
+import { type CallIdentity, callMetadata, checkCall, diskOf, senderOf, withDisk } from './call-metadata.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
-import { EndedNodes } from './ended-nodes.js';
+import { EndedNodes } from './exit-detector.js';
 import { GrpcPushStream } from './grpc-push-stream.js';
 import { REPLICA_SERVICE } from './journal-rpc.js';
+import { answerFromWire, answerToWire, requestFromWire, requestToWire } from './replica-request-codec.js';
 import { servePush } from './serve-push.js';
 
 export interface GrpcReplicaTransportOptions extends CallIdentity {

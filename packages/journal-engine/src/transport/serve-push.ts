@@ -5,7 +5,7 @@ import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Replica } from '../model/records.js';
+import type { Replica } from '../model/meta-records.js';
 import type { PushAnswer, ReplicaService } from '../model/replica-transport.js';
 import { decodePush, encodeAnswers } from './push-frame.js';
 

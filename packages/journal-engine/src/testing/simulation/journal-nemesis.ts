@@ -3,12 +3,12 @@
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
+import type { NodeMode } from '../../model/meta-records.js';
 import { ackQuorum } from '../../model/quorum.js';
-import type { NodeMode } from '../../model/records.js';
 import type { JournalOracle } from './journal-oracle.js';
 import type { SimJournalNode, SimMount } from './sim-journal-node.js';
 import type { SimMeta } from './sim-meta.js';
-import type { SimObjects } from './sim-objects.js';
+import type { SimObjects } from './sim-object-store.js';
 import type { SimReplicaNetwork, Weather } from './sim-replica-network.js';
 
 export const JOURNAL_FAULTS = [

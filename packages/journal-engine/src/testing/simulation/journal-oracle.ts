@@ -17,7 +17,6 @@ import type { KeyValue } from '@robustmq/meta-raft/client';
 import type { MemoryMeta } from '@robustmq/meta-raft/testing';
 import { assert } from '@robustmq/stdx/assert';
 import type { JournalDisk } from '../../disk/journal-disk.js';
-import { ackQuorum } from '../../model/quorum.js';
 import {
   decodeSegment,
   decodeShard,
@@ -25,7 +24,8 @@ import {
   type Replica,
   type SegmentRecord,
   type ShardRecord,
-} from '../../model/records.js';
+} from '../../model/meta-records.js';
+import { ackQuorum } from '../../model/quorum.js';
 import type { ReplicaAnswer, ReplicaRequest } from '../../model/replica-transport.js';
 import type { LocalReplica } from '../../replica/local-replica.js';
 import type { JournalLife, SimJournalNode } from './sim-journal-node.js';

@@ -3,8 +3,8 @@
 
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import type { ShardId } from '@robustmq/storage-adapter';
-import type { Replica, SegmentRecord, ShardRecord } from '../../model/records.js';
-import { isOnlyStored } from '../../registry/passed-files.js';
+import type { Replica, SegmentRecord, ShardRecord } from '../../model/meta-records.js';
+import { isOnlyStored } from '../../registry/obsolete-files.js';
 import { parseSegmentFileName, type SegmentName } from '../../segment/segment.js';
 import type { JournalOracle } from './journal-oracle.js';
 import type { WholeShard } from './shard-history.js';

@@ -10,7 +10,7 @@ import type { JournalOptions } from '../../model/options.js';
 import { startEngine } from '../../start-journal.js';
 import type { SimMeta } from './sim-meta.js';
 import { SimMounts } from './sim-mounts.js';
-import type { SimObjects } from './sim-objects.js';
+import type { SimObjects } from './sim-object-store.js';
 import type { SimReplicaNetwork } from './sim-replica-network.js';
 
 export interface JournalLife {

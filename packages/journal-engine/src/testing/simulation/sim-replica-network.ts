@@ -6,7 +6,7 @@ import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Prng } from '@robustmq/stdx/prng';
 import { JournalError } from '../../model/errors.js';
-import type { Replica } from '../../model/records.js';
+import type { Replica } from '../../model/meta-records.js';
 import type {
   PushAnswer,
   PushFrame,

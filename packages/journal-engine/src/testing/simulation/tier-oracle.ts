@@ -1,4 +1,4 @@
-// Checks the metadata of tiered segments against the object store (tier/tierer.ts):
+// Checks the metadata of tiered segments against the object store (tier/tiering-scheduler.ts):
 //
 //   - As long as a record lists a location, all its objects exist and match the segment.
 //   - After a day, the store holds no other objects.
@@ -6,12 +6,12 @@
 // shard-history.ts checks the reads from the object store.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { SegmentRecord } from '../../model/records.js';
-import { holdsAll } from '../../segment/holds-all.js';
+import type { SegmentRecord } from '../../model/meta-records.js';
 import { Segment } from '../../segment/segment.js';
-import { keysOf, parseTierKey } from '../../segment/tier-keys.js';
+import { keysOf, parseTierKey } from '../../segment/tier-object-keys.js';
+import { holdsAll } from '../../segment/verify-segment.js';
 import type { Chain } from './journal-oracle.js';
-import type { SimObjects } from './sim-objects.js';
+import type { SimObjects } from './sim-object-store.js';
 
 export class TierOracle {
   readonly #objects: SimObjects;

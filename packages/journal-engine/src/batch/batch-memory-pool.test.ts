@@ -1,0 +1,44 @@
+import { expect, it } from '@jest/globals';
+import { BatchMemory, type Slab } from './batch-memory-pool.js';
+
+const KiB = 1024;
+
+it('uses memory again when all that lay in it was given back, and no earlier', () => {
+  const memory = new BatchMemory(0);
+  const taken: Slab[] = [];
+  const take = () => {
+    const part = memory.take(20 * KiB);
+    if (part === undefined) throw new Error('20 KiB are a part of a slab');
+    taken.push(part.slab);
+    return part;
+  };
+  for (let i = 0; i < 6; i++) take();
+  expect(new Set(taken).size).toBe(2); // three parts in each
+  const [first] = taken;
+  first?.hold(); // somebody reads there
+  for (const slab of taken.splice(0)) slab.giveBack();
+  take();
+  expect(taken).not.toContain(first);
+  first?.giveBack();
+  for (let i = 0; i < 100; i++) {
+    take();
+    if (taken.length > 3) taken.shift()?.giveBack();
+  }
+  expect(new Set(taken).size).toBeLessThanOrEqual(2);
+  const slabs = new Set<Slab>();
+  for (let i = 0; i < 100; i++) {
+    slabs.add(take().slab);
+    taken.shift()?.giveBack();
+  }
+  expect(slabs.size).toBeLessThanOrEqual(3);
+});
+
+it('has no part for a batch that would fill a slab', () => {
+  expect(new BatchMemory(0).take(30 * KiB)).toBeUndefined();
+  expect(new BatchMemory(64 * KiB * KiB).take(5 * KiB * KiB)?.buffer).toHaveLength(5 * KiB * KiB);
+});
+
+it('has small parts that are never given back in memory that they share', () => {
+  const memory = new BatchMemory(0);
+  expect(new Set(Array.from({ length: 200 }, () => memory.takeForGood(300).buffer)).size).toBe(1);
+});

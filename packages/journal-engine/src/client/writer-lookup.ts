@@ -1,0 +1,88 @@
+// Looks up the writer of each shard in the metadata and caches it until it is invalidated.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type ShardId, StorageError } from '@robustmq/storage-adapter';
+import { JournalError } from '../model/errors.js';
+import { decodeSegment, decodeShard, JOURNAL_KEYS } from '../model/meta-records.js';
+
+const PAGE_KEYS = 1_000;
+
+export class ShardWriters {
+  readonly #meta: MetaClient;
+  readonly #missed: (node: number) => void;
+  readonly #known = new Map<ShardId, number>();
+  /** Pending lookups, shared by all calls that are stuck on the same hung writer. */
+  readonly #looking = new Map<ShardId, Promise<number | undefined>>();
+
+  /** `missed` is called with a node that did not respond or no longer writes a shard. */
+  constructor(meta: MetaClient, missed: (node: number) => void) {
+    this.#meta = meta;
+    this.#missed = missed;
+  }
+
+  /**
+   * Returns the shard's writer, or undefined if the shard does not exist. Throws UNAVAILABLE if the metadata service
+   * does not respond.
+   */
+  async nodeOf(shard: ShardId): Promise<number | undefined> {
+    const known = this.#known.get(shard);
+    if (known !== undefined) return known;
+    const node = await answered(() => this.#find(shard));
+    if (node !== undefined) this.#known.set(shard, node);
+    return node;
+  }
+
+  /**
+   * Returns whether the metadata names a writer other than `from`. Bypasses the cache, which a read may already have
+   * updated. Returns false if the metadata service does not respond.
+   */
+  async hasMoved(shard: ShardId, from: number): Promise<boolean> {
+    this.#missed(from);
+    const look = this.#looking.get(shard) ?? this.#find(shard).finally(() => this.#looking.delete(shard));
+    this.#looking.set(shard, look);
+    const now = await look.catch(() => undefined);
+    return now !== undefined && now !== from;
+  }
+
+  forget(shard: ShardId): void {
+    const node = this.#known.get(shard);
+    if (node === undefined) return;
+    this.#known.delete(shard);
+    this.#missed(node);
+  }
+
+  /** Returns the sorted names of all shards with the prefix. */
+  async names(prefix: string): Promise<ShardId[]> {
+    const names: ShardId[] = [];
+    for (let after: string | undefined; ; ) {
+      const from = after === undefined ? {} : { after };
+      const wanted = { prefix: JOURNAL_KEYS.shards + prefix };
+      const { kvs } = await answered(() => this.#meta.range(wanted, { limit: PAGE_KEYS, ...from }));
+      // validated when the shard was created
+      names.push(...kvs.map(({ key }) => key.slice(JOURNAL_KEYS.shards.length) as ShardId));
+      after = kvs.at(-1)?.key;
+      if (kvs.length < PAGE_KEYS) return names;
+    }
+  }
+
+  async #find(shard: ShardId): Promise<number | undefined> {
+    const found = await this.#meta.get(JOURNAL_KEYS.shard(shard));
+    if (!found) return undefined;
+    const { uid, writer } = decodeShard(found.key, found.value);
+    if (writer) return writer.node;
+    const { kvs } = await this.#meta.range({ prefix: JOURNAL_KEYS.segmentsOf(uid) });
+    const newest = kvs.at(-1);
+    return newest && decodeSegment(newest.key, newest.value).replicas[0]?.node;
+  }
+}
+
+async function answered<T>(ask: () => Promise<T>): Promise<T> {
+  try {
+    return await ask();
+  } catch (error) {
+    if (error instanceof JournalError && error.code === 'CORRUPT')
+      throw new StorageError('FAILED', error.message, { cause: error });
+    throw new StorageError('UNAVAILABLE', `meta did not answer: ${errorMessage(error)}; retry`, { cause: error });
+  }
+}

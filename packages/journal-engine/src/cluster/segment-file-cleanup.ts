@@ -1,0 +1,165 @@
+// Deletes the segment files that this node's disks no longer need, while the journal is running.
+//
+// Invariants:
+//   - A file is deleted only if the metadata does not list its disk, and either the file has a tombstone or the segment
+//     is obsolete and can never be listed again.
+//   - An obsolete file that a local shard still reads is deleted only after the shard releases it.
+//   - A file that the metadata could list again is deleted only by tombstone. While the tombstone exists, this node's
+//     replica cannot become valid.
+//   - The disk itself is checked, not only the in-memory state, because a disk that was offline still has files that
+//     were thought deleted.
+
+import type { JournalDisk } from '../disk/journal-disk.js';
+import type { JournalDisks } from '../disk/journal-disks.js';
+import type { JournalRegistry } from '../registry/journal-registry.js';
+import { shardsIn } from '../registry/meta-operations.js';
+import { isOnlyStored, passedFiles, surplusFiles } from '../registry/obsolete-files.js';
+import type { RemoteSegments } from '../replica/remote-segments.js';
+import type { SegmentIndexes } from '../segment/index-cache.js';
+import {
+  filesOfSegment,
+  parseSegmentFileName,
+  type Segment,
+  type SegmentName,
+  segmentFileName,
+} from '../segment/segment.js';
+import type { ShardMap } from '../shard/shard-map.js';
+
+export interface FileRemovalDeps {
+  readonly registry: JournalRegistry;
+  readonly disks: JournalDisks;
+  readonly indexes: SegmentIndexes;
+  readonly remote: RemoteSegments;
+  readonly shards: ShardMap;
+}
+
+export class FileRemoval {
+  readonly #deps: FileRemovalDeps;
+
+  constructor(deps: FileRemovalDeps) {
+    this.#deps = deps;
+  }
+
+  /** Deletes the files that have tombstones. Throws metadata or disk errors; the next call resumes the work. */
+  async removeTombstoned(): Promise<void> {
+    const { registry, disks } = this.#deps;
+    const settled: string[] = [];
+    const tombstones = await registry.tombstones();
+    const deleted = shardsIn(tombstones);
+    const staying = await this.#removeShards(deleted);
+    for (const name of tombstones) {
+      const key = parseSegmentFileName(name);
+      const isOfDeleted = key !== undefined && deleted.has(key.shardUid);
+      const isSettled = isOfDeleted
+        ? !staying.has(key.shardUid)
+        : !key || (await this.#removeTombstoned(key)) === 'settled';
+      if (isSettled) settled.push(name);
+    }
+    if (settled.length > 0 && disks.isWhole) await registry.clearTombstones(settled);
+  }
+
+  /**
+   * Finds unneeded files without a tombstone. These are replicas that were copied or moved while their segment was
+   * being removed, and replicas on disks that had dropped out before the segment was closed. Also drops the in-memory
+   * replicas of empty segments, which have no file.
+   */
+  async sweep(): Promise<void> {
+    const found = new Map<JournalDisk, readonly string[]>();
+    for (const disk of this.#working) found.set(disk, await disk.files.list());
+    const copies = this.#working.map((disk) => {
+      return { disk, names: [...disk.store.all()].map(({ segment }) => segment.fileName) };
+    });
+    const loaded = await this.#deps.registry.load(); // loaded after the listing, so newer files are not touched
+    const surplus = new Set<string>(); // one tombstone covers all disks of this node
+    for (const [disk, names] of found) {
+      for (const key of passedFiles(names, loaded)) await this.#removePassed(key, disk);
+      const { replica, copier } = disk;
+      for (const key of surplusFiles(names, loaded, { replica, keeps: (file) => copier.keeps(file) }))
+        surplus.add(segmentFileName(key));
+      // Some replicas were confirmed but never listed. The next sweep deletes their files.
+      const unlisted = surplusFiles(names, loaded, { replica, keeps: () => false });
+      await copier.takeBackAll(unlisted, () => this.#deps.registry.beginLife());
+    }
+    for (const { disk, names } of copies)
+      for (const key of passedFiles(names, loaded)) if (!this.#readHere(key)) this.#forget(key, disk);
+    await this.#deps.registry.buryHere([...surplus]); // the tombstone keeps the replica invalid until it is deleted
+  }
+
+  get #working(): readonly JournalDisk[] {
+    return this.#deps.disks.all.filter(({ state }) => !state.failed);
+  }
+
+  /**
+   * Deletes all files of deleted shards. Returns the shards that this node still reads, whose files are deleted later.
+   */
+  async #removeShards(uids: ReadonlySet<number>): Promise<ReadonlySet<number>> {
+    const staying = new Set<number>();
+    for (const disk of uids.size > 0 ? this.#working : []) {
+      const copies = [...disk.store.all()].map(({ segment }) => segment.fileName);
+      const segments = new Map<string, SegmentName>();
+      const { underWay } = disk.copier; // read first, so that a copy that finishes during the listing is not missed
+      for (const name of [...(await disk.files.list()), ...copies, ...underWay]) {
+        const key = parseSegmentFileName(name);
+        if (key && uids.has(key.shardUid)) segments.set(segmentFileName(key), key);
+      }
+      for (const key of segments.values())
+        if ((await this.#removePassed(key, disk)) === 'later') staying.add(key.shardUid);
+    }
+    return staying;
+  }
+
+  async #removeTombstoned(key: SegmentName): Promise<'settled' | 'later'> {
+    const { registry, disks } = this.#deps;
+    const found = await registry.findSegment(key.shardUid, key.epoch);
+    if (found?.record.generation !== key.generation) {
+      const outcomes: unknown[] = [];
+      for (const disk of this.#working) outcomes.push(await this.#removePassed(key, disk));
+      return outcomes.includes('later') ? 'later' : 'settled';
+    }
+    const listed = disks.listed(found.record); // the replica on this disk is valid after all
+    for (const disk of this.#working) {
+      // A disk that was offline may still have the file.
+      if (disk === listed || !(disk.has(key) || (await disk.files.exists(segmentFileName(key))))) continue;
+      if (isOnlyStored(found.record)) disk.copier.takeBack(key);
+      await disk.copier.remove(key, async () => {
+        await this.#readElsewhere(key);
+        await this.#remove(key, disk);
+      });
+    }
+    return 'settled'; // a remaining tombstone would keep a confirmed replica from becoming valid
+  }
+
+  async #removePassed(key: SegmentName, disk: JournalDisk): Promise<'settled' | 'later'> {
+    if (this.#readHere(key)) return 'later'; // deleted after the shard releases it
+    disk.copier.takeBack(key);
+    return (await disk.copier.remove(key, () => this.#remove(key, disk))) ? 'settled' : 'later';
+  }
+
+  async #remove(key: SegmentName, disk: JournalDisk): Promise<void> {
+    this.#forget(key, disk);
+    await disk.files.remove(filesOfSegment(segmentFileName(key)));
+  }
+
+  #forget(key: SegmentName, { store }: JournalDisk): void {
+    const copy = store.find(key);
+    if (!copy) return;
+    copy.segment.discard();
+    this.#deps.indexes.forget(copy.segment);
+    store.forget(key);
+  }
+
+  /** Switches a local shard to remote replicas before its local replica of a closed segment is deleted. */
+  async #readElsewhere(key: SegmentName): Promise<void> {
+    const segment = this.#readHere(key);
+    if (!segment) return;
+    segment.noteElsewhere();
+    this.#deps.indexes.forget(segment);
+    await this.#deps.remote.refresh(segment);
+  }
+
+  #readHere({ shardUid, epoch, generation }: SegmentName): Segment | undefined {
+    for (const { log } of this.#deps.shards.all())
+      if (log.uid === shardUid) return log.segments.find((one) => one.epoch === epoch && one.generation === generation);
+    return undefined;
+  }
+}

@@ -1,0 +1,28 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { HandOver, type HandOverDeps } from './shutdown-handover.js';
+
+it('waits for nobody when the metadata has no majority, and says so', async () => {
+  const clock = new ManualClock();
+  const log: string[] = [];
+  let rounds = 'run';
+  const deps = {
+    clock,
+    logger: { warn: (text: string) => log.push(text) },
+    queue: { stop: () => {}, running: 1 }, // it waits for the metadata as well
+    directory: { load: () => new Promise(() => {}) },
+    rounds: {
+      stop: async () => {
+        rounds = 'stopped';
+      },
+    },
+  };
+  const left = new HandOver(deps as unknown as HandOverDeps).run();
+  await clock.advanceAndSettle(2_500);
+  await left;
+  expect([rounds, ...log]).toEqual([
+    'stopped',
+    'this node stops before others write its shards: the metadata does not answer',
+  ]);
+  expect(clock.pendingTimers).toBe(0);
+});

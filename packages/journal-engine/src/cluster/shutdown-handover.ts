@@ -1,0 +1,121 @@
+// The first phase of a graceful shutdown: peers take over this node's shards and move open segments off its disks.
+//
+// Invariants:
+//   - This node writes its shards until it is fenced, and serves its replicas until peers no longer need them. Clients
+//     therefore wait for at most one takeover.
+//   - The node waits only while a peer can replace it, so stopping all nodes at once does not block.
+//   - In a two-node cluster, the stopping node marks itself as away so that its peer continues alone. The peer has
+//     every acknowledged record.
+//   - Removed nodes do not shorten the handover. The remaining nodes receive all data first, even if all removed nodes
+//     stop at once.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { countNodes, countReliable, type NodeView } from '../model/placement.js';
+import { ackQuorum } from '../model/quorum.js';
+import type { JournalRegistry } from '../registry/journal-registry.js';
+import type { NodeDirectory } from '../registry/node-directory.js';
+import type { ShardMap } from '../shard/shard-map.js';
+import type { NodeRounds } from './node-heartbeat.js';
+import type { TakeOverQueue } from './takeover-queue.js';
+
+/** A thousand shards take seconds. The whole graceful shutdown has 20 s. */
+const HAND_OVER_MS = 8_000;
+/** Longer than a metadata election. */
+const ANSWER_MS = 2_500;
+const LOOK_MS = 100;
+
+export interface HandOverDeps {
+  readonly node: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: ShardMap;
+  readonly directory: NodeDirectory;
+  readonly registry: JournalRegistry;
+  readonly queue: TakeOverQueue;
+  readonly rounds: NodeRounds;
+}
+
+export class HandOver {
+  readonly #deps: HandOverDeps;
+  #running: Promise<void> | undefined;
+
+  constructor(deps: HandOverDeps) {
+    this.#deps = deps;
+  }
+
+  /** `removed` returns the nodes known to have been removed from the cluster. */
+  async run(removed: () => readonly number[] = () => []): Promise<void> {
+    this.#running ??= this.#run(removed);
+    await waitAtMost(this.#deps.clock, HAND_OVER_MS, this.#running);
+  }
+
+  async #run(removed: () => readonly number[]): Promise<void> {
+    const { node, clock, logger, queue, rounds, directory, registry } = this.#deps;
+    const startedMs = clock.now();
+    queue.stop();
+    const answer = directory.load().catch(() => {}); // errors are logged below
+    if ((await waitAtMost(clock, ANSWER_MS, answer)) === 'late') {
+      logger.warn('this node stops before others write its shards: the metadata does not answer');
+      await rounds.stop();
+      return;
+    }
+    const isLate = () => clock.now() - startedMs >= HAND_OVER_MS;
+    // shards being taken over must be handed over too
+    while (queue.running > 0 && !isLate()) await pause(clock, LOOK_MS);
+    try {
+      const known = await this.#leaveOut(removed());
+      if (removed().includes(node) || isOneOfTwo(known, node)) await registry.setAway();
+    } catch {} // the metadata service is queried again below
+    await rounds.stop();
+    try {
+      while (!isLate() && (await this.#isNeeded(removed()))) await pause(clock, LOOK_MS);
+    } catch (error) {
+      logger.warn(`this node stops before others write its shards: ${errorMessage(error)}`);
+    }
+  }
+
+  /** Marks removed nodes that are down as away, and returns all disks. Throws JournalError UNAVAILABLE. */
+  async #leaveOut(removed: readonly number[]): Promise<readonly NodeView[]> {
+    const { directory, registry } = this.#deps;
+    const known = await directory.load();
+    const isExpected = ({ standing, isAway, replica }: NodeView) =>
+      standing === 'gone' && !isAway && removed.includes(replica.node);
+    const expected = new Set(known.filter(isExpected).map(({ replica }) => replica.node));
+    for (const node of expected) await registry.setAway(node);
+    return expected.size === 0 ? known : await directory.load();
+  }
+
+  /**
+   * Returns whether peers still have to take over from this node and are able to. Throws JournalError if the metadata
+   * service is unavailable, in which case no takeover is possible.
+   */
+  async #isNeeded(removed: readonly number[]): Promise<boolean> {
+    const { node, directory, shards, registry } = this.#deps;
+    const others = (await this.#leaveOut(removed)).filter(({ replica }) => replica.node !== node);
+    const copiesWithout = (replication = 1) => directory.copiesFor(replication, node);
+    for (const { log, registration } of shards.all())
+      if (log.isReplicated) return isReplaceable(copiesWithout(registration.current.record.replication), others);
+    const loaded = await registry.load();
+    return loaded.shards.some(({ record: { uid, replication = 1 } }) => {
+      const open = loaded.segments.get(uid)?.at(-1);
+      const isHeld = open?.state === 'open' && open.replicas.some((replica) => replica.node === node);
+      if (!isHeld || !isReplaceable(copiesWithout(replication), others)) return false;
+      return countReliable(open.replicas, others) < Math.min(ackQuorum(replication), open.replicas.length);
+    });
+  }
+}
+
+/** Returns whether exactly one peer is expected and that peer is live. */
+function isOneOfTwo(known: readonly NodeView[], node: number): boolean {
+  const others = known.filter(({ replica, isAway }) => replica.node !== node && !isAway);
+  return countNodes(others.map(({ replica }) => replica)) === 1 && others.some(({ standing }) => standing === 'live');
+}
+
+/** Returns whether the peers form a quorum for `copies` replicas without this node. */
+function isReplaceable(copies: number, others: readonly NodeView[]): boolean {
+  const alive = new Set(others.filter(({ standing }) => standing === 'live').map(({ replica }) => replica.node));
+  return alive.size >= ackQuorum(copies);
+}

@@ -1,0 +1,130 @@
+// The queue of shards that this node must take over. Each shard has one attempt at a time and is retried until the
+// outcome is definite. A failed attempt moves the shard to the back of the queue.
+
+import { assert } from '@robustmq/stdx/assert';
+import { Backoff } from '@robustmq/stdx/backoff';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
+import type { Prng } from '@robustmq/stdx/prng';
+import { type TakenShard, TakeOver, type TakeOverDeps } from '../recovery/takeover.js';
+
+export interface TakeOverQueueDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly prng: Prng;
+  readonly takeOver: Omit<TakeOverDeps, 'isInTheWay'>;
+  readonly taken: (shard: TakenShard) => Promise<void>;
+}
+
+/** Maximum concurrent attempts. A node may inherit a thousand shards at once. */
+const CONCURRENCY = 32;
+
+interface Wanted {
+  readonly name: string;
+  /** The takeover proceeds only while the shard's writer has one of these tokens. */
+  readonly from: Set<string> | undefined;
+  readonly backoff: Backoff;
+  /** Why the last attempt failed. The same reason is logged only once. */
+  reason: string | undefined;
+}
+
+export class TakeOverQueue {
+  readonly #deps: TakeOverQueueDeps;
+  readonly #waiting: Wanted[] = [];
+  readonly #known = new Set<string>();
+  /**
+   * Shards that were requested again during an attempt. That attempt may end for an unrelated reason, so they are
+   * requeued afterwards.
+   */
+  readonly #again = new Map<string, ReadonlySet<string> | undefined>();
+  #running = 0;
+  #stopped = false;
+  /** Shards whose last attempt could not find the committed records. They wait for a disk or an operator. */
+  readonly lost = new Map<string, string>();
+
+  constructor(deps: TakeOverQueueDeps) {
+    this.#deps = deps;
+  }
+
+  get size(): number {
+    return this.#known.size;
+  }
+
+  /** The number of attempts in progress. */
+  get running(): number {
+    return this.#running;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#waiting.length = 0;
+  }
+
+  /** Queues a takeover. With `from`, it proceeds only while the shard's writer has one of these tokens. */
+  add(name: string, from?: ReadonlySet<string>): void {
+    if (this.#stopped) return;
+    if (this.#known.has(name)) {
+      const before = this.#again.get(name);
+      const isFirst = !this.#again.has(name);
+      this.#again.set(name, isFirst ? from : before && from && new Set([...before, ...from]));
+      return;
+    }
+    this.#known.add(name);
+    const backoff = new Backoff({ firstMs: 50, longestMs: 2_000 }, this.#deps.prng);
+    this.#waiting.push({ name, from: from && new Set(from), backoff, reason: undefined });
+    this.#next();
+  }
+
+  #next(): void {
+    while (this.#running < CONCURRENCY) {
+      const next = this.#waiting.shift();
+      if (!next) return;
+      this.#running++;
+      void this.#attempt(next).then((outcome) => {
+        this.#running--;
+        assert(this.#running >= 0, 'an attempt ends once');
+        if (outcome === 'again' && !this.#stopped) this.#waiting.push(next);
+        else this.#known.delete(next.name);
+        const isCounted = this.#stopped || this.#known.size === this.#waiting.length + this.#running;
+        assert(isCounted, 'a shard is known while it waits for an attempt or has one, and no longer');
+        if (!this.#known.has(next.name)) this.#askedAgain(next.name);
+        this.#next();
+      });
+    }
+  }
+
+  #askedAgain(name: string): void {
+    const isAsked = this.#again.has(name);
+    const from = this.#again.get(name);
+    this.#again.delete(name);
+    if (isAsked) this.add(name, from);
+  }
+
+  async #attempt(wanted: Wanted): Promise<'over' | 'again'> {
+    const { name, from, backoff } = wanted;
+    const { clock, logger, takeOver, taken } = this.#deps;
+    const attempt = new TakeOver(name, { ...takeOver, isInTheWay: () => this.#waiting.length > 0 });
+    from?.add(attempt.token); // the epoch bump may succeed even if its response is lost
+    try {
+      const outcome = await attempt.run(from);
+      if (outcome.kind === 'taken') await taken(outcome.shard);
+      if (outcome.kind === 'data-loss') this.#report(name, outcome.why);
+      else this.lost.delete(name);
+      return 'over';
+    } catch (error) {
+      const reason = errorMessage(error);
+      if (reason !== wanted.reason) logger.warn({ shard: name }, `taking over waits: ${reason}`);
+      wanted.reason = reason;
+    }
+    await pause(clock, backoff.nextDelayMs());
+    return 'again';
+  }
+
+  #report(name: string, why: string): void {
+    if (this.lost.get(name) === why) return; // already reported
+    this.lost.set(name, why);
+    this.#deps.logger.error({ shard: name }, why);
+  }
+}

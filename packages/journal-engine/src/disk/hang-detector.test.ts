@@ -1,0 +1,67 @@
+import { expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { DiskState } from '../model/disk-state.js';
+import { HangWatch } from './hang-detector.js';
+
+function newWatch() {
+  const clock = new ManualClock();
+  const state = new DiskState('/a', nullLogger);
+  return { clock, state, watch: new HangWatch({ diskHangMs: 5_000 }, { clock, state }) };
+}
+
+it('tells a disk that hangs from one that writes slowly without a pause', async () => {
+  const { clock, state, watch } = newWatch();
+  for (let i = 0; i < 10; i++) {
+    watch.began();
+    await clock.advanceAndSettle(4_000);
+    watch.ended();
+    expect(watch.isUnsteady).toBe(false);
+  }
+  watch.began();
+  await clock.advanceAndSettle(4_900);
+  expect(state.hangs).toBe(false);
+  await clock.advanceAndSettle(200);
+  expect(state.hangs).toBe(true);
+});
+
+it('has the others wait for a while before they rely on a disk that hung', async () => {
+  const { clock, state, watch } = newWatch();
+  watch.began();
+  await clock.advanceAndSettle(6_000);
+  watch.ended();
+  expect(state.status).toEqual({ kind: 'writable' });
+  expect(watch.isUnsteady).toBe(true);
+  await clock.advanceAndSettle(29_000);
+  expect(watch.isUnsteady).toBe(true);
+  await clock.advanceAndSettle(2_000);
+  expect(watch.isUnsteady).toBe(false);
+});
+
+it('gives the disk its time again after a pause of the process', async () => {
+  const { clock, state, watch } = newWatch();
+  const timers: (() => void)[] = []; // they fire late
+  clock.setTimer = (_, run) => {
+    timers.push(run);
+    return { cancel: () => {} };
+  };
+  watch.began();
+  for (const [pauseMs, hangs] of [
+    [60_000, false],
+    [5_000, true],
+  ] as const) {
+    clock.advance(pauseMs);
+    timers.pop()?.();
+    await clock.advanceAndSettle(0);
+    expect(state.hangs).toBe(hangs);
+  }
+});
+
+it('does not take a pause of the process for one of the disk', async () => {
+  const { clock, state, watch } = newWatch();
+  watch.began();
+  clock.advance(60_000);
+  watch.ended(); // the answer was there when the process went on
+  await clock.advanceAndSettle(0);
+  expect(state.hangs).toBe(false);
+});

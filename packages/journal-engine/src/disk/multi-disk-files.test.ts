@@ -1,0 +1,17 @@
+import { expect, it } from '@jest/globals';
+import type { DirectoryFiles } from '../segment/segment-files.js';
+import { NodeFiles } from './multi-disk-files.js';
+
+it('removes what one disk refuses from the others, and says that it was refused', async () => {
+  const removed: string[] = [];
+  const diskWith = (own: string, remove: DirectoryFiles['remove']) => ({
+    files: { holds: (name: string) => name === own, remove } as DirectoryFiles,
+    state: { failed: false },
+  });
+  const files = new NodeFiles([
+    diskWith('a.log', () => Promise.reject(new Error('EIO'))),
+    diskWith('b.log', async (names) => void removed.push(...names)),
+  ]);
+  await expect(files.remove(['a.log', 'b.log'])).rejects.toThrow('EIO');
+  expect(removed).toEqual(['b.log']);
+});

@@ -1,0 +1,263 @@
+// Declares journal nodes and their disks permanently lost, so that the cluster continues without them. Only an operator
+// can trigger this.
+//
+// Invariants:
+//   - Every step is idempotent, so the operation can be rerun after a crash.
+//   - The disks are recorded as lost before they are removed from any record, so a disk that reappears is recognized.
+
+import { randomUUID } from 'node:crypto';
+import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
+import { assert } from '@robustmq/stdx/assert';
+import { JournalError } from '../model/errors.js';
+import {
+  decodeGivenUp,
+  decodeLost,
+  decodeNode,
+  disksOf,
+  encodeRecord,
+  JOURNAL_KEYS,
+  type JournalNodeRecord,
+  type LostRange,
+  type Replica,
+  type SegmentRecord,
+} from '../model/meta-records.js';
+import { JournalRegistry, type RegisteredSegment, type RegisteredShard } from '../registry/journal-registry.js';
+import { OPERATIONS_MAX, translated } from '../registry/meta-operations.js';
+import { type GivenUpNodes, type ShardWithout, withoutNodes } from './node-loss-plan.js';
+
+export interface GiveUpOptions {
+  /** The ids of the lost nodes. Nodes that never ran the journal are ignored. */
+  readonly nodes: readonly number[];
+  /** The node that takes the shards without a surviving replica, if it is a journal node. */
+  readonly survivor: number;
+  readonly nowMs: number;
+}
+
+export interface GiveUpReport {
+  /** The number of shards that were changed. */
+  readonly shards: number;
+  /** The offset ranges that no node has any more, including those from earlier calls. */
+  readonly lost: readonly LostRange[];
+  /** False if no journal node remains to take the shards. Repeat the call after a node has joined. */
+  readonly isDone: boolean;
+}
+
+/** Maximum attempts for a shard that is modified concurrently. */
+const ATTEMPTS_MAX = 20;
+/** Segments per transaction. Each needs a compare, a put and possibly a lost range. */
+const SEGMENTS_AT_ONCE = Math.floor(OPERATIONS_MAX / 3);
+
+/** A dry run of giveUpNodes(). */
+export async function lookAtGivingUp(meta: MetaClient, options: GiveUpOptions): Promise<GiveUpReport> {
+  const { survivor, nowMs } = options;
+  const nodes = new Set(options.nodes);
+  const known = await nodesOf(meta);
+  const home = homeAmong(known, nodes, survivor);
+  if (!home) return { shards: 0, lost: [], isDone: known.size === 0 };
+  const disks = await givenUpDisks(meta);
+  const { shards, segments } = await new JournalRegistry(meta, survivor).load();
+  const changes = shards.flatMap(
+    ({ record }) =>
+      withoutNodes(record, segments.get(record.uid) ?? [], { nodes, disks, home, token: '', nowMs }) ?? [],
+  );
+  return { shards: changes.length, lost: changes.flatMap(({ lost }) => lost), isDone: true };
+}
+
+/**
+ * Declares the nodes lost. Throws JournalError UNAVAILABLE if the metadata service does not respond or a shard keeps
+ * changing.
+ */
+export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Promise<GiveUpReport> {
+  const { survivor, nowMs } = options;
+  const nodes = new Set(options.nodes);
+  const known = await nodesOf(meta);
+  await noteGivenUp(meta, known, options); // first, so that a disk that reappears is recognized
+  const home = homeAmong(known, nodes, survivor);
+  let shards = 0;
+  if (home) {
+    const registry = new JournalRegistry(meta, survivor);
+    const token = `recovered/${randomUUID()}`;
+    const disks = await givenUpDisks(meta);
+    const { shards: all } = await registry.load();
+    for (const { record } of all)
+      if (await leaveNodes({ meta, registry }, record.name, { nodes, disks, home, token, nowMs })) shards++;
+    await forgetNodes(meta, options.nodes);
+  }
+  return { shards, lost: await lostRanges(meta), isDone: home !== undefined || known.size === 0 };
+}
+
+/**
+ * Returns whether the cluster was recovered from a few surviving nodes. Its replication factor may then exceed its node
+ * count.
+ */
+export async function isRecovered(meta: MetaClient): Promise<boolean> {
+  return (await translated(() => meta.get(JOURNAL_KEYS.recovered))) !== undefined;
+}
+
+/** Deletes the list of lost ranges after an operator has acknowledged it. */
+export async function forgetLostRanges(meta: MetaClient): Promise<void> {
+  await translated(() => meta.delete({ prefix: JOURNAL_KEYS.lost }));
+}
+
+/** Returns the offset ranges that were lost with disks, ordered by shard. */
+export async function lostRanges(meta: MetaClient): Promise<readonly LostRange[]> {
+  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.lost }));
+  return kvs.map(({ key, value }) => decodeLost(key, value));
+}
+
+/** Throws DISK_GIVEN_UP if the disk was declared lost. Its data is then either redundant or unknown to the cluster. */
+export async function assertNotGivenUp(meta: MetaClient, directory: string, incarnation: string): Promise<void> {
+  const key = JOURNAL_KEYS.givenUp + incarnation;
+  const found = await translated(() => meta.get(key));
+  if (!found) return;
+  const { node, atMs } = decodeGivenUp(key, found.value);
+  const since = new Date(atMs).toISOString();
+  throw new JournalError(
+    'DISK_GIVEN_UP',
+    `${directory} is a disk of node ${node} that was given up on ${since}: the cluster went on without it. Empty the directory, and the node is welcome`,
+  );
+}
+
+async function givenUpDisks(meta: MetaClient): Promise<ReadonlySet<string>> {
+  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.givenUp }));
+  return new Set(kvs.map(({ key }) => key.slice(JOURNAL_KEYS.givenUp.length)));
+}
+
+async function nodesOf(meta: MetaClient): Promise<ReadonlyMap<number, JournalNodeRecord>> {
+  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
+  return new Map(kvs.map(({ key, value }) => [Number(key.slice(JOURNAL_KEYS.nodes.length)), decodeNode(key, value)]));
+}
+
+async function noteGivenUp(
+  meta: MetaClient,
+  known: ReadonlyMap<number, JournalNodeRecord>,
+  { nodes, nowMs: atMs }: GiveUpOptions,
+): Promise<void> {
+  const disks = nodes.flatMap((node) => {
+    const record = known.get(node);
+    return record ? disksOf(record).map((disk) => ({ node, ...disk })) : [];
+  });
+  const put = (key: string, value: Buffer): Operation => ({ put: { key, value } });
+  const then = [
+    put(JOURNAL_KEYS.recovered, encodeRecord({ atMs })),
+    ...disks.map(({ node, incarnation, directory }) =>
+      put(JOURNAL_KEYS.givenUp + incarnation, encodeRecord({ node, directory, atMs })),
+    ),
+  ];
+  await translated(() => meta.transact({ when: [], then }));
+}
+
+/** Returns a disk of the survivor, or else of any remaining node. */
+function homeAmong(
+  known: ReadonlyMap<number, JournalNodeRecord>,
+  gone: ReadonlySet<number>,
+  survivor: number,
+): Replica | undefined {
+  const staying = [...known].filter(([node]) => !gone.has(node));
+  const found = staying.find(([node]) => node === survivor) ?? staying[0];
+  return found && { node: found[0], incarnation: found[1].incarnation };
+}
+
+/** A shard's current records and the planned change. */
+interface Leaving {
+  readonly shard: RegisteredShard;
+  readonly segments: readonly RegisteredSegment[];
+  readonly change: ShardWithout;
+}
+
+/** Removes the lost nodes from a shard. Returns false if the shard needed no change. */
+async function leaveNodes(
+  { meta, registry }: { readonly meta: MetaClient; readonly registry: JournalRegistry },
+  name: string,
+  given: GivenUpNodes,
+): Promise<boolean> {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const shard = await registry.findShard(name);
+    if (!shard) return false;
+    const segments = await registry.segmentsOf(shard.record.uid);
+    const records = segments.map(({ record }) => record);
+    const change = withoutNodes(shard.record, records, given);
+    if (!change) return false;
+    assert(change.shard.epoch >= shard.record.epoch, 'the epoch of a shard never falls');
+    const leaving = { shard, segments, change };
+    if ((await changeClosed(meta, leaving)) && (await changeOpen(meta, leaving, given.token))) return true;
+  }
+  throw new JournalError('UNAVAILABLE', `shard ${name} changes all the time; try again`);
+}
+
+/**
+ * Updates the closed segments in chunks. The shard record changes only in changeOpen(). Returns false on a conflict.
+ */
+async function changeClosed(meta: MetaClient, { shard, segments, change }: Leaving): Promise<boolean> {
+  const { uid } = shard.record;
+  const closed = change.put.filter(({ state }) => state === 'closed');
+  for (let at = 0; at < closed.length; at += SEGMENTS_AT_ONCE) {
+    const part = closed.slice(at, at + SEGMENTS_AT_ONCE);
+    const then = part.flatMap((record): Operation[] => {
+      const range = change.lost.find(({ to }) => to === record.end);
+      const lost = range && { key: JOURNAL_KEYS.lostRange(uid, range.from), value: encodeRecord(range) };
+      return [putSegment(uid, record), ...(lost ? [{ put: lost }] : [])];
+    });
+    if (!(await transact(meta, { shard, touched: among(segments, part), then }))) return false;
+  }
+  return true;
+}
+
+/** Updates the shard record, its writer and its open segment. Returns false on a conflict. */
+async function changeOpen(meta: MetaClient, { shard, segments, change }: Leaving, token: string): Promise<boolean> {
+  const { name, uid } = shard.record;
+  const { writer } = change.shard;
+  const open = change.put.filter(({ state }) => state !== 'closed');
+  const then: Operation[] = [
+    { put: { key: JOURNAL_KEYS.shard(name), value: encodeRecord(change.shard) } },
+    ...open.map((record) => putSegment(uid, record)),
+  ];
+  // A running node sees the takeover request. A starting node reads the shard record.
+  if (writer?.token === token)
+    then.push({ put: { key: JOURNAL_KEYS.takeOvers(writer.node) + name, value: Buffer.from(token) } });
+  return await transact(meta, { shard, touched: among(segments, open), then });
+}
+
+const putSegment = (uid: number, record: SegmentRecord): Operation => ({
+  put: { key: JOURNAL_KEYS.segment(uid, record.epoch), value: encodeRecord(record) },
+});
+
+/** Returns the registered segments that match `records`. */
+function among(segments: readonly RegisteredSegment[], records: readonly SegmentRecord[]): RegisteredSegment[] {
+  return segments.filter(({ record }) => records.some(({ epoch }) => epoch === record.epoch));
+}
+
+/** Returns false if the shard or one of the touched segments has changed in the meantime. */
+async function transact(
+  meta: MetaClient,
+  {
+    shard,
+    touched,
+    then,
+  }: {
+    readonly shard: RegisteredShard;
+    readonly touched: readonly RegisteredSegment[];
+    readonly then: readonly Operation[];
+  },
+): Promise<boolean> {
+  const { name, uid } = shard.record;
+  const unchanged = (key: string, than: number) => ({ key, target: 'modRevision', is: 'equal', than }) as const;
+  const when = [
+    unchanged(JOURNAL_KEYS.shard(name), shard.revision),
+    ...touched.map(({ record, revision }) => unchanged(JOURNAL_KEYS.segment(uid, record.epoch), revision)),
+  ];
+  assert(then.length <= OPERATIONS_MAX, 'a transaction has no more operations than etcd takes', then.length);
+  return (await translated(() => meta.transact({ when, then }))).succeeded;
+}
+
+async function forgetNodes(meta: MetaClient, nodes: readonly number[]): Promise<void> {
+  for (const node of nodes) {
+    const then: Operation[] = [
+      { delete: { key: JOURNAL_KEYS.liveNode(node) } },
+      { delete: { prefix: JOURNAL_KEYS.takeOvers(node) } },
+      { delete: { prefix: JOURNAL_KEYS.tombstones(node) } },
+      { delete: { key: JOURNAL_KEYS.node(node) } },
+    ];
+    await translated(() => meta.transact({ when: [], then }));
+  }
+}

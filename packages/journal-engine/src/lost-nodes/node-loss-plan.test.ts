@@ -1,0 +1,67 @@
+import { describe, expect, it } from '@jest/globals';
+import type { SegmentRecord, ShardRecord } from '../model/meta-records.js';
+import { OFFSETS_OF_SEGMENT_MAX, withoutNodes } from './node-loss-plan.js';
+
+const disk = (node: number) => ({ node, incarnation: `disk-${node}` });
+const shard: ShardRecord = {
+  ...{ name: 's', uid: 7, config: { cleanup: 'keep' }, epoch: 4, logStart: 5, replication: 3 },
+  writer: { node: 3, token: 'old' },
+};
+const given = (...nodes: number[]) => ({
+  ...{ nodes: new Set(nodes), disks: new Set<string>() },
+  ...{ home: disk(1), token: 'new', nowMs: 9 },
+});
+const closed = (epoch: number, [base, end]: readonly [number, number], ...nodes: number[]): SegmentRecord => ({
+  ...{ epoch, state: 'closed', base, end, bytes: 100, digest: 1, generation: 0 },
+  replicas: nodes.map(disk),
+});
+const open = (base: number, ...nodes: number[]): SegmentRecord => ({
+  ...{ epoch: 4, state: 'open', base, generation: 0 },
+  replicas: nodes.map(disk),
+});
+
+describe('a shard without nodes that are given up', () => {
+  it('stays as it is where enough are left, but for a writer that is gone', () => {
+    const segments = [closed(3, [0, 10], 2, 3), open(10, 1, 2, 3)];
+    expect(withoutNodes({ ...shard, writer: { node: 1, token: 'old' } }, segments, given(3))).toBeUndefined();
+    expect(withoutNodes(shard, segments, given(3))).toEqual({
+      shard: { ...shard, writer: { node: 1, token: 'new' } },
+      put: [],
+      lost: [],
+    });
+  });
+
+  it('asks everyone that is left where too few are left to know its end', () => {
+    const result = withoutNodes(shard, [open(10, 3, 2, 1, 4, 5)], given(3, 4, 5));
+    expect(result?.put).toEqual([{ ...open(10, 2, 1), votes: 'all' }]);
+    expect(result?.shard.epoch).toBe(shard.epoch + 1); // the hole behind it needs a number
+  });
+
+  it('counts no disk that was given up at another time, and nobody who need not vote any more', () => {
+    const twice = { ...given(2), disks: new Set(['disk-3']) };
+    expect(withoutNodes(shard, [open(10, 1, 2, 3)], twice)?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
+    const all = { ...open(10, 1, 2), votes: 'all' } as const;
+    expect(withoutNodes(shard, [all], given(2))?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
+  });
+
+  it('has gaps where nobody is left, and goes on behind them', () => {
+    const end = 10 + OFFSETS_OF_SEGMENT_MAX;
+    const result = withoutNodes(shard, [closed(3, [0, 10], 2, 3), open(10, 3, 2)], given(2, 3));
+    expect(result?.lost).toEqual([
+      { shard: 's', from: 5, to: 10, end: 'known', atMs: 9 },
+      { shard: 's', from: 10, to: end, end: 'unknown', atMs: 9 },
+    ]);
+    expect(result?.put.map(({ state, base, replicas }) => [state, base, replicas])).toEqual([
+      ['closed', 0, []],
+      ['closed', 10, []],
+      ['open', end, [disk(1)]],
+    ]);
+    expect(result?.shard).toMatchObject({ epoch: 5, writer: { node: 1, token: 'new' } });
+  });
+
+  it('leaves what the object store has to it', () => {
+    const tiered = { ...closed(3, [0, 10], 2, 3), tier: { objects: 'o', partBytes: 1 } };
+    const result = withoutNodes(shard, [tiered, open(10, 1, 2, 3)], given(2, 3));
+    expect(result).toMatchObject({ put: [{ epoch: 3, tier: tiered.tier, replicas: [] }, { votes: 'all' }], lost: [] });
+  });
+});

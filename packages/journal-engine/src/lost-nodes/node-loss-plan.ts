@@ -1,0 +1,94 @@
+// Plans how a shard continues after nodes that held its replicas are declared lost. Pure.
+//
+// Invariants:
+//   - Data on surviving disks stays in place, at the same offsets.
+//   - An open segment is unchanged if its surviving replicas can determine its end; takeover and repair handle it. If
+//     too few survive, all of them must vote, because an acknowledged record may be on only one.
+//   - Offsets that only lost disks may have held become a hole. They are never reused, because sessions store offsets.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { LostRange, Replica, SegmentRecord, ShardRecord } from '../model/meta-records.js';
+import { fenceQuorum } from '../model/quorum.js';
+
+/** Exceeds the offset span of any segment: a record takes at least four bytes, and a segment at most 4 GiB. */
+export const OFFSETS_OF_SEGMENT_MAX = 2 ** 32;
+
+export interface GivenUpNodes {
+  readonly nodes: ReadonlySet<number>;
+  /** The incarnations of all disks ever declared lost. Records may still refer to earlier ones. */
+  readonly disks: ReadonlySet<string>;
+  /** A surviving disk, for shards that have none. */
+  readonly home: Replica;
+  /** A unique token for this change of writers. */
+  readonly token: string;
+  readonly nowMs: number;
+}
+
+export interface ShardWithout {
+  readonly shard: ShardRecord;
+  /** The changed and new segment records. */
+  readonly put: readonly SegmentRecord[];
+  readonly lost: readonly LostRange[];
+}
+
+/** Returns the change, or undefined if none is needed. `segments` lists all segments of the shard in epoch order. */
+export function withoutNodes(
+  shard: ShardRecord,
+  segments: readonly SegmentRecord[],
+  { nodes, disks, home, token, nowMs }: GivenUpNodes,
+): ShardWithout | undefined {
+  assert(!nodes.has(home.node), 'what has no disk left goes on on a node that stays');
+  const put: SegmentRecord[] = [];
+  const lost: LostRange[] = [];
+  let end = shard.logStart;
+  /** The surviving replicas of the open segment. */
+  let holders: readonly Replica[] = [];
+  let isOpenLeft = false;
+  let isEndKnown = true;
+  let isWriterGone = shard.writer !== undefined && nodes.has(shard.writer.node);
+  for (const segment of segments) {
+    const { state, replicas, votes } = segment;
+    const living = replicas.filter(({ node, incarnation }) => !nodes.has(node) && !disks.has(incarnation));
+    const isHole = living.length === 0 && replicas.length > 0 && !segment.tier;
+    const base = state === 'prepared' ? end : segment.base;
+    end = segment.end ?? (isHole ? base + OFFSETS_OF_SEGMENT_MAX : base);
+    isOpenLeft = state !== 'closed' && !isHole;
+    holders = living;
+    if (isHole) {
+      put.push(holeOf(segment, { base, end }));
+      const from = Math.max(base, shard.logStart);
+      const known = state === 'closed' ? 'known' : 'unknown';
+      if (from < end) lost.push({ shard: shard.name, from, to: end, end: known, atMs: nowMs });
+    } else if (living.length === 0 && replicas.length > 0) {
+      put.push({ ...segment, replicas: [] }); // the object store has the segment
+    } else if (
+      state !== 'closed' &&
+      living.length < (votes === 'all' ? replicas.length : fenceQuorum(replicas.length))
+    ) {
+      put.push({ ...segment, replicas: living, votes: 'all' });
+      isWriterGone = true; // the writer would wait forever for the lost disks
+      isEndKnown = false;
+    }
+  }
+  if (isOpenLeft && !isWriterGone && put.length === 0) return undefined;
+  // The epoch of the next segment, or of the hole that recovery/takeover.ts adds after the open segment.
+  const epoch = isOpenLeft && isEndKnown ? shard.epoch : shard.epoch + 1;
+  if (!isOpenLeft) put.push({ epoch, state: 'open', base: end, generation: 0, replicas: [home] });
+  const target = isOpenLeft ? (holders.find(({ node }) => node === home.node) ?? holders[0] ?? home) : home;
+  const changesWriter = shard.writer !== undefined && (isWriterGone || !isOpenLeft);
+  const writer = changesWriter ? { writer: { node: target.node, token } } : {};
+  assert(
+    put.every((record, i) => i === 0 || record.epoch > (put[i - 1]?.epoch ?? 0)),
+    'a transaction writes each segment once',
+  );
+  return { shard: { ...shard, epoch, ...writer }, put, lost };
+}
+
+/** Returns the record of a hole: a closed segment with no data and no replicas. */
+export function holeOf(
+  { epoch, generation }: Pick<SegmentRecord, 'epoch' | 'generation'>,
+  { base, end }: { readonly base: number; readonly end: number },
+): SegmentRecord {
+  assert(end >= base, 'a hole does not end before it begins');
+  return { epoch, generation, state: 'closed', base, end, bytes: 0, digest: 0, replicas: [] };
+}

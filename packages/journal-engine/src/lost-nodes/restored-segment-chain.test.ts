@@ -1,0 +1,44 @@
+import { expect, it } from '@jest/globals';
+import type { OldJournal, OldSegment } from './old-journal-reader.js';
+import { restoredChain } from './restored-segment-chain.js';
+
+const from = {} as OldJournal; // nothing is read
+const segment = (epoch: number, base: number, more: Partial<OldSegment> & { generation?: number } = {}): OldSegment => {
+  const { generation = 0, ...rest } = more;
+  return { name: { shardUid: 1, epoch, generation }, base, bytes: 1, hasSidecar: true, from, ...rest };
+};
+const chainOf = (...found: OldSegment[]) =>
+  restoredChain(found).map(({ segment: { name, bytes }, limit }) => [name.epoch, bytes, limit]);
+const END = Number.MAX_SAFE_INTEGER;
+
+it('takes the longest copy of each segment, up to where the next one begins', () => {
+  expect(chainOf(segment(2, 10), segment(1, 0), segment(1, 0, { bytes: 5 }), segment(4, 30))).toEqual([
+    [1, 5, 10],
+    [2, 1, 30],
+    [4, 1, END],
+  ]);
+});
+
+it('takes what compaction made for all it stands for', () => {
+  const merged = segment(3, 0, { generation: 1, bytes: 7 });
+  expect(chainOf(segment(1, 0), segment(2, 10), segment(3, 20), merged, segment(4, 30))).toEqual([
+    [3, 7, 30],
+    [4, 1, END],
+  ]);
+});
+
+it('takes what compaction made without a sidecar only where the segments that it stands for are gone', () => {
+  const merged = segment(2, 0, { generation: 1, bytes: 7, hasSidecar: false });
+  const [first, last, next] = [segment(1, 0), segment(2, 10), segment(4, 30)];
+  expect(chainOf(first, last, merged, next)).toEqual([
+    [1, 1, 10],
+    [2, 1, 30],
+    [4, 1, END],
+  ]);
+  for (const left of [[], [first], [last]]) {
+    expect(chainOf(...left, merged, next)).toEqual([
+      [2, 7, 30],
+      [4, 1, END],
+    ]);
+  }
+});

@@ -1,0 +1,336 @@
+// The journal's keys and records in the metadata store. Records are JSON, so that any client of the store can read
+// them.
+//
+//   journal/nodes/<nodeId>                     JournalNodeRecord
+//   journal/next-uid                           the next shard uid to allocate, in decimal
+//   journal/shards/<name>                      ShardRecord
+//   journal/segments/<uid>/<epoch>             SegmentRecord; both numbers have ten digits, so that keys sort
+//   journal/tombstones/<nodeId>/<fileName>     a segment file that the node must delete; epoch 0, which no
+//                                              segment has, means all files of a deleted shard
+//   journal/live/<nodeId>                      LiveRecord, attached to the node's lease
+//   journal/auditor                            the node id of the auditor, attached to its lease
+//   journal/take-overs/<nodeId>/<shard>        a request for the node to take over the shard
+//   journal/offsets/<group>/<shard>            a consumer group's committed offset; the group is percent-encoded
+//                                              or, if that is too long, `%` and its SHA-256 in hexadecimal
+//   journal/generations/<group>                the group's highest generation, in decimal; the group as above
+//   journal/claimed-epoch                      the highest epoch claimed by an exclusive writer, in decimal
+//   journal/claims                             the highest epoch claimed by each named, concurrent writer
+//   journal/newest-offsets                     rewritten by each offset commit of an exclusive or unclaimed writer
+//   journal/newest-offsets/<writer>            the same for a named writer; holds the lowest epoch that may commit
+//   journal/given-up/<incarnation>             GivenUpDisk: a disk declared lost, never accepted again
+//   journal/lost/<uid>/<offset>                LostRange: offsets that only lost disks held
+//   journal/recovered                          RecoveryRecord: permits fewer replicas while there are few nodes
+
+import { createHash } from 'node:crypto';
+import { assert } from '@robustmq/stdx/assert';
+import type { ShardConfig, ShardId } from '@robustmq/storage-adapter';
+import { JournalError } from './errors.js';
+
+/** The metadata store's key limit, in bytes. These keys are ASCII. */
+const KEY_LENGTH_MAX = 4_096;
+const SHARD_LENGTH_MAX = 255;
+const OFFSETS = 'journal/offsets/';
+const GENERATIONS = 'journal/generations/';
+/** The longest group name that fits into a generation key. */
+const GROUP_LENGTH_MAX = KEY_LENGTH_MAX - GENERATIONS.length;
+/** The longest group name that fits into an offset key with any shard name. */
+const GROUP_LENGTH_SAFE = KEY_LENGTH_MAX - OFFSETS.length - '/'.length - SHARD_LENGTH_MAX;
+
+const hashOfGroup = (group: string): string => `%${createHash('sha256').update(group).digest('hex')}`;
+
+function nameOfGroup(group: string): string {
+  const encoded = encodeURIComponent(group);
+  return encoded.length <= GROUP_LENGTH_MAX ? encoded : hashOfGroup(group);
+}
+
+export const JOURNAL_KEYS = {
+  nextUid: 'journal/next-uid',
+  claimedEpoch: 'journal/claimed-epoch',
+  claims: 'journal/claims',
+  /** The common prefix of the two previous keys. */
+  allClaims: 'journal/claim',
+  nodes: 'journal/nodes/',
+  node: (nodeId: number) => `journal/nodes/${nodeId}`,
+  shards: 'journal/shards/',
+  shard: (name: string) => `journal/shards/${name}`,
+  segments: 'journal/segments/',
+  segmentsOf: (uid: number) => `journal/segments/${tenDigits(uid)}/`,
+  segment: (uid: number, epoch: number) => `journal/segments/${tenDigits(uid)}/${tenDigits(epoch)}`,
+  live: 'journal/live/',
+  liveNode: (nodeId: number) => `journal/live/${nodeId}`,
+  /** Reports of unreachable nodes, one key per node and client. The value is the client's node id, if it has one. */
+  unreached: 'journal/unreached/',
+  unreachedBy: (nodeId: number, client: string) => `journal/unreached/${nodeId}/${client}`,
+  auditor: 'journal/auditor',
+  takeOvers: (nodeId: number) => `journal/take-overs/${nodeId}/`,
+  tombstones: (nodeId: number) => `journal/tombstones/${nodeId}/`,
+  newestOffsets: 'journal/newest-offsets',
+  offsets: OFFSETS,
+  newestOffsetsOf: (writer: string) => `journal/newest-offsets/${writer}`,
+  offset: offsetKey,
+  givenUp: 'journal/given-up/',
+  lost: 'journal/lost/',
+  lostRange: (uid: number, from: number) => `journal/lost/${tenDigits(uid)}/${from}`,
+  recovered: 'journal/recovered',
+  generationOf: (group: string) => GENERATIONS + nameOfGroup(group),
+} as const;
+
+function offsetKey(group: string, shard: ShardId): string {
+  const key = `${OFFSETS}${nameOfGroup(group)}/${shard}`;
+  return key.length <= KEY_LENGTH_MAX ? key : `${OFFSETS}${hashOfGroup(group)}/${shard}`;
+}
+
+/** Returns the key prefixes of a group's offsets. There are two if the group name fits only with short shard names. */
+export function offsetPrefixesOf(group: string): readonly string[] {
+  const name = nameOfGroup(group);
+  const names = name.length <= GROUP_LENGTH_SAFE ? [name] : [name, hashOfGroup(group)];
+  return names.map((each) => `${OFFSETS}${each}/`);
+}
+
+/**
+ * Identifies a disk of a node. A replaced or wiped disk has a new incarnation, and never votes on the old disk's
+ * segments.
+ */
+export interface Replica {
+  readonly node: number;
+  readonly incarnation: string;
+}
+
+/** `drains`: the node gets no new segments, and its existing ones move to other nodes. */
+export type NodeMode = 'serves' | 'drains';
+
+export interface JournalNodeRecord {
+  /** The incarnation of the node's first disk. */
+  readonly incarnation: string;
+  /** All disks of the node, including missing ones. Absent in records from single-disk versions. */
+  readonly disks?: readonly KnownDisk[];
+  /** Defaults to `serves`. */
+  readonly mode?: NodeMode;
+  /** Set if the node shut down gracefully or was removed from the cluster, so that peers may continue without it. */
+  readonly isAway?: true;
+  /** See JournalOptions.leftAlone. Defaults to `waits`. */
+  readonly leftAlone?: 'goes on';
+}
+
+export interface KnownDisk {
+  readonly incarnation: string;
+  /** The disk's last known directory, for messages. */
+  readonly directory: string;
+}
+
+export interface ShardWriter {
+  readonly node: number;
+  readonly token: string;
+}
+
+/**
+ * The state that a live node reports. The top-level fields describe its first healthy disk, and `disks` lists all
+ * healthy disks if there are several.
+ */
+export interface LiveRecord extends LiveDisk {
+  readonly disks?: readonly LiveDisk[];
+}
+
+export interface LiveDisk {
+  readonly incarnation: string;
+  readonly freeBytes: number;
+  /** The number of shards that the node writes to this disk. */
+  readonly leads: number;
+  /**
+   * The number of open segments on this disk, including follower replicas. Absent in records from single-disk versions.
+   */
+  readonly open?: number;
+  /** Set if the disk currently accepts no records, because it is full or hung. */
+  readonly full?: true;
+  /** Set if the cause is a current or recent hang rather than a lack of space. */
+  readonly hangs?: 'now' | 'before';
+}
+
+export interface ShardRecord {
+  readonly name: string;
+  readonly uid: number;
+  readonly config: ShardConfig;
+  /** The highest epoch ever assigned to a writer of this shard. */
+  readonly epoch: number;
+  /** The replication factor. Defaults to 1. */
+  readonly replication?: number;
+  /**
+   * The node that assigned the epoch, with a token unique to its instance and attempt, so that no node mistakes
+   * another's change for its own.
+   */
+  readonly writer?: ShardWriter;
+  /** The highest epoch with which an exclusive writer has claimed the shard (storage-claims.ts), if any. */
+  readonly claimedEpoch?: number;
+  /** The highest epoch claimed by each named, concurrent writer. */
+  readonly claims?: Readonly<Record<string, number>>;
+  readonly logStart: number;
+}
+
+/** A disk that an operator has declared permanently lost. */
+export interface GivenUpDisk {
+  readonly node: number;
+  /** The disk's last known directory, for messages. */
+  readonly directory: string;
+  readonly atMs: number;
+}
+
+/** An offset range of a shard that no disk has any more. Readers skip it. */
+export interface LostRange {
+  readonly shard: string;
+  readonly from: number;
+  /** The next offset that may have a record. */
+  readonly to: number;
+  /** `unknown`: the lost records end at or before `to`. */
+  readonly end: 'known' | 'unknown';
+  readonly atMs: number;
+}
+
+/** Marks a cluster that was recovered from its surviving nodes. */
+export interface RecoveryRecord {
+  readonly atMs: number;
+}
+
+/**
+ * The location of a closed segment in the object store (segment/tier-object-keys.ts). Recorded only after the objects have
+ * been read back and verified.
+ */
+export interface TierPlace {
+  /** The key prefix of the objects. */
+  readonly objects: string;
+  /** The size of each object in bytes. The last object holds the remainder. */
+  readonly partBytes: number;
+}
+
+export interface SegmentRecord {
+  readonly epoch: number;
+  /**
+   *   prepared  registered in advance, so that the writer can roll without waiting; base is not yet known
+   *   open      accepts batches from the writer of this epoch
+   *   closed    end, bytes and digest are final
+   */
+  readonly state: 'prepared' | 'open' | 'closed';
+  readonly base: number;
+  readonly generation: number;
+  /**
+   * For an open segment, the fixed replica set with the writer first. For a closed segment, the disks that hold all of
+   * it; empty if it is only in `tier`.
+   */
+  readonly replicas: readonly Replica[];
+  /** Open segments only. `all`: some replicas were declared lost, so every remaining replica must vote on the end. */
+  readonly votes?: 'all';
+  readonly end?: number;
+  readonly bytes?: number;
+  readonly digest?: number;
+  readonly firstTimestampMs?: number;
+  readonly lastTimestampMs?: number;
+  /** Closed segments only. */
+  readonly tier?: TierPlace;
+  /** The highest generation that a compaction has started. Defaults to `generation`. */
+  readonly begun?: number;
+  /** The append time of the oldest tombstone that compaction left in the segment, if any. */
+  readonly oldestTombstoneMs?: number;
+}
+
+/** A metadata record with the revision that a transaction compares. */
+export interface Registered<Kept> {
+  readonly record: Kept;
+  readonly revision: number;
+}
+
+type KeptRecord =
+  | JournalNodeRecord
+  | LiveRecord
+  | ShardRecord
+  | SegmentRecord
+  | GivenUpDisk
+  | LostRange
+  | RecoveryRecord;
+
+export function encodeRecord(record: KeptRecord): Buffer {
+  return Buffer.from(JSON.stringify(record));
+}
+
+/** Compares two records by their JSON. Both must have been built or decoded with the same field order. */
+export function isSameRecord<Kept extends ShardRecord | SegmentRecord>(a: Kept, b: Kept): boolean {
+  return JSON.stringify(a) === JSON.stringify(b);
+}
+
+export function decodeShard(key: string, value: Buffer): ShardRecord {
+  const record = parse(key, value) as Partial<ShardRecord>; // validated below
+  if (typeof record.name !== 'string' || !isCount(record.uid) || !isCount(record.epoch) || !isCount(record.logStart))
+    throw unreadable(key);
+  if (typeof record.config?.cleanup !== 'string') throw unreadable(key);
+  return record as ShardRecord; // validated above
+}
+
+export function decodeSegment(key: string, value: Buffer): SegmentRecord {
+  const record = parse(key, value) as Partial<SegmentRecord>; // validated below
+  if (!isCount(record.epoch) || !isCount(record.base) || !isCount(record.generation)) throw unreadable(key);
+  const { state } = record;
+  if (state !== 'prepared' && state !== 'open' && state !== 'closed') throw unreadable(key);
+  if (state === 'closed' && (!isCount(record.end) || !isCount(record.bytes) || !isCount(record.digest)))
+    throw unreadable(key);
+  const { tier } = record;
+  if (tier && (typeof tier.objects !== 'string' || !isCount(tier.partBytes) || tier.partBytes === 0))
+    throw unreadable(key);
+  return record as SegmentRecord; // validated above
+}
+
+export function decodeNode(key: string, value: Buffer): JournalNodeRecord {
+  const record = parse(key, value) as Partial<JournalNodeRecord>; // validated below
+  if (typeof record.incarnation !== 'string') throw unreadable(key);
+  const { incarnation, disks, leftAlone } = record;
+  if (disks && !(Array.isArray(disks) && disks.every((disk) => typeof disk?.incarnation === 'string')))
+    throw unreadable(key);
+  return {
+    ...{ incarnation, mode: record.mode === 'drains' ? 'drains' : 'serves' },
+    ...(disks ? { disks } : {}),
+    ...(record.isAway === true ? { isAway: true } : {}),
+    ...(leftAlone === 'goes on' ? { leftAlone } : {}),
+  };
+}
+
+export function disksOf({ incarnation, disks }: JournalNodeRecord): readonly KnownDisk[] {
+  return disks ?? [{ incarnation, directory: 'its only directory' }];
+}
+
+export function decodeLive(key: string, value: Buffer): LiveRecord {
+  const record = parse(key, value) as Partial<LiveRecord>; // validated below
+  for (const disk of [record, ...(Array.isArray(record.disks) ? record.disks : [])])
+    if (typeof disk?.incarnation !== 'string' || !isCount(disk.freeBytes) || !isCount(disk.leads))
+      throw unreadable(key);
+  return record as LiveRecord; // validated above
+}
+
+export function decodeGivenUp(key: string, value: Buffer): GivenUpDisk {
+  const record = parse(key, value) as Partial<GivenUpDisk>; // validated below
+  if (!isCount(record.node) || typeof record.directory !== 'string') throw unreadable(key);
+  return record as GivenUpDisk; // the required fields are validated above
+}
+
+export function decodeLost(key: string, value: Buffer): LostRange {
+  const record = parse(key, value) as Partial<LostRange>; // validated below
+  if (typeof record.shard !== 'string' || !isCount(record.from) || !isCount(record.to)) throw unreadable(key);
+  return record as LostRange; // the required fields are validated above
+}
+
+function parse(key: string, value: Buffer): object {
+  try {
+    const parsed: unknown = JSON.parse(value.toString());
+    if (typeof parsed === 'object' && parsed !== null) return parsed;
+  } catch (cause) {
+    throw unreadable(key, cause);
+  }
+  throw unreadable(key);
+}
+
+// isSafeInteger() does not narrow the type.
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+
+const unreadable = (key: string, cause?: unknown) =>
+  new JournalError('CORRUPT', `the meta record ${key} cannot be read; was it written by another version?`, { cause });
+
+function tenDigits(value: number): string {
+  assert(value >= 0 && value < 10 ** 10, 'a number of a key has ten digits at most, so that keys sort', value);
+  return String(value).padStart(10, '0');
+}

@@ -1,0 +1,139 @@
+// Administration of journal nodes: lists what each node holds, drains nodes and unregisters them.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import {
+  decodeLive,
+  decodeNode,
+  disksOf,
+  JOURNAL_KEYS,
+  type NodeMode,
+  type SegmentRecord,
+} from '../model/meta-records.js';
+import { fenceQuorum } from '../model/quorum.js';
+import { JournalRegistry } from './journal-registry.js';
+import { translated } from './meta-operations.js';
+
+export interface JournalNodeHoldings {
+  readonly node: number;
+  readonly mode: NodeMode;
+  /** Whether the node is currently running. */
+  readonly standing: 'live' | 'gone';
+  /** The number of segment replicas on the node, including open ones. */
+  readonly segments: number;
+  /** The number of shards that the node writes. */
+  readonly shards: number;
+  /** Whether the remaining nodes hold all of its segments, so that it can be removed at the cost of fewer replicas. */
+  readonly isSpare: boolean;
+  /** The number of unreplicated shards on the node. */
+  readonly alone: number;
+  /** The number of obsolete files on the node. It deletes them while it is live and all its disks are healthy. */
+  readonly filesToRemove: number;
+  /** The directories of a live node's failed disks. */
+  readonly deadDisks: readonly string[];
+}
+
+/** Returns the journal nodes sorted by id. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
+export async function listJournalNodes(meta: MetaClient): Promise<readonly JournalNodeHoldings[]> {
+  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
+  const live = await translated(() => meta.range({ prefix: JOURNAL_KEYS.live }));
+  const alive = new Map(
+    live.kvs.map(({ key, value }) => [Number(key.slice(JOURNAL_KEYS.live.length)), decodeLive(key, value)]),
+  );
+  const isAlone = kvs.length === 1 && alive.size === 0; // a standalone node has no liveness record
+  const { shards, segments } = await new JournalRegistry(meta, 0).load();
+  // An unreplicated shard has no writer field, so use the node that holds it.
+  const writers = shards.map(({ record: { uid, writer } }) => (writer ?? segments.get(uid)?.at(-1)?.replicas[0])?.node);
+  const copies = [...segments.values()].flat().flatMap(({ replicas }) => replicas);
+  const staying = kvs.flatMap(({ key, value }) => {
+    const { mode, isAway } = decodeNode(key, value);
+    return mode === 'drains' || isAway ? [] : Number(key.slice(JOURNAL_KEYS.nodes.length));
+  });
+  const listed = kvs.map(async ({ key, value }) => {
+    const node = Number(key.slice(JOURNAL_KEYS.nodes.length));
+    const record = decodeNode(key, value);
+    const own = alive.get(node);
+    const works = ({ incarnation }: { readonly incarnation: string }) =>
+      !own || (own.disks ?? [own]).some((disk) => disk.incarnation === incarnation);
+    const tombstones = await translated(() => meta.range({ prefix: JOURNAL_KEYS.tombstones(node) }, { limit: 1 }));
+    return {
+      node,
+      mode: record.mode ?? 'serves',
+      standing: isAlone || alive.has(node) ? ('live' as const) : ('gone' as const),
+      segments: copies.filter((replica) => replica.node === node).length,
+      shards: writers.filter((writer) => writer === node).length,
+      isSpare: shards.every(({ record: { uid, replication = 1 } }) =>
+        (segments.get(uid) ?? []).every((segment) => isSpareIn(segment, { node, staying, copies: replication })),
+      ),
+      alone: shards.filter(
+        ({ record: { uid, replication = 1 } }) =>
+          replication === 1 && segments.get(uid)?.some(({ replicas }) => replicas[0]?.node === node),
+      ).length,
+      filesToRemove: tombstones.count,
+      deadDisks: disksOf(record).flatMap((disk) => (works(disk) ? [] : disk.directory)),
+    };
+  });
+  return (await Promise.all(listed)).sort((a, b) => a.node - b.node);
+}
+
+/** Returns whether the remaining nodes hold enough replicas of the segment to do without `node`. */
+function isSpareIn(
+  { state, replicas }: SegmentRecord,
+  { node, staying, copies }: { readonly node: number; readonly staying: readonly number[]; readonly copies: number },
+): boolean {
+  if (!replicas.some((replica) => replica.node === node)) return true;
+  const others = replicas.filter((replica) => replica.node !== node && staying.includes(replica.node)).length;
+  // The other replicas must be able to determine the end of an open segment.
+  if (state !== 'closed') return others >= fenceQuorum(replicas.length);
+  return others >= Math.min(copies, staying.filter((one) => one !== node).length) && others > 0;
+}
+
+/**
+ * Returns the highest replication factor of any shard, or 1 if there are no shards. Throws JournalError UNAVAILABLE.
+ */
+export async function mostCopiesOfShards(meta: MetaClient): Promise<number> {
+  return await new JournalRegistry(meta, 0).mostCopies();
+}
+
+/**
+ * Sets a node's mode. With `drains`, its shards and replicas move to other nodes, as far as there are enough. Returns
+ * `unknown` if the node never ran the journal. Throws JournalError UNAVAILABLE.
+ */
+export async function setJournalNodeMode(meta: MetaClient, node: number, mode: NodeMode): Promise<'set' | 'unknown'> {
+  return await new JournalRegistry(meta, node).setMode(mode);
+}
+
+/**
+ * Marks a removed node as away, so that peers continue without it. The node must be down. Throws JournalError
+ * UNAVAILABLE.
+ */
+export async function leaveJournalNodeOut(meta: MetaClient, node: number): Promise<'left out' | 'is live'> {
+  if (await translated(() => meta.get(JOURNAL_KEYS.liveNode(node)))) return 'is live';
+  await new JournalRegistry(meta, node).setAway();
+  return 'left out';
+}
+
+/**
+ * Unregisters a node that is down and holds no data. If it restarts with segment files on its disk, it is rejected
+ * until the disk is wiped. Throws JournalError UNAVAILABLE.
+ */
+export async function forgetJournalNode(
+  meta: MetaClient,
+  node: number,
+): Promise<'forgotten' | 'unknown' | 'is live' | 'has something'> {
+  const found = (await listJournalNodes(meta)).find((one) => one.node === node);
+  if (!found) return 'unknown';
+  if (found.standing === 'live') return 'is live';
+  if (found.segments + found.shards > 0) return 'has something';
+  const key = JOURNAL_KEYS.liveNode(node);
+  const { succeeded } = await translated(() =>
+    meta.transact({
+      when: [{ key, target: 'version', is: 'equal', than: 0 }],
+      then: [
+        { delete: { key: JOURNAL_KEYS.node(node) } },
+        { delete: { prefix: JOURNAL_KEYS.takeOvers(node) } },
+        { delete: { prefix: JOURNAL_KEYS.tombstones(node) } },
+      ],
+    }),
+  );
+  return succeeded ? 'forgotten' : 'is live';
+}

@@ -1,0 +1,57 @@
+// Sends requests to local and remote replicas through one interface.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import type { Replica } from '../model/meta-records.js';
+import type { ReplicaAnswer, ReplicaRequest, ReplicaService, ReplicaTransport } from '../model/replica-transport.js';
+import { timeoutFor } from '../model/request-timeout.js';
+
+export interface ReplicaAccessDeps {
+  readonly node: number;
+  readonly clock: Clock;
+  readonly server: ReplicaService;
+  readonly transport: ReplicaTransport;
+  readonly timeoutMs: number;
+}
+
+export class ReplicaAccess {
+  readonly #deps: ReplicaAccessDeps;
+
+  constructor(deps: ReplicaAccessDeps) {
+    this.#deps = deps;
+  }
+
+  /** The id of this node. */
+  get node(): number {
+    return this.#deps.node;
+  }
+
+  /** Returns the timeout for a request that transfers `bytes` bytes of batches. */
+  timeoutMs(bytes: number): number {
+    return timeoutFor(this.#deps.timeoutMs, bytes);
+  }
+
+  /**
+   * Sends a request to a disk. Returns undefined if there was no response, in which case the outcome is unknown.
+   * `bytes` is the maximum size of the batches sent or returned.
+   */
+  async ask(to: Replica, request: ReplicaRequest, bytes = 0): Promise<ReplicaAnswer | undefined> {
+    const { node, clock, server, transport } = this.#deps;
+    const timeoutMs = this.timeoutMs(bytes);
+    if (to.node === node) {
+      const answered = server.handle(to, request);
+      // the local disk may be hung
+      return (await waitAtMost(clock, timeoutMs, answered)) === 'done' ? await answered : undefined;
+    }
+    try {
+      return await transport.call(to, request, { timeoutMs });
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Sends a request without waiting for the responses. */
+  tell(to: readonly Replica[], request: ReplicaRequest): void {
+    for (const replica of to) void this.ask(replica, request);
+  }
+}

@@ -1,0 +1,77 @@
+// Replicates a closed segment that exists only on a local disk to other nodes, before it is listed in the metadata.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { JournalError } from '../model/errors.js';
+import type { Replica, SegmentRecord } from '../model/meta-records.js';
+import { isSameDisk, placeSegment } from '../model/placement.js';
+import { ackQuorum } from '../model/quorum.js';
+import type { NodeDirectory } from '../registry/node-directory.js';
+import type { NodeLife, SegmentCopies } from '../registry/replica-sets.js';
+import type { ReplicaAccess } from './replica-client.js';
+
+/** A disk with a complete replica, as confirmed by the given instance of its node. */
+export interface Holder {
+  readonly replica: Replica;
+  readonly life: NodeLife;
+}
+
+interface ClosedSegment {
+  readonly shardUid: number;
+  readonly record: SegmentRecord;
+}
+
+export interface SegmentSpreaderDeps {
+  readonly clock: Clock;
+  readonly access: ReplicaAccess;
+  readonly copies: SegmentCopies;
+  readonly directory: NodeDirectory;
+}
+
+/** Maximum requests for one copy. A copy can outlast a request, and the next request joins it. */
+const ASKS_MAX = 200;
+const PAUSE_MS = 100;
+
+export class SegmentSpreader {
+  readonly #deps: SegmentSpreaderDeps;
+
+  constructor(deps: SegmentSpreaderDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Requests other disks to copy the segment from `source`. Returns the holders, `source` first. Throws JournalError
+   * UNAVAILABLE if they are fewer than a quorum.
+   */
+  async spread(source: Replica, segment: ClosedSegment, replication: number): Promise<readonly Holder[]> {
+    const { copies, directory } = this.#deps;
+    assert(segment.record.state === 'closed', 'others copy what does not change any more');
+    const own = { replica: source, life: await copies.lifeOf(source.node) };
+    const count = directory.copiesFor(replication);
+    assert(count > 0, 'a segment lies on a disk');
+    if (count === 1) return [own];
+    const placement = placeSegment(source, directory.known, count);
+    const others = placement?.filter((replica) => !isSameDisk(replica, source)) ?? [];
+    const made = await Promise.all(others.map((replica) => this.#copyTo(replica, { ...segment, source })));
+    const holders = [own, ...made.flatMap((holder) => holder ?? [])];
+    assert(holders.length <= count, 'a segment has no more copies than it should');
+    if (holders.length >= ackQuorum(count)) return holders;
+    throw new JournalError('UNAVAILABLE', `${holders.length} of ${count} disks took a copy, too few to rely on`);
+  }
+
+  async #copyTo(replica: Replica, wanted: ClosedSegment & { readonly source: Replica }): Promise<Holder | undefined> {
+    const { access, clock, copies } = this.#deps;
+    const life = await copies.lifeOf(replica.node);
+    for (let asked = 0; asked < ASKS_MAX && this.#isLive(replica); asked++) {
+      const answer = await access.ask(replica, { kind: 'fetch', ...wanted }, wanted.record.bytes);
+      if (answer) return answer.kind === 'done' ? { replica, life } : undefined;
+      await pause(clock, PAUSE_MS);
+    }
+    return undefined;
+  }
+
+  #isLive(replica: Replica): boolean {
+    return this.#deps.directory.known.some((node) => node.standing === 'live' && isSameDisk(node.replica, replica));
+  }
+}

@@ -1,0 +1,87 @@
+// Periodically applies age-based rolling, retention and compaction to all shards.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { Rounds } from '@robustmq/stdx/rounds';
+import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import type { Roller } from '../shard/segment-roller.js';
+import type { ShardHandle, ShardMap } from '../shard/shard-map.js';
+import type { Compactor } from './compactor.js';
+import type { ShardTrimmer } from './shard-trimmer.js';
+
+export interface RetentionRoundsOptions {
+  readonly retentionIntervalMs: number;
+  readonly segmentAgeMs: number;
+  readonly compactSegmentAgeMs: number;
+}
+
+export interface RetentionRoundsDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: ShardMap;
+  readonly roller: Roller;
+  readonly trimmer: ShardTrimmer;
+  readonly compactor: Compactor;
+}
+
+export class RetentionRounds {
+  readonly #deps: RetentionRoundsDeps;
+  readonly #options: RetentionRoundsOptions;
+  readonly #failures: LimitedLog;
+  readonly #sizeChecks = new Set<ShardHandle>();
+  readonly rounds: Rounds;
+
+  constructor(options: RetentionRoundsOptions, deps: RetentionRoundsDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.retentionIntervalMs });
+  }
+
+  /**
+   * Enforces a size limit without waiting for the next round, because a minute of writes can exceed the limit many
+   * times over.
+   */
+  checkSize(handle: ShardHandle | undefined): void {
+    if (handle?.log.config.retentionBytes === undefined || this.rounds.isStopped || this.#sizeChecks.has(handle))
+      return;
+    this.#sizeChecks.add(handle);
+    void this.rounds.runOnce(async () => {
+      this.#sizeChecks.delete(handle);
+      if (this.#deps.shards.handleOf(handle.log) !== handle) return;
+      await this.#deps.trimmer.enforceSize(handle).catch((error: unknown) => this.#failed(handle, error));
+    });
+  }
+
+  #failed({ log }: ShardHandle, error: unknown): void {
+    this.#failures.say({ shard: log.id }, `retention waits: ${errorMessage(error)}`);
+  }
+
+  async #runOnce(): Promise<void> {
+    for (const handle of [...this.#deps.shards.all()]) {
+      try {
+        await this.#rollByAge(handle);
+        await this.#deps.trimmer.enforce(handle);
+        await this.#deps.compactor.compactIfDirty(handle);
+      } catch (error) {
+        this.#failed(handle, error);
+      }
+    }
+  }
+
+  /**
+   * Closes a non-empty segment that has reached its maximum age, because retention and compaction work on closed
+   * segments.
+   */
+  async #rollByAge({ log }: ShardHandle): Promise<void> {
+    const { segmentAgeMs, compactSegmentAgeMs } = this.#options;
+    const { cleanup, retentionMs } = log.config;
+    const ageMsMax = cleanup === 'compact' ? compactSegmentAgeMs : Math.min(segmentAgeMs, retentionMs ?? segmentAgeMs);
+    const { active } = log;
+    if (active.isEmpty || this.#deps.clock.now() - active.openedAtMs < ageMsMax) return;
+    await this.#deps.roller.prepare(log);
+    log.roll();
+  }
+}

@@ -1,0 +1,47 @@
+// The object keys of a tiered segment, relative to the store's prefix:
+//
+//   segments/<shardUid>/<epoch>-<generation>/<writerEpoch>-<attempt>/<part>   the segment file, split every partBytes
+//   segments/<shardUid>/<epoch>-<generation>/<writerEpoch>-<attempt>/index    its sidecar (segment/index-sidecar.ts)
+//
+// Numbers are zero-padded: the uid and the epochs to ten digits, the others to four. The path without its last element
+// is stored in the segment record. Each upload attempt has a unique path, because a restart or takeover changes
+// writerEpoch and a process counts its attempts.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { TierPlace } from '../model/meta-records.js';
+import type { SegmentName } from './segment.js';
+
+export const TIER_PREFIX = 'segments/';
+
+const KEY = /^(segments\/(\d{10})\/(\d{10})-\d{4,10}\/\d{10}-\d{4,})\/(?:\d{4,}|index)$/;
+
+export interface UploadAttempt {
+  readonly writerEpoch: number;
+  readonly attempt: number;
+}
+
+export function tierObjects({ shardUid, epoch, generation }: SegmentName, by: UploadAttempt): string {
+  const segment = `${digits(epoch, 10)}-${digits(generation, 4)}`;
+  const objects = `${TIER_PREFIX}${digits(shardUid, 10)}/${segment}/${digits(by.writerEpoch, 10)}-${digits(by.attempt, 4)}`;
+  assert(parseTierKey(indexKey(objects))?.objects === objects, 'the collector of orphans knows objects by their names');
+  return objects;
+}
+
+export const partKey = (objects: string, part: number): string => `${objects}/${digits(part, 4)}`;
+
+export const indexKey = (objects: string): string => `${objects}/index`;
+
+/** Returns the keys of all objects of a tiered segment. */
+export function keysOf({ objects, partBytes }: TierPlace, bytes: number): string[] {
+  assert(partBytes > 0, 'an object has bytes');
+  const parts = Array.from({ length: Math.ceil(bytes / partBytes) }, (_, part) => partKey(objects, part));
+  return [...parts, indexKey(objects)];
+}
+
+/** Returns the segment to which an object belongs, or undefined for a foreign key. */
+export function parseTierKey(key: string): { objects: string; shardUid: number; epoch: number } | undefined {
+  const [, objects, uid, epoch] = KEY.exec(key) ?? [];
+  return objects === undefined ? undefined : { objects, shardUid: Number(uid), epoch: Number(epoch) };
+}
+
+const digits = (value: number, width: number) => String(value).padStart(width, '0');

@@ -1,0 +1,128 @@
+// Rolls the segments of unreplicated shards: registers the next segment in advance and closes the previous one
+// afterwards. Both metadata updates are off the append path.
+//
+// Invariants:
+//   - A segment accepts batches only after the metadata lists its epoch as prepared or open.
+//   - A segment is closed in the metadata only after all its batches are durable. Its end is then final.
+//   - While the metadata service is unavailable, the update is retried and the current segment grows to at most four
+//     times its size.
+//   - A shard's segments are closed in order, so a closed segment never reopens in the metadata.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Backoff } from '@robustmq/stdx/backoff';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
+import { JournalError } from '../model/errors.js';
+import type { Replica, SegmentRecord } from '../model/meta-records.js';
+import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { closedRecord } from '../segment/closed-segment-record.js';
+import type { Segment } from '../segment/segment.js';
+import type { ShardLog } from './shard-log.js';
+import type { ShardHandle, ShardMap } from './shard-map.js';
+
+export interface RollerDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: ShardMap;
+  readonly newBackoff: () => Backoff;
+  /** Called when a segment has been closed, to trigger compaction. */
+  readonly onClosed: (handle: ShardHandle) => void;
+  /** Rolls a replicated shard, which closes and opens a segment in one step. */
+  readonly rollReplicated: (handle: ShardHandle) => Promise<void>;
+}
+
+export class Roller {
+  readonly #deps: RollerDeps;
+  readonly #preparing = new Set<ShardLog>();
+  /** Each shard's most recent close, to serialize the closes. */
+  readonly #closes = new WeakMap<ShardLog, Promise<void>>();
+  readonly #ended = new AbortController();
+  readonly #failures: LimitedLog;
+  rolls = 0;
+
+  constructor(deps: RollerDeps) {
+    this.#deps = deps;
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+  }
+
+  /** Aborts the updates that wait for the metadata service. The next startup completes them. */
+  stop(): void {
+    this.#ended.abort();
+  }
+
+  /** Registers the shard's next segment. Resolves when that has succeeded or been abandoned. */
+  async prepare(log: ShardLog): Promise<void> {
+    const handle = this.#deps.shards.handleOf(log);
+    if (handle && log.isReplicated) return await this.#deps.rollReplicated(handle);
+    if (!handle || log.preparedEpoch !== undefined || this.#preparing.has(log)) return;
+    this.#preparing.add(log);
+    try {
+      let epoch = 0;
+      const outcome = await this.untilDone(handle, () =>
+        handle.registration.change((record) => {
+          if (record.epoch === epoch) return undefined; // already applied, but the response was lost
+          epoch = record.epoch + 1;
+          return { to: { ...record, epoch }, put: [prepared(epoch, handle.disk.replica)], drop: [], tombstones: [] };
+        }),
+      );
+      if (outcome === 'done') log.notePrepared(epoch);
+    } finally {
+      this.#preparing.delete(log);
+    }
+  }
+
+  /** Closes a sealed segment in the metadata and opens its successor. */
+  async close(log: ShardLog, segment: Segment): Promise<void> {
+    const turn = (this.#closes.get(log) ?? Promise.resolve()).then(() => this.#close(log, segment));
+    this.#closes.set(log, turn);
+    await turn;
+  }
+
+  async #close(log: ShardLog, segment: Segment): Promise<void> {
+    const handle = this.#deps.shards.handleOf(log);
+    const next = log.segments[log.segments.indexOf(segment) + 1];
+    if (!handle || !next) return;
+    assert(next.baseOffset === segment.endOffset, 'segments tile the offsets of a shard');
+    const { replica } = handle.disk;
+    const put = [closedRecord(segment, replica), openRecord(next, replica)];
+    const outcome = await this.untilDone(handle, () =>
+      handle.registration.change((record) => ({ to: record, put, drop: [], tombstones: [] })),
+    );
+    if (outcome === 'given up') return;
+    segment.close();
+    this.rolls++;
+    this.#deps.onClosed(handle);
+  }
+
+  /** Retries a change until it succeeds, the shard is deleted or fenced, the disk fails, or the engine stops. */
+  async untilDone({ log, disk }: ShardHandle, act: () => Promise<void>): Promise<'done' | 'given up'> {
+    const { signal } = this.#ended;
+    const backoff = this.#deps.newBackoff();
+    while (!signal.aborted && !log.isDeleted && !log.isFenced && !disk.state.failed) {
+      try {
+        await act();
+        return 'done';
+      } catch (error) {
+        if (error instanceof JournalError && error.code === 'FENCED') {
+          this.#deps.logger.error({ shard: log.id }, errorMessage(error));
+          log.fence(error);
+          return 'given up';
+        }
+        this.#failures.say({ shard: log.id }, `segment change waits for meta: ${errorMessage(error)}`);
+      }
+      await pause(this.#deps.clock, backoff.nextDelayMs(), signal);
+    }
+    return 'given up';
+  }
+}
+
+function prepared(epoch: number, replica: Replica): SegmentRecord {
+  return { epoch, state: 'prepared', base: 0, generation: 0, replicas: [replica] };
+}
+
+function openRecord({ epoch, baseOffset, generation }: Segment, replica: Replica): SegmentRecord {
+  return { epoch, state: 'open', base: baseOffset, generation, replicas: [replica] };
+}

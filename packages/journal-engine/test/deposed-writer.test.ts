@@ -1,0 +1,27 @@
+// A node that no longer writes a shard and has not heard of it.
+
+import { afterEach, expect, it, jest } from '@jest/globals';
+import { decodeShard, encodeRecord, JOURNAL_KEYS } from '../src/model/meta-records.js';
+import { RealNodes } from './real-nodes.js';
+import { texts } from './simulated-journal.js';
+
+jest.setTimeout(60_000); // a busy machine
+
+let nodes: RealNodes;
+afterEach(() => nodes.close());
+
+it('sends a producer on whose appends the new writer took, and does not speak of a gap', async () => {
+  nodes = await RealNodes.start([1, 2, 3], {});
+  const { storage } = nodes.journalOf(1);
+  const shard = await storage.createShard('s', { cleanup: 'keep' });
+  const append = (sequence: number) =>
+    storage.append(shard, texts(`${sequence}`), { producer: { id: 'p', epoch: 1, sequence } });
+  await append(0);
+  await expect(append(2)).rejects.toMatchObject({ code: 'SEQUENCE_GAP' }); // it still writes the shard
+
+  const key = JOURNAL_KEYS.shard('s');
+  const { value } = (await nodes.meta.get(key)) ?? { value: Buffer.alloc(0) };
+  await nodes.meta.put(key, encodeRecord({ ...decodeShard(key, value), writer: { node: 2, token: 'another' } }));
+
+  await expect(append(2)).rejects.toMatchObject({ code: 'NOT_LEADER' });
+});
