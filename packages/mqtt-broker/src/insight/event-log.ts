@@ -22,8 +22,6 @@ const BYTES_MAX = 6 * MiB;
 const TOGETHER_MS = 10_000;
 /** Bytes that an event takes beside its texts. */
 const EVENT_BYTES = 200;
-/** Clients whose last event is found at once. */
-const LAST_MAX = 64;
 /** Client ids and topics may have 65,535 bytes. */
 const TEXT_LENGTH_MAX = 1024;
 
@@ -58,10 +56,10 @@ interface Ring {
   bytes: number;
   /** The last time of the events that were discarded. */
   discardedMs: number;
-  /** The newest event for each client, topic and reason. */
-  readonly newest: Map<string, Written>;
-  /** The event that was added last for each client: a flood usually repeats it, and it is counted without a key. */
-  readonly last: Map<string | undefined, { readonly fields: EventFields; readonly event: Written }>;
+  /** The latest event of each client. Floods repeat it and reconnect storms have no other, so neither needs a key. */
+  readonly latest: Map<string | undefined, Written>;
+  /** By `keyOf()`, the events that a different event of the same client has followed. */
+  readonly earlier: Map<string, Written>;
 }
 
 export interface EventQuery {
@@ -96,33 +94,33 @@ export class EventLog {
     if (this.traces.isOn) this.#trace(kind, fields);
     const ring = this.#ringOf(kind);
     const nowMs = this.#time.now();
-    const last = ring.last.get(fields.client);
-    const isLast = last !== undefined && isAlike(last.fields, fields);
-    const key = isLast ? undefined : keyOf(fields);
-    const known = key === undefined ? last?.event : ring.newest.get(key);
+    const client = cut(fields.client);
+    const latest = ring.latest.get(client);
+    const known = latest === undefined || isAlike(latest, fields) ? latest : replaceLatest(ring, latest, fields);
     if (known !== undefined && nowMs >= known.atMs && nowMs - known.atMs < TOGETHER_MS) {
       known.count += count;
       known.lastMs = nowMs;
-      if (!isLast) noteLast(ring, fields, known);
       return;
     }
-    const { client, user, address, topic, action } = fields;
-    const reason = typeof fields.reason === 'function' ? fields.reason() : fields.reason;
-    const texts = {
-      client: cut(client),
-      user: cut(user),
-      address,
-      topic: cut(topic),
-      action,
-      reason: cut(reason) ?? '',
+    const event: Written = {
+      kind,
+      client,
+      user: cut(fields.user),
+      address: fields.address,
+      topic: cut(fields.topic),
+      action: fields.action,
+      reason: cut(textOf(fields.reason)) ?? '',
+      number: ++this.#number,
+      atMs: nowMs,
+      lastMs: nowMs,
+      count,
     };
-    const event = { kind, ...texts, number: ++this.#number, atMs: nowMs, lastMs: nowMs, count };
+    const bytes = bytesOf(event);
     ring.events.push(event);
-    ring.bytes += bytesOf(event);
-    this.#bytes += bytesOf(event);
+    ring.bytes += bytes;
+    this.#bytes += bytes;
     this.#count++;
-    ring.newest.set(key ?? keyOf(fields), event);
-    noteLast(ring, fields, event);
+    ring.latest.set(client, event);
     while (this.#count > EVENTS_MAX || this.#bytes > BYTES_MAX) this.#forgetOldest(this.#largest(ring));
   }
 
@@ -140,7 +138,7 @@ export class EventLog {
 
   #trace(kind: EventKind, { client = '', user, address = '', topic, action, reason }: EventFields): void {
     const host = address.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
-    const say = () => [kind, action, typeof reason === 'function' ? reason() : reason].filter(Boolean).join(': ');
+    const say = () => [kind, action, textOf(reason)].filter(Boolean).join(': ');
     this.traces.note({ clientId: client, username: user, peer: { address: host } }, { way: 'broker', topic, say });
   }
 
@@ -162,7 +160,7 @@ export class EventLog {
   #ringOf(kind: EventKind): Ring {
     let ring = this.#rings.get(kind);
     if (ring === undefined) {
-      ring = { events: [], head: 0, bytes: 0, discardedMs: 0, newest: new Map(), last: new Map() };
+      ring = { events: [], head: 0, bytes: 0, discardedMs: 0, latest: new Map(), earlier: new Map() };
       this.#rings.set(kind, ring);
     }
     return ring;
@@ -176,9 +174,9 @@ export class EventLog {
     ring.discardedMs = Math.max(ring.discardedMs, oldest.lastMs);
     this.#bytes -= bytesOf(oldest);
     this.#count--;
-    const key = keyOf(oldest);
-    if (ring.newest.get(key) === oldest) ring.newest.delete(key);
-    if (ring.last.get(oldest.client)?.event === oldest) ring.last.delete(oldest.client);
+    const key = ring.earlier.size === 0 ? '' : keyOf(oldest);
+    if (ring.earlier.get(key) === oldest) ring.earlier.delete(key);
+    if (ring.latest.get(oldest.client) === oldest) ring.latest.delete(oldest.client);
     if (2 * ring.head < ring.events.length) return;
     ring.events = ring.events.slice(ring.head); // all at once, now and then
     ring.head = 0;
@@ -188,10 +186,15 @@ export class EventLog {
 const newestFirst = (one: BrokerEvent, other: BrokerEvent): number =>
   other.lastMs - one.lastMs || other.number - one.number;
 
-function noteLast({ last }: Ring, fields: EventFields, event: Written): void {
-  if (last.size >= LAST_MAX) last.clear();
-  last.set(fields.client, { fields, event });
+/** Indexes the client's latest event by key, and returns the earlier event that equals `fields`, if there is one. */
+function replaceLatest(ring: Ring, latest: Written, fields: EventFields): Written | undefined {
+  ring.earlier.set(keyOf(latest), latest);
+  const equal = ring.earlier.get(keyOf(fields));
+  if (equal !== undefined) ring.latest.set(equal.client, equal);
+  return equal;
 }
+
+const textOf = (reason: EventFields['reason']): string => (typeof reason === 'function' ? reason() : reason);
 
 /** `topic` may be a filter; that of a refused subscription is one, too, and concerns each topic that it matches. */
 function isOf(event: BrokerEvent, topic: string | undefined): boolean {
@@ -209,7 +212,7 @@ function isAlike(one: EventFields, other: EventFields): boolean {
 
 /** A reason that is worked out follows from the others. */
 function keyOf({ client, address = '', topic = '', action = '', reason }: EventFields): string {
-  return `${cut(client) ?? address}\0${cut(topic)}\0${action || (typeof reason === 'string' ? cut(reason) : '')}`;
+  return `${cut(client) ?? address}\0${cut(topic)}\0${action || cut(textOf(reason))}`;
 }
 
 function cut(text: string | undefined): string | undefined {
