@@ -39,6 +39,6 @@ export function copyFrame({ source, start, headBytes }: FramePlace, target: Buff
     return;
   }
   const wholeWords = headBytes & ~3;
-  for (let i = 0; i < wholeWords; i += 4) to.setUint32(at + i, from.getUint32(start + i));
+  for (let i = 0; i < wholeWords; i += 4) to.setInt32(at + i, from.getInt32(start + i, true), true);
   for (let i = wholeWords; i < headBytes; i++) to.setUint8(at + i, from.getUint8(start + i));
 }

@@ -17,20 +17,24 @@ import type { PropertyPlace } from './property-rules.js';
 import { INLINE_PAYLOAD_BYTES_MAX, PublishFrame, type PublishShape } from './publish-frame.js';
 import { readTopicName } from './topic-names.js';
 
-/** A PUBLISH. All have one shape, so that the code that handles them stays monomorphic. */
+/**
+ * A PUBLISH. All have one shape, so that the code that handles them stays monomorphic. On the per-message path, fields
+ * are `declare`d, because V8 would otherwise initialize each of them to undefined first.
+ */
 class DecodedPublish implements PublishPacket {
-  readonly topicName: string;
-  readonly payload: Buffer;
-  readonly qos: QoS;
-  readonly retain: boolean;
-  readonly dup: boolean;
-  readonly packetId: PacketId;
-  readonly properties: Properties | undefined;
+  declare readonly topicName: string;
+  declare readonly payload: Buffer;
+  declare readonly qos: QoS;
+  declare readonly retain: boolean;
+  declare readonly dup: boolean;
+  declare readonly packetId: PacketId;
+  declare readonly properties: Properties | undefined;
   // The packet as it came. What is private is not part of a copy, which may have another topic name or payload.
   /** The first byte of the packet; 0 where the packet has properties. */
   readonly #first: number;
   readonly #source: Buffer;
   readonly #start: number;
+  readonly #bytes: number;
   readonly #version: number;
   readonly #topicName: string;
   readonly #payload: Buffer;
@@ -39,6 +43,7 @@ class DecodedPublish implements PublishPacket {
     this.#first = head.properties === undefined ? first : 0;
     this.#source = head.source;
     this.#start = head.start;
+    this.#bytes = head.bytes;
     this.#version = head.version;
     this.#topicName = head.topicName;
     this.#payload = payload;
@@ -61,7 +66,7 @@ class DecodedPublish implements PublishPacket {
     // A program that is asked for permission may have given it others.
     const { topicName, payload } = packet;
     if (payload !== packet.#payload || topicName !== packet.#topicName) return undefined;
-    const headBytes = payload.byteOffset + payload.length - packet.#source.byteOffset - packet.#start;
+    const headBytes = packet.#bytes;
     const first = (PacketType.publish << 4) | (qos << 1) | (retain ? 1 : 0);
     const isSame = packet.#first === first && (packet.#version === 5) === (version === 5);
     if (!isSame || headBytes >= INLINE_PAYLOAD_BYTES_MAX) return undefined;
@@ -76,6 +81,7 @@ export const receivedFrame = DecodedPublish.frameOf;
 interface PublishHead {
   source: Buffer;
   start: number;
+  bytes: number;
   version: number;
   topicName: string;
   packetId: number;
@@ -93,6 +99,7 @@ export interface PublishContext {
 const head: PublishHead = {
   source: Buffer.alloc(0),
   start: 0,
+  bytes: 0,
   version: 4,
   topicName: '',
   packetId: 0,
@@ -109,6 +116,7 @@ export function decodePublish(first: number, reader: PacketReader, context: Publ
   head.source = reader.buffer;
   head.start = reader.at - 1 - variableByteIntegerBytes(reader.left);
   assert(reader.buffer[head.start] === first, 'a packet is decoded behind its fixed header');
+  head.bytes = reader.end - head.start;
   head.version = context.version;
   head.topicName = readTopicName(reader);
   head.packetId = 0;

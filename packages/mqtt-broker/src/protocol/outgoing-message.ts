@@ -25,16 +25,16 @@ export interface FrameShape {
  * told the time again with ageTo().
  */
 export class OutgoingMessage implements Message {
-  readonly topicName: string;
-  payload: Buffer;
-  readonly qos: QoS;
-  readonly retain: boolean;
-  properties: MessageProperties | undefined;
-  readonly publisherId: string;
-  publishedAtMs: number;
-  readonly expiresAtMs: number | undefined;
+  declare readonly topicName: string;
+  declare payload: Buffer;
+  declare readonly qos: QoS;
+  declare readonly retain: boolean;
+  declare properties: MessageProperties | undefined;
+  declare readonly publisherId: string;
+  declare publishedAtMs: number;
+  declare readonly expiresAtMs: number | undefined;
   /** The id of the packet that brought the message at QoS 1 or 2, otherwise 0. */
-  readonly packetId: number;
+  declare readonly packetId: number;
   #memory: 'chunk' | 'lent' | 'own';
   /** The packet that brought the message, while its chunk is there: most receivers get equal bytes. */
   #packet: PublishPacket | undefined;

@@ -2,6 +2,13 @@ import { assert } from '@robustmq/stdx/assert';
 import { readText, type TextRule } from './encoded-text.js';
 import { malformed } from './malformed.js';
 
+const NO_MEMORY = new ArrayBuffer(0);
+/** The class of `Buffer.subarray()` results, whose constructor takes a range of an ArrayBuffer. */
+const BufferView: new (memory: ArrayBufferLike, offset: number, length: number) => Buffer = Reflect.get(
+  Buffer,
+  Symbol.species,
+);
+
 /**
  * A cursor over the body of one packet. It never reads past `end`, so a length inside a packet cannot
  * reach into the next one; a value that would is malformed.
@@ -12,6 +19,10 @@ export class PacketReader {
   buffer: Buffer = Buffer.alloc(0);
   at = 0;
   end = 0;
+  /** The buffer of the latest `rest()`, and its memory: `subarray()` would ask the V8 runtime for it on every call. */
+  #viewed: Buffer | undefined;
+  #memory: ArrayBufferLike = NO_MEMORY;
+  #memoryOffset = 0;
 
   get left(): number {
     return this.end - this.at;
@@ -26,7 +37,7 @@ export class PacketReader {
     const at = this.at;
     if (at + 2 > this.end) throw endsBefore(what);
     this.at = at + 2;
-    return this.buffer.readUInt16BE(at);
+    return ((this.buffer[at] as number) << 8) | (this.buffer[at + 1] as number); // inside the packet, as checked above
   }
 
   u32(what: string): number {
@@ -74,7 +85,12 @@ export class PacketReader {
     assert(this.at <= this.end, 'nothing was read from behind the packet');
     const start = this.at;
     this.at = this.end;
-    return this.buffer.subarray(start, this.end);
+    if (this.#viewed !== this.buffer) {
+      this.#viewed = this.buffer;
+      this.#memory = this.buffer.buffer;
+      this.#memoryOffset = this.buffer.byteOffset;
+    }
+    return new BufferView(this.#memory, this.#memoryOffset + start, this.end - start);
   }
 
   /** The packet holds nothing more. */

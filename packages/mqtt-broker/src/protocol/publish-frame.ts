@@ -53,14 +53,14 @@ export class PublishFrame implements FramePlace {
   /**
    * The head lies here from `start` on, as small frames do together: a buffer for each would cost more than its bytes.
    */
-  readonly source: Buffer;
-  readonly start: number;
-  readonly headBytes: number;
+  declare readonly source: Buffer;
+  declare readonly start: number;
+  declare readonly headBytes: number;
   /** The payload where it stays outside. */
-  payload: Buffer | undefined;
+  declare payload: Buffer | undefined;
   /** The offset of the packet id in the head; 0 at QoS 0, which has none. */
-  readonly packetIdAt: number;
-  readonly qos: QoS;
+  declare readonly packetIdAt: number;
+  declare readonly qos: QoS;
 
   constructor(place: FramePlace, payload: Buffer | undefined, packetIdAt: number, qos: QoS) {
     assert((packetIdAt === 0) === (qos === 0), 'a frame has a place for a packet id above QoS 0, and at QoS 0 none');
