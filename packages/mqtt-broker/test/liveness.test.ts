@@ -29,11 +29,11 @@ afterEach(() => {
 
 it.each(KINDS)('TCP keepalive is on only for a client with keep alive 0: %s', async (kind) => {
   await using broker = await createBroker({ logger: {}, listeners: [listenerOf(kind)] });
-  const setKeepAlive = jest.spyOn(Socket.prototype, 'setKeepAlive');
-  const probes = () => setKeepAlive.mock.calls.filter(([isOn]) => isOn);
+  const setKeepAlive = jest.spyOn(Reflect.get(process, 'binding')('tcp_wrap').TCP.prototype, 'setKeepAlive');
+  const probes = () => setKeepAlive.mock.calls.filter(([isOn]) => isOn).map(([, seconds]) => seconds);
   for (const keepalive of [1200, 0]) {
     const client = await mqtt.connectAsync(broker.addresses[0]?.url ?? '', { keepalive, rejectUnauthorized: false });
-    expect(probes()).toEqual(keepalive === 0 ? [[true, 3_600_000]] : []);
+    expect(probes()).toEqual(keepalive === 0 ? [3600] : []);
     await client.endAsync(true);
   }
 });

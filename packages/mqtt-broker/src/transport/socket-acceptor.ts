@@ -13,9 +13,10 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { OpenSockets } from '../limits/open-sockets.js';
 import type { RefusalLog } from '../limits/refusal-log.js';
+import { acceptDirectly } from './direct-tcp.js';
 import { type ProxyHeader, parseProxyHeader, type Source } from './proxy-header.js';
 import { acceptQuickly } from './quick-accept.js';
-import { type PeerAddress, plainAddress, scopeOf } from './transport.js';
+import { type ClientTransport, type PeerAddress, plainAddress, scopeOf } from './transport.js';
 import type { TrustedAddresses } from './trusted-addresses.js';
 
 type ReadHeader = Extract<ProxyHeader, { readonly kind: 'header' }>;
@@ -42,6 +43,7 @@ export class SocketAcceptor {
   /** Whom accepted sockets speak for, where a proxy said so. */
   readonly #peers = new WeakMap<Socket, PeerAddress>();
   readonly #headerBytes = new WeakMap<Socket, number>();
+  #inheritsNoDelay = false;
 
   /** `behind` is a server that does not listen itself: of TCP, TLS or HTTP. */
   constructor(behind: Server, options: SocketAcceptorOptions & { readonly allowHalfOpen: 'yes' | 'no' }) {
@@ -49,7 +51,6 @@ export class SocketAcceptor {
     this.#behind = behind;
     this.#options = options;
     const { sockets, trusted } = options;
-    let inherits = false;
     behind.emit('listening'); // a server of HTTP begins to time requests then
     const allowHalfOpen = options.allowHalfOpen === 'yes';
     const take = (socket: Socket): void => {
@@ -65,13 +66,19 @@ export class SocketAcceptor {
     };
     this.second = createServer({ allowHalfOpen, noDelay: true }, take);
     this.server = createServer({ allowHalfOpen }, (socket) => {
-      if (!inherits) socket.setNoDelay(true);
+      if (!this.#inheritsNoDelay) socket.setNoDelay(true);
       take(socket);
     });
     this.server.on('listening', () => {
-      inherits = setForAll(this.server);
+      this.#inheritsNoDelay = setForAll(this.server);
       acceptQuickly(this.server);
     });
+  }
+
+  /** Passes plain TCP connections to `accept` without a net.Socket, where supported. The server must be listening. */
+  acceptDirectly(accept: (transport: ClientTransport) => void): void {
+    const { sockets, trusted } = this.#options;
+    if (this.#inheritsNoDelay) acceptDirectly(this.server, { sockets, accept, isProxy: (host) => trusted.has(host) });
   }
 
   /** Whom a socket that came through speaks for, also when it has ended. */

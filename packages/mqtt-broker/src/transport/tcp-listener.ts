@@ -18,6 +18,7 @@ export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Liste
     credentials === undefined ? plainServer({ accept, peerOf }) : tlsServer(deps, { accept, peerOf }, isSilent);
   const acceptor = deps.acceptorFor(server, 'no');
   await listenAt(acceptor, { host: deps.host, port, backlog, reusePort });
+  if (credentials === undefined) acceptor.acceptDirectly(accept);
   const bound = boundPort(acceptor.server, port);
   const host = boundHost(acceptor.server, deps.host);
   return {
