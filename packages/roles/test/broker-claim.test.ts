@@ -16,8 +16,9 @@ import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
-import { BrokerClaim, type BrokerClaimOptions, CLAIM_TTL_MS } from '../src/claim/broker-claim.js';
-import { SharedClaim } from '../src/claim/shared-claim.js';
+import { BrokerClaim, type BrokerClaimOptions } from '../src/claim/broker-claim.js';
+import { attemptClaim, CLAIM_TTL_MS } from '../src/claim/claim-attempt.js';
+import { HolderWatch } from '../src/claim/holder-watch.js';
 import { closeWhenLost, startClaimedBroker } from '../src/start/claimed-broker.js';
 
 const opened: (() => unknown)[] = [];
@@ -113,13 +114,13 @@ describe('a broker that stood still while another one took over', () => {
     async function serve(node: number, ownClock: ManualClock) {
       const claim = await (await cluster.node(node, { clock: ownClock })).claiming;
       const storage = journal.claims.storageOf(undefined);
-      await storage.claim(claim.epoch, (refusal) => claim.lose(refusal));
+      await claim.activate((epoch, onFenced) => storage.claim(epoch, onFenced));
       const broker = await startBroker(
         { listeners: [], sysIntervalMs: 0 },
         {
-          ...{ storage, meta: claim.behindFence(meta), clock: ownClock },
-          soleUntilMs: () => claim.soleUntilMs,
-          soleUntilWallMs: () => claim.soleUntilWallMs,
+          ...{ storage, meta: claim.fenced(meta), clock: ownClock },
+          soleUntilMs: () => claim.exclusiveUntil.nowMs,
+          soleUntilWallMs: () => claim.exclusiveUntil.wallMs,
         },
       );
       closeWhenLost(claim, broker, { level: 'info' });
@@ -145,7 +146,7 @@ describe('the claim', () => {
   it('is waited for, and has a higher epoch every time', async () => {
     const cluster = new Cluster();
     const first = await cluster.node(1);
-    const { epoch } = await first.claiming;
+    const { epoch = 0 } = await first.claiming;
     expect(epoch).toBeGreaterThanOrEqual(WALL_TIME_MS); // storage may remember the epochs of metadata that was lost
     const second = await cluster.node(2);
     await cluster.clock.advanceAndSettle(LONG_MS);
@@ -187,9 +188,11 @@ describe('the claim', () => {
     await cluster.clock.advanceAndSettle(1_000);
     const claim = await second.claiming;
     let alone = false;
-    void claim.alone().then(() => {
-      alone = true;
-    });
+    void claim
+      .activate(async () => {})
+      .then(() => {
+        alone = true;
+      });
     await cluster.clock.advanceAndSettle(1_000);
     expect(alone).toBe(false);
     await cluster.clock.advanceAndSettle(1_000);
@@ -204,7 +207,7 @@ describe('the claim', () => {
     const second = await cluster.node(2);
     await cluster.clock.advanceAndSettle(5_000);
     expect(await cluster.meta.get('mqtt/broker')).toBeUndefined();
-    expect(claim.soleUntilMs - WALL_TIME_MS).toBeLessThan(5_000); // it knows that it cannot be certain
+    expect(claim.exclusiveUntil.nowMs - WALL_TIME_MS).toBeLessThan(5_000); // it knows that it cannot be certain
     await busy.advanceAndSettle(5_000);
     expect((await cluster.meta.get('mqtt/broker'))?.value.toString()).toContain('"node":1');
     await cluster.clock.advanceAndSettle(1_000);
@@ -215,7 +218,7 @@ describe('the claim', () => {
   it('is certain again soon after its machine was suspended, or its clock set ahead', async () => {
     const cluster = new Cluster();
     const claim = await (await cluster.node(1)).claiming;
-    const isSole = () => cluster.clock.wallTime() < claim.soleUntilWallMs;
+    const isSole = () => cluster.clock.wallTime() < claim.exclusiveUntil.wallMs;
     expect(isSole()).toBe(true);
     cluster.clock.suspend('1h');
     expect(isSole()).toBe(false);
@@ -237,17 +240,17 @@ describe('the claim', () => {
     const { claiming } = await cluster.node(2);
     cluster.meta.setReachability('unreachable');
     await cluster.clock.advanceAndSettle(LONG_MS); // the registrations run out meanwhile
-    expect(held.soleUntilMs).toBeLessThan(cluster.clock.now());
+    expect(held.exclusiveUntil.nowMs).toBeLessThan(cluster.clock.now());
     cluster.meta.setReachability('reachable');
     await cluster.clock.advanceAndSettle(LONG_MS);
     const winner = held.lost.aborted ? await claiming : held; // whoever was faster
-    expect(winner.soleUntilMs).toBeGreaterThan(cluster.clock.now());
-    await winner.behindFence(cluster.meta).put('a', Buffer.from('b'));
+    expect(winner.exclusiveUntil.nowMs).toBeGreaterThan(cluster.clock.now());
+    await winner.fenced(cluster.meta).put('a', Buffer.from('b'));
   });
 
   it('is left to brokers that serve together, until the last of them has ended', async () => {
     const cluster = new Cluster();
-    await cluster.meta.put('mqtt/broker', Buffer.from('{"many":true}')); // as shared-place.ts holds it
+    await cluster.meta.put('mqtt/broker', Buffer.from('{"many":true}'));
     const node = await cluster.node(1);
     await cluster.clock.advanceAndSettle(LONG_MS);
     expect(node.said).toEqual([expect.stringMatching(/^the other nodes serve clients together .* stands by$/)]);
@@ -279,7 +282,7 @@ describe('a takeover', () => {
     const first = await (await cluster.node(1, { clock: stalled })).claiming;
     await cluster.clock.advanceAndSettle(LONG_MS);
     const second = await (await cluster.node(2)).claiming;
-    const sessionsOf = ({ epoch }: BrokerClaim) =>
+    const sessionsOf = ({ epoch = 0 }: BrokerClaim) =>
       new FencedMetaClient(cluster.sessions, { key: BROKER_KEYS.newest, epoch });
     await sessionsOf(second).put('session', Buffer.from('new'));
     await expect(sessionsOf(first).put('session', Buffer.from('stale'))).rejects.toMatchObject({ code: 'FENCED' });
@@ -291,7 +294,7 @@ describe('a takeover', () => {
     const first = await (await cluster.node(1, { clock: ahead })).claiming;
     await cluster.clock.advanceAndSettle(LONG_MS);
     const second = await (await cluster.node(2)).claiming;
-    expect(second.epoch).toBeGreaterThan(first.epoch);
+    expect(second.epoch).toBeGreaterThan(first.epoch ?? Number.NaN);
   });
 
   it('has one winner when two nodes find the claim free at the same time', async () => {
@@ -311,7 +314,7 @@ describe('a takeover', () => {
     await (await cluster.node(2)).claiming;
     await stalled.advanceAndSettle(1_000);
     expect(first.lost.aborted).toBe(true);
-    expect(first.soleUntilMs).toBeLessThan(stalled.now());
+    expect(first.exclusiveUntil.nowMs).toBeLessThan(stalled.now());
     expect((await cluster.meta.get('mqtt/broker'))?.value.toString()).toContain('"node":2');
   });
 
@@ -336,7 +339,18 @@ describe('a takeover', () => {
     const cluster = new Cluster();
     await (await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) })).claiming;
     await cluster.clock.advanceAndSettle(LONG_MS);
-    expect(await new SharedClaim(cluster.meta, cluster.clock).isShared(new AbortController().signal)).toBe(false);
+    const { meta, clock } = cluster;
+    const grant = await attemptClaim(
+      { holder: { node: 2, dataDirectoryId: 'disk-2', forAll: true }, disk: 'shared' },
+      {
+        meta,
+        sessions: meta,
+        clock,
+        watch: new HolderWatch(async () => 'gone', clock),
+        signal: new AbortController().signal,
+      },
+    );
+    expect(grant).toMatchObject({ kind: 'exclusive' });
   });
 
   it('fences all storages and outwaits the old lease before the broker starts, which is then fenced itself', async () => {
@@ -363,7 +377,7 @@ describe('a takeover', () => {
     const broker = await starting;
     opened.push(() => broker.close());
 
-    await raiseFence(sessions, { key: BROKER_KEYS.newest, epoch: claim.epoch + 1 });
+    await raiseFence(sessions, { key: BROKER_KEYS.newest, epoch: Number(claim.epoch) + 1 });
     const { revision } = sessions;
     const link = memoryLink({ later: setImmediate });
     broker.accept(link.transport);

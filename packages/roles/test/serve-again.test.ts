@@ -17,7 +17,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
-import { CLAIM_KEY } from '../src/claim/broker-claim.js';
+import { CLAIM_KEYS } from '../src/claim/claim-record.js';
 import type { Node } from '../src/node/node.js';
 import { reloadOnHangUp } from '../src/node/reload.js';
 import { serveClients } from '../src/start/broker-life.js';
@@ -94,7 +94,7 @@ class ServingNode {
     const last = await this.meta.get(BROKER_KEYS.newest);
     await this.meta.put(BROKER_KEYS.newest, Buffer.from(String(Number(last?.value.toString()) + 1)));
     const holder = { node: 2, dataDirectoryId: 'disk-2', left: by === 'one that ends' };
-    await this.meta.put(CLAIM_KEY, Buffer.from(JSON.stringify(holder)));
+    await this.meta.put(CLAIM_KEYS.claim, Buffer.from(JSON.stringify(holder)));
   }
 }
 

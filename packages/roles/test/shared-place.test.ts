@@ -11,8 +11,8 @@ import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { BrokerArrival } from '../src/claim/broker-arrival.js';
-import { BrokerClaim, CLAIM_KEY } from '../src/claim/broker-claim.js';
-import { SharedPlace } from '../src/claim/shared-place.js';
+import { BrokerClaim } from '../src/claim/broker-claim.js';
+import { CLAIM_KEYS } from '../src/claim/claim-record.js';
 import { servesBesideOthers } from '../src/claim/who-serves.js';
 import type { Node } from '../src/node/node.js';
 
@@ -24,6 +24,11 @@ afterEach(async () => {
 const json = (value: object) => Buffer.from(JSON.stringify(value));
 /** What a broker writes of itself (broker-list.ts of the broker). */
 const listed = ({ address }: { address: string }) => json({ epoch: 1, address, state: 'serving', unheard: {} });
+
+const addressOf = ({ arrival }: BrokerClaim) => arrival?.cluster.address ?? '';
+
+/** A port that only dials. */
+const portWith = (dial: BrokerPort['dial']) => ({ dial, onTransport: () => {}, [Symbol.asyncDispose]: async () => {} });
 
 async function listen(): Promise<{ readonly server: Server; readonly address: string }> {
   const server = createServer().listen(0, '127.0.0.1');
@@ -76,25 +81,22 @@ class Cluster {
     return BrokerClaim.take(options, deps, new AbortController().signal);
   }
 
-  place(nodeId: number, set: readonly string[] = []): Promise<SharedPlace> {
+  async place(nodeId: number, set: readonly string[] = []): Promise<BrokerClaim> {
     const { options, deps } = this.#of(nodeId);
     const own = [`node_id=${nodeId}`, 'mqtt.cluster.bind=127.0.0.1:0', 'mqtt.listeners.tcp.bind=127.0.0.1:0'];
     const { config } = loadConfig({ set: [...own, 'mqtt.listeners.ws.bind=off', ...set] });
     const stop = new AbortController();
-    const taking = SharedPlace.take(
-      { config, clock, log: deps.log, tls: undefined } as unknown as Node, // all that it needs of one
-      { meta: this.meta, claimForAll: (signal) => BrokerClaim.takeForAll(options, deps, signal), onStandBy: () => {} },
-      stop.signal,
-    );
+    const arrival = await BrokerArrival.open({ config, clock, log: deps.log, tls: undefined }, this.meta);
+    const taking = BrokerClaim.take(options, { ...deps, arrival }, stop.signal);
     opened.push(async () => {
       stop.abort();
       await taking.then((place) => place[Symbol.asyncDispose]()).catch(() => {}); // it may still have waited
     });
-    return taking;
+    return await taking;
   }
 
   async claim(): Promise<string | undefined> {
-    return (await this.meta.get(CLAIM_KEY))?.value.toString();
+    return (await this.meta.get(CLAIM_KEYS.claim))?.value.toString();
   }
 }
 
@@ -103,7 +105,7 @@ describe('a broker that is to serve beside others', () => {
     const cluster = new Cluster();
     const [first, second] = await Promise.all([cluster.place(1), cluster.place(2)]);
     expect(await cluster.claim()).toBe('{"many":true}');
-    await cluster.meta.put('mqtt/brokers/2', listed({ address: second.place.address }));
+    await cluster.meta.put('mqtt/brokers/2', listed({ address: addressOf(second) }));
     await first[Symbol.asyncDispose]();
     expect(await cluster.claim()).toBe('{"many":true}');
     await cluster.meta.delete({ key: 'mqtt/brokers/2' });
@@ -118,12 +120,12 @@ describe('a broker that is to serve beside others', () => {
     for (const node of [2, 3]) await cluster.heard(`[${node}] node 1 serves this cluster alone`);
     await alone[Symbol.asyncDispose]();
     const first = await Promise.any(places);
-    await cluster.heard(`node ${first.place.node} takes over for all nodes`);
+    await cluster.heard(`node ${first.arrival?.cluster.node} takes over for all nodes`);
     const refused: number[] = [];
-    await first.share(async ({ epoch }) => void refused.push(epoch));
+    await first.activate(async (epoch) => void refused.push(epoch));
     expect(refused).toEqual([expect.any(Number)]);
-    expect(refused[0]).toBeGreaterThan(alone.epoch);
-    for (const place of await Promise.all(places)) await place.share(async () => void refused.push(0));
+    expect(refused[0]).toBeGreaterThan(alone.epoch ?? Number.NaN);
+    for (const place of await Promise.all(places)) await place.activate(async () => void refused.push(0));
     expect(refused).toHaveLength(1);
   });
 
@@ -133,7 +135,7 @@ describe('a broker that is to serve beside others', () => {
     ['is of the version before', { state: 'serves', runs: false }],
   ])('stands by while it does not reach the port of an earlier one that %s, and both say so', async (_, alive) => {
     const cluster = new Cluster();
-    await (await cluster.place(1)).arrived();
+    await (await cluster.place(1)).arrival?.complete();
     const summary = { state: 'starting', clients: 0, sessions: 0, unheard: [], runs: false };
     const { address: grpc, close } = await serveAnswers(async () => summary);
     const { server, address } = await listen();
@@ -160,17 +162,15 @@ describe('a broker that is to serve beside others', () => {
     const { config } = loadConfig({ set: ['node_id=2', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
     const node = { config, clock, log: nullLogger } as unknown as Node; // all that it needs of one
     const port = await BrokerPort.open({ host: '127.0.0.1', port: 0 });
-    opened.push(() => port[Symbol.asyncDispose]());
     const addresses = { grpc: '127.0.0.1:1' };
     const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses, version: '1', startedAt: '' };
     await meta.put('nodes/1', json(record));
     await meta.put('mqtt/brokers/1', listed({ address }));
-    const said: string[] = [];
-    const onStandBy = (why: string) => {
-      if (said.push(why) === 2) void meta.delete({ key: 'nodes/1' });
-    };
-    await new BrokerArrival(node, { meta, address: 'a:1', port }).wait(onStandBy, new AbortController().signal);
-    expect(said).toEqual([expect.stringMatching(wanted), expect.stringMatching(wanted)]);
+    await using arrival = new BrokerArrival(node, { meta, address: 'a:1', port });
+    const check = async () => (await arrival.check(new AbortController().signal))?.why;
+    expect([await check(), await check()]).toEqual([expect.stringMatching(wanted), expect.stringMatching(wanted)]);
+    await meta.delete({ key: 'nodes/1' });
+    expect(await check()).toBeUndefined();
   });
 
   it('stands by while a node that is registered has a name that is not known here, and says what to set', async () => {
@@ -181,20 +181,18 @@ describe('a broker that is to serve beside others', () => {
     const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses: {}, version: '1', startedAt: '' };
     await meta.put('nodes/1', json(record));
     await meta.put('mqtt/brokers/1', listed({ address: 'pc1:1229' }));
-    const arrival = new BrokerArrival(node, { meta, address: 'a:1', port: { dial } });
-    const said: string[] = [];
-    const onStandBy = (why: string) => {
-      if (said.push(why) === 1) void meta.delete({ key: 'nodes/1' }); // it has ended
-    };
-    await arrival.wait(onStandBy, new AbortController().signal);
-    expect(said[0]).toMatch(/node 1 at pc1:1229 \(getaddrinfo ENOTFOUND pc1\): if it runs, set advertise_host there/);
+    await using arrival = new BrokerArrival(node, { meta, address: 'a:1', port: portWith(dial) });
+    const reason = await arrival.check(new AbortController().signal);
+    expect(reason?.why).toMatch(
+      /node 1 at pc1:1229 \(getaddrinfo ENOTFOUND pc1\): if it runs, set advertise_host there/,
+    );
   });
 
   it('stands by while another node of the machine has the port for its clients', async () => {
     const cluster = new Cluster();
     const { server, address } = await listen();
     const first = await cluster.place(1);
-    await cluster.meta.put('mqtt/brokers/1', listed({ address: first.place.address }));
+    await cluster.meta.put('mqtt/brokers/1', listed({ address: addressOf(first) }));
     const second = cluster.place(2, [`mqtt.listeners.tcp.bind=${address}`]);
     await cluster.heard(`[2] ${address} (mqtt.listeners.tcp.bind) is taken by another program`);
     const key = 'mqtt/broker-arriving/2';
@@ -239,19 +237,70 @@ it('a broker that has arrived says so no more, also when it arrives while its ex
   const { config } = loadConfig({ set: ['node_id=1', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
   const manual = new ManualClock();
   const node = { config, clock: manual, log: nullLogger } as unknown as Node; // all that it needs of one
-  const arrival = new BrokerArrival(node, { meta, address: 'a:1', port: { dial: async () => 'refused' } });
+  await using arrival = new BrokerArrival(node, { meta, address: 'a:1', port: portWith(async () => 'refused') });
   const { signal } = new AbortController();
-  await arrival.wait(() => {}, signal);
+  await arrival.check(signal);
   const arriving = () => meta.get('mqtt/broker-arriving/1');
   expect(await arriving()).toBeDefined();
   await meta.revokeLease((await arriving())?.lease ?? '');
-  await manual.advanceAndSettle(1_000);
   const grant = meta.grantLease.bind(meta);
   const granted = jest.spyOn(meta, 'grantLease').mockImplementation(async (...lease) => {
-    await arrival.end(signal);
+    await arrival.complete();
     return await grant(...lease);
   });
-  await arrival.keep(signal);
+  await manual.advanceAndSettle(3_000);
   expect(granted).toHaveBeenCalledTimes(1);
   expect(await arriving()).toBeUndefined();
+});
+
+describe('a shared claim', () => {
+  const setUp = () => {
+    const manual = new ManualClock();
+    const meta = createMemoryMeta({ clock: manual });
+    const take = async (node: number) => {
+      const set = [`node_id=${node}`, 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'];
+      const connection = meta.connect();
+      const arrival = new BrokerArrival(
+        { config: loadConfig({ set }).config, clock: manual, log: nullLogger, tls: undefined },
+        { meta: connection, address: `node-${node}:1229`, port: portWith(async () => 'refused') },
+      );
+      const deps = { meta: connection, sessions: meta, clock: manual, log: nullLogger, arrival };
+      const options = { node, dataDirectoryId: `disk-${node}`, disk: 'shared' } as const;
+      const claim = await BrokerClaim.take(options, { ...deps, ask: async () => 'gone' }, new AbortController().signal);
+      return { claim, kill: () => connection.close() };
+    };
+    return { manual, meta, take, held: () => meta.get(CLAIM_KEYS.claim) };
+  };
+
+  it('is restored when its lease expires, and outlives the broker that wrote it', async () => {
+    const { manual, meta, take, held } = setUp();
+    const [first, second] = [await take(1), await take(2)];
+    await meta.revokeLease((await held())?.lease ?? '');
+    await manual.advanceAndSettle(2_000);
+    const restored = await held();
+    expect(restored?.value.toString()).toBe('{"many":true}');
+    await first.kill();
+    await manual.advanceAndSettle(20_000);
+    expect(await held()).toEqual(restored);
+    await second.kill();
+    await manual.advanceAndSettle(5_000);
+    expect(await held()).toBeUndefined();
+  });
+
+  it('is not written before the previous exclusive holder is fenced, even if the lease expires meanwhile', async () => {
+    const { manual, meta, take, held } = setUp();
+    await meta.put(CLAIM_KEYS.epoch, Buffer.from('7'));
+    const { claim } = await take(1);
+    await manual.advanceAndSettle(900);
+    await meta.revokeLease((await held())?.lease ?? '');
+    await manual.advanceAndSettle(2_000);
+    expect((await held())?.value.toString()).toContain('"forAll":true');
+    let onFenced = (_cause: unknown) => {};
+    await claim.activate(async (_epoch, callback) => {
+      onFenced = callback;
+    });
+    onFenced(new Error('a peer has claimed storage with its own epoch'));
+    await manual.advanceAndSettle(20_000);
+    expect([(await held())?.value.toString(), claim.lost.aborted]).toEqual(['{"many":true}', false]);
+  });
 });

@@ -23,12 +23,7 @@ export const BROKER_PLANTED_FAULTS = [
     what: 'a broker reads what is stored before the storage refuses the one before it',
     from: 32,
     file: `${ROLES}/start/claimed-broker.ts`,
-    changes: [
-      [
-        'await one.claim(claim.epoch, (refusal) => claim.lose(refusal));',
-        'void one.claim(claim.epoch, (refusal) => claim.lose(refusal)).catch(() => {});',
-      ],
-    ],
+    changes: [['await one.claim(epoch, onFenced);', 'void one.claim(epoch, onFenced).catch(() => {});']],
   },
   {
     name: 'will-after-disconnect',

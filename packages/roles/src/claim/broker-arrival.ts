@@ -9,19 +9,21 @@
 
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
-import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
-import type { BrokerPort } from '@robustmq/mqtt-broker';
+import { type KeyValue, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
+import { BrokerPort, type ClusterPlace } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isUnknownName } from '@robustmq/mqtt-broker/cluster';
-import { type Config, formatAddress, listNodes } from '@robustmq/node-runtime';
+import { brokersBind, type Config, formatAddress, limitedSignal, listenError, listNodes } from '@robustmq/node-runtime';
 import { type BrokerSummary, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
+import type { StandByReason } from './claim-attempt.js';
 import type { ClaimingNode } from './claiming-node.js';
 
 const ARRIVING = 'mqtt/broker-arriving/';
 const LEASE_MS = 10_000;
-const RENEW_MS = 1_000;
-const AGAIN_MS = 500;
+const POLL_MS = 1_000;
+/** Removing the key must not delay a start or a shutdown; its lease expires by itself. */
+const REMOVE_MS_MAX = 500;
 
 interface Arriving {
   /** `waiting`: an obstacle keeps the broker from joining, and it keeps no other one from that. */
@@ -49,75 +51,119 @@ interface Earlier {
 
 type Said = Pick<Arriving, 'state' | 'misses'>;
 
-export interface ArrivalDeps {
+interface ArrivalDeps {
   readonly meta: MetaClient;
-  readonly port: Pick<BrokerPort, 'dial'>;
+  readonly port: Pick<BrokerPort, 'dial' | 'onTransport' | typeof Symbol.asyncDispose>;
   readonly address: string;
 }
 
-export class BrokerArrival {
+export class BrokerArrival implements AsyncDisposable {
   readonly #node: ClaimingNode;
   readonly #deps: ArrivalDeps;
   readonly #lease: LeaseRenewer;
-  /** Undefined before the key is written, and after end(). */
+  readonly #closing = new AbortController();
+  #polling: Promise<void> | undefined;
+  /** The state last written; undefined while that is unknown. */
   #said: Said | undefined;
+  #isComplete = false;
 
   constructor(node: ClaimingNode, deps: ArrivalDeps) {
     this.#node = node;
     this.#deps = deps;
-    this.#lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: RENEW_MS }, { meta: deps.meta, clock: node.clock });
+    this.#lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: POLL_MS }, { meta: deps.meta, clock: node.clock });
   }
 
-  /** Resolves when nothing stands in the way, or the signal aborts. Errors: MetaError. */
-  async wait(onStandBy: (why: string) => void, signal: AbortSignal): Promise<void> {
-    // An earlier life of this broker has ended: its directory is ours. New streams begin when nobody is on the list
-    // (shard-layout.ts of the broker).
-    await this.#deps.meta.delete({ key: BROKER_KEYS.brokers + this.#node.config.node_id }, { signal });
-    while (!signal.aborted) {
-      const own = await this.#write({ state: 'arriving', misses: [] }, signal);
-      let obstacle = await this.#find(own, signal);
-      if (obstacle === undefined) return;
-      await this.#write({ state: 'waiting', misses: obstacle.misses }, signal);
-      while (obstacle !== undefined && !signal.aborted) {
-        onStandBy(obstacle.why);
-        await pause(this.#node.clock, AGAIN_MS, signal);
-        await this.keep(signal);
-        obstacle = await this.#find(Number.POSITIVE_INFINITY, signal);
-      }
+  /** Opens the port for other brokers. Errors: PORT_IN_USE. */
+  static async open(node: ClaimingNode, meta: MetaClient): Promise<BrokerArrival> {
+    const port = await openPort(node);
+    const address = formatAddress({ host: node.config.advertise_host, port: port.port });
+    return new BrokerArrival(node, { meta, port, address });
+  }
+
+  /** How the broker connects to its peers. */
+  get cluster(): Omit<ClusterPlace, 'onLost'> {
+    const { cluster_name: clusterName, node_id: node, grpc, mqtt } = this.#node.config;
+    const { address, port: network } = this.#deps;
+    const unconfirmedBytesMax = mqtt.cluster.max_unconfirmed_bytes;
+    return { clusterName, node, address, secret: grpc.secret ?? '', network, unconfirmedBytesMax };
+  }
+
+  /** Returns why the broker cannot join yet, or undefined if it can. Errors: MetaError. */
+  async check(signal: AbortSignal): Promise<StandByReason | undefined> {
+    if (this.#polling === undefined) {
+      // The previous instance on this node has ended, because this process holds its data directory. New streams take
+      // effect only while the broker list is empty (shard-layout.ts in mqtt-broker).
+      await this.#deps.meta.delete({ key: BROKER_KEYS.brokers + this.#node.config.node_id }, { signal });
+      this.#polling = this.#poll();
     }
+    let obstacle = this.#said?.state === 'waiting' ? await this.#find(Number.POSITIVE_INFINITY, signal) : undefined;
+    if (obstacle === undefined) {
+      this.#said = undefined; // unknown if the write fails
+      obstacle = await this.#find(await this.#write({ state: 'arriving', misses: [] }, signal), signal);
+      if (obstacle !== undefined) await this.#write({ state: 'waiting', misses: obstacle.misses }, signal);
+    }
+    return obstacle && { why: obstacle.why, needs: 'help' };
   }
 
-  /**
-   * Writes the key again if its lease has expired. To be called periodically until the listeners are open. Errors:
-   * MetaError.
-   */
-  async keep(signal: AbortSignal): Promise<void> {
-    if (this.#said !== undefined && this.#lease.id === undefined) await this.#write(this.#said, signal);
+  /** Removes the key. To be called when the listeners are open. */
+  async complete(): Promise<void> {
+    const { clock, log } = this.#node;
+    const { signal, end } = limitedSignal({ afterMs: REMOVE_MS_MAX, clock });
+    this.#isComplete = true;
+    await this.#lease
+      .revoke({ signal })
+      .catch((error: unknown) => log.debug(`the key of the joining broker was not removed: ${errorMessage(error)}`));
+    end();
   }
 
-  /** Removes the key when the broker has arrived, or does not come. Errors: MetaError; the key then runs out. */
-  async end(signal: AbortSignal): Promise<void> {
-    this.#said = undefined;
-    await this.#lease.revoke({ signal });
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort();
+    await this.#polling;
+    await this.complete();
+    await this.#deps.port[Symbol.asyncDispose]();
+  }
+
+  /** Restores the key if its lease has expired, and warns once about each node that cannot reach this one. */
+  async #poll(): Promise<void> {
+    const { meta, address } = this.#deps;
+    const { clock, log, config } = this.#node;
+    const { signal } = this.#closing;
+    const warned = new Set<number>();
+    while (!signal.aborted) {
+      try {
+        if (!this.#isComplete && this.#said && this.#lease.id === undefined) await this.#write(this.#said, signal);
+        const { kvs } = await meta.range({ prefix: ARRIVING }, { signal, consistency: 'serializable' });
+        for (const { node, misses } of kvs.map(decodeArriving)) {
+          if (warned.has(node) || !misses.includes(config.node_id)) continue;
+          warned.add(node);
+          const text = `node ${node} stands by, because it does not reach the port for brokers of this node, ${address}: let it through (mqtt.cluster.bind)`;
+          log.warn({ part: 'broker' }, text);
+        }
+      } catch (error) {
+        log.debug(`the joining brokers could not be checked: ${errorMessage(error)}`);
+      }
+      await pause(clock, POLL_MS, signal);
+    }
   }
 
   /** Returns the revision of the key. */
   async #write(said: Said, signal: AbortSignal): Promise<number> {
     const { meta, address } = this.#deps;
     const { config } = this.#node;
-    this.#said = said;
     const written: Arriving = { ...said, address, machine: hostname(), listeners: portsOf(config) };
     const value = Buffer.from(JSON.stringify(written));
-    while (!signal.aborted) {
+    for (;;) {
       const lease = await this.#lease.acquire({ signal });
-      if (this.#said === undefined) return await this.end(signal).then(() => 0); // it has arrived meanwhile
       try {
-        return (await meta.put(ARRIVING + config.node_id, value, { lease, signal })).revision;
+        const { revision } = await meta.put(ARRIVING + config.node_id, value, { lease, signal });
+        this.#said = said;
+        return revision;
       } catch (error) {
-        if (!this.#lease.noteExpiry(lease, error)) throw error;
+        if (!this.#lease.noteExpiry(lease, error) || this.#isComplete) throw error;
+      } finally {
+        if (this.#isComplete) await this.complete(); // it was called while the lease was being granted
       }
     }
-    throw signal.reason;
   }
 
   /** Looks at those on the list, and at those that arrive and were written before that revision. */
@@ -138,9 +184,7 @@ export class BrokerArrival {
     }
     earlier.delete(config.node_id); // an earlier life of this one
     const own = portsOf(config);
-    for (const { key, value, modRevision } of arriving.kvs) {
-      const node = Number(key.slice(ARRIVING.length));
-      const other = JSON.parse(value.toString()) as Arriving; // written above
+    for (const { node, modRevision, ...other } of arriving.kvs.map(decodeArriving)) {
       if (node === config.node_id || other.state === 'waiting' || modRevision > revision) continue;
       earlier.set(node, { node, address: other.address, state: 'arriving' });
       const taken = other.machine === hostname() && other.listeners.find((listener) => own.includes(listener));
@@ -201,14 +245,27 @@ export class BrokerArrival {
 /** Earlier versions say it only of one that takes clients. */
 const runsBroker = ({ runs, state }: BrokerSummary) => runs || state === 'serves';
 
-/** The nodes that stand by because they do not reach the port for brokers of this one. Errors: MetaError. */
-export async function whoMisses(node: number, meta: MetaClient, signal: AbortSignal): Promise<readonly number[]> {
-  // it is looked at every second
-  const { kvs } = await meta.range({ prefix: ARRIVING }, { signal, consistency: 'serializable' });
-  return kvs.flatMap(({ key, value }) => {
-    const { misses } = JSON.parse(value.toString()) as Arriving; // written above
-    return misses.includes(node) ? [Number(key.slice(ARRIVING.length))] : [];
-  });
+function decodeArriving({ key, value, modRevision }: KeyValue): Arriving & { node: number; modRevision: number } {
+  return { ...JSON.parse(value.toString()), node: Number(key.slice(ARRIVING.length)), modRevision };
+}
+
+/** Falls back to any free port if the default one is in use: peers look it up in the metadata. Errors: PORT_IN_USE. */
+async function openPort({ config, tls, log, clock }: ClaimingNode): Promise<BrokerPort> {
+  const bind = brokersBind(config);
+  const open = (port: number) => BrokerPort.open({ host: bind.host, port, tls: tls?.pem, clock });
+  try {
+    return await open(bind.port);
+  } catch (error) {
+    const isTaken = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE';
+    if (!isTaken || config.mqtt.cluster.bind !== undefined)
+      throw listenError(error, { what: 'the port for other brokers', address: bind, setting: 'mqtt.cluster.bind' });
+  }
+  const elsewhere = await open(0);
+  log.info(
+    { part: 'broker' },
+    `another program listens on ${formatAddress(bind)}, so other brokers reach this one at port ${elsewhere.port} until it stops. For one that stays, set mqtt.cluster.bind`,
+  );
+  return elsewhere;
 }
 
 function bindsOf({ mqtt: { listeners } }: Config) {

@@ -24,7 +24,7 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
-import { forgetHolders } from '../claim/broker-claim.js';
+import { forgetHolders } from '../claim/claim-record.js';
 import { carryOutRecovery } from '../node/carry-out-recovery.js';
 import { asRunning } from '../node/control.js';
 import { type LoneMetadata, openAlone } from '../node/lone-metadata.js';

@@ -16,7 +16,7 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { type Disk, directoryHolder, nodeDisk } from '@robustmq/wal';
-import { forgetAllHolders } from '../claim/broker-claim.js';
+import { forgetAllHolders } from '../claim/claim-record.js';
 import { openAlone } from '../node/lone-metadata.js';
 import { copiesOfNewShards } from '../node/message-copies.js';
 import { randomSeed } from '../node/random-seed.js';

@@ -13,7 +13,7 @@ import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Disk } from '@robustmq/wal';
-import { forgetHolders } from '../claim/broker-claim.js';
+import { forgetHolders } from '../claim/claim-record.js';
 import { openAlone } from './lone-metadata.js';
 import { answeringNodes } from './node-probe.js';
 import { orderPath, type RecoveryOrder, readOrder, removeOrder } from './recovery-order.js';

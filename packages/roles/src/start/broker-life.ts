@@ -114,7 +114,7 @@ async function startLife(life: Node, deps: BrokerLifeDeps, onClaimed: () => void
   // Everything that the broker has read from the metadata is outdated then, and so are the revisions that it writes on.
   const restored = meta.nextRestore?.();
   restored?.addEventListener('abort', () => claim.lose(restored.reason), { signal: lost });
-  const epoch = claim.serves === 'alone' ? claim.epoch : undefined;
+  const epoch = claim.arrival ? undefined : claim.epoch;
   try {
     // Alone the broker uses the journal of this process; in a cluster shards are on several nodes, and reached over
     // gRPC.

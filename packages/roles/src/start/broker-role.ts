@@ -25,16 +25,17 @@ import {
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { BrokerClaim, type StandByReason } from '../claim/broker-claim.js';
+import { BrokerArrival } from '../claim/broker-arrival.js';
+import { BrokerClaim } from '../claim/broker-claim.js';
+import type { StandByReason } from '../claim/claim-attempt.js';
 import type { HolderAddress } from '../claim/holder-watch.js';
-import { type BrokerPlace, SharedPlace } from '../claim/shared-place.js';
 import { hasOthers, servesBesideOthers } from '../claim/who-serves.js';
 import { copiesNow } from '../node/message-copies.js';
 import type { Node } from '../node/node.js';
 import { typedCommand } from '../node/typed-command.js';
 import { whenThere } from '../node/when-there.js';
 import { hasBridgeQueues, prepareBridges, startBridgeRole, streamsOfBridges } from './bridge-role.js';
-import { type ClaimedBrokerDeps, claimMessages, startBesideOthers, startClaimedBroker } from './claimed-broker.js';
+import { startClaimedBroker } from './claimed-broker.js';
 import { checkClocks } from './clock-health.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { connectedClients } from './connected-clients.js';
@@ -49,7 +50,7 @@ import type { StorageRole } from './storage-role.js';
 import { withAllTakenPorts } from './taken-ports.js';
 
 export interface BrokerRoleDeps {
-  readonly claim: BrokerPlace;
+  readonly claim: BrokerClaim;
   readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
   readonly storages: Pick<StorageRole, 'storage' | 'others'>;
 }
@@ -62,7 +63,7 @@ export async function claimBroker(
   node: Node,
   { meta, registration }: { readonly meta: MetaRole; readonly registration: NodeRegistration },
   signal: AbortSignal,
-): Promise<BrokerPlace> {
+): Promise<BrokerClaim> {
   const { config, directory, clock, log, tls, processId } = node;
   const { grpc } = registration.record.addresses;
   const waiting = new StandBy(node, meta.client);
@@ -86,13 +87,9 @@ export async function claimBroker(
   };
   try {
     const open = () => servesBesideOthers(node, meta.client);
-    const claim = (await whenThere(node, 'the metadata', { signal, open }))
-      ? await SharedPlace.take(
-          node,
-          { ...deps, claimForAll: (until) => BrokerClaim.takeForAll(options, deps, until) },
-          signal,
-        )
-      : await BrokerClaim.take(options, deps, signal);
+    const isShared = await whenThere(node, 'the metadata', { signal, open });
+    const arrival = isShared ? await BrokerArrival.open(node, meta.client) : undefined;
+    const claim = await BrokerClaim.take(options, { ...deps, arrival }, signal);
     waiting.over();
     return claim;
   } finally {
@@ -118,7 +115,7 @@ export async function startBrokerRole(
   const { config, clock, prng, log, metrics, addresses } = node;
   const logger = log.child({ part: 'broker' });
   const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
-  const isOneOfSeveral = claim.serves === 'beside others' || (await hasOthers(config, meta.client).catch(() => true));
+  const isOneOfSeveral = claim.arrival !== undefined || (await hasOthers(config, meta.client).catch(() => true));
   const deps = {
     ...{ steps: node.steps, onProgress: node.steps.progress, onWarnings: await reportWarnings(node) },
     datedBy: isOneOfSeveral ? 'several machines' : 'this machine',
@@ -135,10 +132,7 @@ export async function startBrokerRole(
   } as const;
   const begunWith = node.reread.config ?? config;
   const options = brokerOptions({ ...node, config: asReread(config, begunWith) }, await hasBridgeQueues(meta.client));
-  const starting =
-    claim.serves === 'beside others'
-      ? startInTurn(options, { ...deps, shared: claim, isImpaired: impairmentOf(node) }, signal)
-      : startClaimedBroker(options, { ...deps, claim }, signal);
+  const starting = startClaimedBroker(options, { ...deps, claim, isImpaired: impairmentOf(node) }, signal);
   const broker = await starting.catch(async (error: unknown) => {
     await listening?.close();
     throw await withAllTakenPorts(withSetting(error, config), config, node.addresses.values());
@@ -166,8 +160,7 @@ export async function startBrokerRole(
       logger.error(`settings that were read again while the broker began are not in force: ${errorMessage(error)}`);
     });
   const bridges = await startBridgeRole(node, broker, meta.client);
-  if (claim.serves === 'alone') return endingFirst(bridges, broker);
-  return endingFirst(bridges, joinOthers(node, broker));
+  return endingFirst(bridges, claim.arrival ? joinOthers(node, broker) : broker);
 }
 
 /** Adds the health checks and operator commands of a broker that serves beside others. */
@@ -220,26 +213,6 @@ function noteBroker({ facts, clock }: Node, broker: RunningBroker): void {
   facts.sessions = () => broker.stats.sessions;
   facts.brokers = () => broker.cluster;
   facts.clients = (matching) => connectedClients(broker, matching);
-}
-
-/** After a broker that served alone, the others wait until that one is refused. */
-async function startInTurn(
-  options: BrokerOptions,
-  {
-    shared,
-    isImpaired,
-    ...deps
-  }: Omit<ClaimedBrokerDeps, 'claim'> & { readonly shared: SharedPlace; readonly isImpaired: () => boolean },
-  signal: AbortSignal,
-): Promise<RunningBroker> {
-  await shared.share((claim) => claimMessages(deps, claim, signal));
-  const { lost } = shared;
-  const broker = await startBesideOthers(options, {
-    ...deps,
-    shared: { place: { ...shared.place, isImpaired }, lost },
-  });
-  await shared.arrived();
-  return broker;
 }
 
 /** The broker names the address it cannot have; whoever configured it wants the name of the setting. */

@@ -5,7 +5,6 @@ import { type BrokerOptions, type RunningBroker, type StartBrokerDeps, startBrok
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import type { BrokerClaim } from '../claim/broker-claim.js';
-import type { SharedPlace } from '../claim/shared-place.js';
 import { type WaitingNode, whenThere } from '../node/when-there.js';
 
 export interface ClaimedBrokerDeps
@@ -28,40 +27,35 @@ export interface ClaimedBrokerDeps
   /** The store of the sessions; may be `meta`. */
   readonly sessions: MetaClient;
   readonly logger: Logger & { level: string };
+  /** Whether clients are better served by another broker. */
+  readonly isImpaired?: () => boolean;
 }
 
 /** Sessions are recovered and the listeners open when it resolves. It closes when the claim is lost. */
 export async function startClaimedBroker(
   options: BrokerOptions,
-  { claim, meta, sessions, steps, ...deps }: ClaimedBrokerDeps,
+  { claim, meta, sessions, steps, isImpaired = () => false, ...deps }: ClaimedBrokerDeps,
   signal: AbortSignal,
 ): Promise<RunningBroker> {
-  await claimMessages({ ...deps, steps }, claim, signal);
-  await claim.alone();
+  const { clock, logger, storage, storages = {} } = deps;
+  await claim.activate((epoch, onFenced) => {
+    const open = async () => {
+      for (const one of [storage, ...Object.values(storages)]) await one.claim(epoch, onFenced);
+    };
+    // Retried while the shards of a journal node that has just died fail over.
+    return whenThere({ clock, steps, log: logger }, 'the messages', { signal, open });
+  });
+  const { arrival } = claim;
   const broker = await startBroker(options, {
     ...deps,
-    meta: claim.behindFence(meta),
-    sessions: claim.behindFence(sessions),
-    soleUntilMs: () => claim.soleUntilMs,
-    soleUntilWallMs: () => claim.soleUntilWallMs,
+    meta: claim.fenced(meta),
+    sessions: claim.fenced(sessions),
+    ...(arrival
+      ? { cluster: { ...arrival.cluster, isImpaired, onLost: (cause: unknown) => claim.lose(cause) } }
+      : { soleUntilMs: () => claim.exclusiveUntil.nowMs, soleUntilWallMs: () => claim.exclusiveUntil.wallMs }),
   });
-  closeWhenLost(claim, broker, deps.logger);
-  return broker;
-}
-
-/**
- * Starts one of several brokers that serve together. It claims what it needs itself, and closes when the others have
- * taken it off their list.
- */
-export async function startBesideOthers(
-  options: BrokerOptions,
-  {
-    shared,
-    ...deps
-  }: Omit<ClaimedBrokerDeps, 'claim' | 'steps'> & { readonly shared: Pick<SharedPlace, 'place' | 'lost'> },
-): Promise<RunningBroker> {
-  const broker = await startBroker(options, { ...deps, cluster: shared.place });
-  closeWhenLost(shared, broker, deps.logger);
+  closeWhenLost(claim, broker, logger);
+  if (arrival) await arrival.complete();
   return broker;
 }
 
@@ -77,18 +71,4 @@ export function closeWhenLost(
     // of a failure.
     void broker.close().catch(() => {});
   });
-}
-
-/** Makes storage refuse the writes of brokers that served before this one. */
-export async function claimMessages(
-  { clock, steps, logger, storage, storages = {} }: Omit<ClaimedBrokerDeps, 'claim' | 'meta' | 'sessions'>,
-  claim: BrokerClaim,
-  signal: AbortSignal,
-): Promise<void> {
-  const open = async () => {
-    for (const one of [storage, ...Object.values(storages)])
-      await one.claim(claim.epoch, (refusal) => claim.lose(refusal));
-  };
-  // The shards of a journal node that has just died are being taken over.
-  await whenThere({ clock, steps, log: logger }, 'the messages', { signal, open });
 }

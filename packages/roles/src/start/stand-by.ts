@@ -2,7 +2,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, listNodes, type NodeRecord, parseAddress } from '@robustmq/node-runtime';
-import type { StandByReason } from '../claim/broker-claim.js';
+import type { StandByReason } from '../claim/claim-attempt.js';
 import type { Node } from '../node/node.js';
 import { showScreen, standByScreen } from './first-screen.js';
 

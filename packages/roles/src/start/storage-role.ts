@@ -19,7 +19,7 @@ import {
   openS3Storage,
 } from '@robustmq/storage-adapter/external';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
-import type { BrokerPlace } from '../claim/shared-place.js';
+import type { BrokerClaim } from '../claim/broker-claim.js';
 import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
 import { whenThere } from '../node/when-there.js';
 import { JournalNodeList } from './journal-node-list.js';
@@ -41,7 +41,7 @@ export interface StorageRoleDeps {
   /** The journal of this process, when no other node has a part in it. It is closed by whoever started it. */
   readonly journal: ShardStorage | undefined;
   /** Brokers that serve together each speak with the journal as one of several. */
-  readonly claim: BrokerPlace;
+  readonly claim: BrokerClaim;
 }
 
 /** So long publishers are held while a shard takes nothing, in milliseconds; then they are refused. */
@@ -58,7 +58,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     for (const storage of opened.reverse()) await storage.close();
   });
   const open = async (wanted: StorageType): Promise<ShardStorage> => {
-    if (wanted === 'journal' && deps.journal && deps.claim.serves === 'alone') return deps.journal;
+    if (wanted === 'journal' && deps.journal && deps.claim.arrival === undefined) return deps.journal;
     const mayRollBack = wanted === 'redis' || wanted === 'postgres';
     const offsets = mayRollBack
       ? await StorageOffsets.read(wanted, {

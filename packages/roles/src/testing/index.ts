@@ -1,4 +1,4 @@
 // How a broker takes the place of another one, for simulations: apps see no more of it than claimBroker() and
 // startBrokerRole().
 export { BrokerClaim } from '../claim/broker-claim.js';
-export { startBesideOthers, startClaimedBroker } from '../start/claimed-broker.js';
+export { closeWhenLost, startClaimedBroker } from '../start/claimed-broker.js';

@@ -1,7 +1,7 @@
 // Several brokers that serve clients together: mqtt.cluster.brokers = many.
 
-import type { ClientTransport, ClusterPlace } from '@robustmq/mqtt-broker';
-import { startBesideOthers } from '@robustmq/roles/testing';
+import { type ClientTransport, type ClusterPlace, startBroker } from '@robustmq/mqtt-broker';
+import { closeWhenLost } from '@robustmq/roles/testing';
 import { pause } from '@robustmq/stdx/pause';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 import { OPTIONS } from './one-at-a-time.js';
@@ -35,12 +35,12 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   };
   const ended = aborted(lost.signal);
   const stopped = aborted(life.stop);
-  const shared = { place, lost: lost.signal };
-  const broker = await Promise.race([
-    startBesideOthers(OPTIONS, { shared, storage, meta, sessions: meta, clock, prng, logger }),
-    ended,
-    stopped,
-  ]);
+  const start = async () => {
+    const started = await startBroker(OPTIONS, { cluster: place, storage, meta, sessions: meta, clock, prng, logger });
+    closeWhenLost({ lost: lost.signal }, started, logger);
+    return started;
+  };
+  const broker = await Promise.race([start(), ended, stopped]);
   if (broker === undefined) return;
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([ended, stopped]);

@@ -1,0 +1,159 @@
+// One attempt to acquire the broker claim: the only code that decides whether a node may run a broker.
+//
+// An exclusive claim is taken over when its holder has released it, is dead, has lost its lease and stopped responding
+// (holder-watch.ts), or was an earlier process on the same data directory. Each takeover has a higher epoch.
+
+import {
+  type KeyValue,
+  type LeaseId,
+  LeaseRenewer,
+  type MetaClient,
+  raiseFence,
+  unchanged,
+} from '@robustmq/meta-raft/client';
+import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } from './claim-record.js';
+import type { HolderWatch } from './holder-watch.js';
+
+/** The shortest TTL that the metadata grants, for a fast failover. A busy broker is protected by being probed. */
+export const CLAIM_TTL_MS = 2_000;
+/** Brokers of earlier releases renew a shared claim only once a second. */
+const SHARED_TTL_MS = 4_000;
+
+export interface Candidate {
+  readonly holder: Holder;
+  /** `own`: some messages are stored where only this node can read them. */
+  readonly disk: 'own' | 'shared';
+}
+
+export interface AttemptDeps {
+  readonly meta: MetaClient;
+  /** The session store; may be `meta`. */
+  readonly sessions: MetaClient;
+  readonly clock: Clock;
+  /** Called, possibly more than once, with a holder whose process is dead. */
+  readonly onDead?: (node: number) => void;
+}
+
+export interface StandByReason {
+  readonly why: string;
+  /** The node that runs the only broker, if one is known. */
+  readonly activeBroker?: number | undefined;
+  /** `help`: an operator has to intervene. */
+  readonly needs?: 'help';
+}
+
+export interface ExclusiveGrant {
+  readonly kind: 'exclusive';
+  readonly renewer: LeaseRenewer;
+  /** The lease under which the key was last written. */
+  keyLease: LeaseId;
+  readonly epoch: number;
+  /** When the lease of the previous holder has certainly expired, by Clock.now(). */
+  readonly serveFromMs: number;
+}
+
+export type Grant = ExclusiveGrant | { readonly kind: 'shared'; readonly renewer: LeaseRenewer };
+
+export function claimRenewer(kind: Grant['kind'], { meta, clock }: AttemptDeps): LeaseRenewer {
+  const ttlMs = kind === 'shared' ? SHARED_TTL_MS : CLAIM_TTL_MS;
+  return new LeaseRenewer({ ttlMs, renewEveryMs: ttlMs / 4 }, { meta, clock });
+}
+
+const READ_KEYS = [CLAIM_KEYS.claim, CLAIM_KEYS.epoch, CLAIM_KEYS.disk];
+
+/** Acquires the claim, or says why the node has to wait. Errors: MetaError. */
+export async function attemptClaim(
+  candidate: Candidate,
+  deps: AttemptDeps & { readonly watch: HolderWatch; readonly signal: AbortSignal },
+): Promise<Grant | StandByReason> {
+  const { meta, sessions, clock, watch, signal } = deps;
+  const { holder, disk } = candidate;
+  const entries = await Promise.all(READ_KEYS.map((key) => meta.get(key, { signal })));
+  const [held, lastEpoch, diskOwner] = entries;
+  const current = decodeClaim(held);
+  if (holder.forAll && current.many) {
+    const renewer = claimRenewer('shared', deps);
+    if (held?.lease !== undefined) renewer.adopt(held.lease);
+    renewer.renewNow();
+    return { kind: 'shared', renewer };
+  }
+  if (holder.forAll && !held && watch.node === undefined && (await wasShared(lastEpoch, deps))) {
+    const grant = await underLease(claimRenewer('shared', deps), signal, async (renewer, lease) => {
+      const then = [{ put: { key: CLAIM_KEYS.claim, value: encodeClaim({ many: true }), lease } }];
+      const { succeeded } = await meta.transact({ when: [unchanged(CLAIM_KEYS.claim, held)], then }, { signal });
+      return succeeded ? { kind: 'shared', renewer } : undefined;
+    });
+    return grant ?? (await attemptClaim(candidate, deps)); // another node has just written the key
+  }
+
+  const isInUse = held !== undefined && current.left !== true && current.dataDirectoryId !== holder.dataDirectoryId;
+  if (isInUse) watch.claimed(current.node, current.at);
+  const dead = watch.processIsGone ? current.node : undefined;
+  if (dead !== undefined) deps.onDead?.(dead);
+  if (held ? isInUse && !watch.processIsGone : !watch.isGivenUp()) return heldBy(watch.node, current, holder);
+  if (diskOwner && decodeClaim(diskOwner).dataDirectoryId !== holder.dataDirectoryId) {
+    const why = `the messages of this cluster lie on the disk of ${nameOf(decodeClaim(diskOwner).node)}, which is not started (to give them up, remove ${CLAIM_KEYS.disk} from the metadata)`;
+    return { why, needs: 'help' };
+  }
+
+  const grant = await underLease(claimRenewer('exclusive', deps), signal, async (renewer, lease) => {
+    // At least the wall clock: external storage may remember epochs of metadata that was lost.
+    const epoch = Math.max(Number(lastEpoch?.value.toString() ?? 0) + 1, Math.floor(clock.wallTime()));
+    const value = encodeClaim(holder);
+    const when = entries.map((entry, i) => unchanged(at(READ_KEYS, i), entry));
+    const then = [
+      { put: { key: CLAIM_KEYS.claim, value, lease } },
+      { put: { key: CLAIM_KEYS.epoch, value: Buffer.from(String(epoch)) } },
+      disk === 'own' ? { put: { key: CLAIM_KEYS.disk, value } } : { delete: { key: CLAIM_KEYS.disk } },
+    ];
+    if (!(await meta.transact({ when, then }, { signal })).succeeded) return undefined;
+    await raiseFence(sessions, { key: CLAIM_KEYS.epoch, epoch }, { signal });
+    // A refused connection may come from a firewall instead of a dead process, so the old lease is waited out.
+    const serveFromMs = dead === undefined ? 0 : clock.now() + CLAIM_TTL_MS;
+    return { kind: 'exclusive', renewer, keyLease: lease, epoch, serveFromMs };
+  });
+  return grant ?? { why: 'another node becomes the broker at this moment' };
+}
+
+/** Runs `write` with a new lease, and keeps renewing that only if the result is a grant. */
+export async function underLease<Result extends Grant | undefined>(
+  renewer: LeaseRenewer,
+  signal: AbortSignal,
+  write: (renewer: LeaseRenewer, lease: LeaseId) => Promise<Result>,
+): Promise<Result> {
+  let grant: Result | undefined;
+  try {
+    grant = await write(renewer, await renewer.acquire({ signal }));
+    return grant;
+  } finally {
+    if (grant === undefined) renewer.stop();
+  }
+}
+
+/** Whether there is no exclusive holder to fence. Only brokers that share the claim are listed or record an epoch. */
+async function wasShared(
+  lastEpoch: KeyValue | undefined,
+  { meta, signal }: { readonly meta: MetaClient; readonly signal: AbortSignal },
+): Promise<boolean> {
+  if (lastEpoch === undefined) return true;
+  const { kvs } = await meta.range({ prefix: BROKER_KEYS.brokers }, { signal, limit: 1 });
+  return kvs.length > 0 || (await meta.get(BROKER_KEYS.epochs + lastEpoch.value.toString(), { signal })) !== undefined;
+}
+
+function heldBy(node: number | undefined, current: ClaimRecord, { forAll }: Holder): StandByReason {
+  if (current.many) {
+    const why =
+      'the other nodes serve clients together (mqtt.cluster.brokers is "many" there), and this one is to serve alone';
+    return { why, needs: 'help' };
+  }
+  if (current.forAll) return { why: `${nameOf(node)} takes over for all nodes` };
+  const state = forAll
+    ? 'serves this cluster alone, until it is stopped or started again'
+    : 'is the broker of this cluster, of which there is one at a time';
+  return { why: `${nameOf(node)} ${state}`, activeBroker: node };
+}
+
+const nameOf = (node: number | undefined): string => (node === undefined ? 'another node' : `node ${node}`);

@@ -1,0 +1,56 @@
+// The keys of the broker claim. Every release reads and writes them, so their format is fixed.
+
+import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
+import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
+import type { HolderAddress } from './holder-watch.js';
+import { EXPECTED_NODES, forgetNode } from './silent-nodes.js';
+
+export const CLAIM_KEYS = {
+  /** A ClaimRecord, under a lease. */
+  claim: 'mqtt/broker',
+  /** The latest epoch, in decimal. The session store has the same key. */
+  epoch: BROKER_KEYS.newest,
+  /** The Holder on whose local disk the messages are stored, if any. */
+  disk: 'mqtt/broker-disk',
+} as const;
+
+/** The node that holds the claim exclusively. */
+export interface Holder {
+  readonly node: number;
+  readonly dataDirectoryId: string;
+  /** Where standbys probe the holder; earlier versions omit it. */
+  readonly at?: HolderAddress | undefined;
+  /** The holder fences its predecessor, and then shares the claim. */
+  readonly forAll?: true;
+}
+
+export interface ClaimRecord extends Partial<Holder> {
+  /** The holder has shut down gracefully: the claim is free. */
+  readonly left?: true;
+  /** All brokers share the claim. */
+  readonly many?: true;
+}
+
+export const encodeClaim = (record: ClaimRecord): Buffer => Buffer.from(JSON.stringify(record));
+
+/** Returns an empty record for a key that is missing or unreadable. */
+export function decodeClaim(entry: KeyValue | undefined): ClaimRecord {
+  try {
+    return JSON.parse(entry?.value.toString() ?? '{}') ?? {};
+  } catch {
+    return {};
+  }
+}
+
+/** Removes the claims of lost nodes, so that the others wait neither for their leases nor for their disks. */
+export async function forgetHolders(meta: MetaClient, lost: readonly number[]): Promise<void> {
+  for (const key of [CLAIM_KEYS.claim, CLAIM_KEYS.disk])
+    if (lost.includes(decodeClaim(await meta.get(key)).node ?? 0)) await meta.delete({ key });
+  for (const node of lost) await forgetNode(meta, node);
+}
+
+/** Removes all claims and registrations from restored metadata: none of its nodes exists any more. */
+export async function forgetAllHolders(meta: MetaClient): Promise<void> {
+  for (const key of [CLAIM_KEYS.claim, CLAIM_KEYS.disk]) await meta.delete({ key });
+  for (const prefix of ['nodes/', EXPECTED_NODES]) await meta.delete({ prefix });
+}
