@@ -86,7 +86,7 @@ const LONG_TESTS = {
     'test/cluster-parted',
     'test/cluster-large-messages',
   ],
-  'packages/roles': ['test/shared-place', 'test/serve-again', 'test/carry-out-recovery'],
+  'packages/roles': ['test/shared-claim', 'test/serve-again', 'test/carry-out-recovery'],
   'apps/robust-bench': ['test/load'],
 };
 

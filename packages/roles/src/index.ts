@@ -3,7 +3,7 @@ export { runApp } from './commands/command-line.js';
 export type { App } from './node/app.js';
 export { type Node, type Page, takesPart } from './node/node.js';
 export { STEPS } from './node/steps.js';
-export { serveClients } from './start/broker-life.js';
+export { serveClients } from './start/broker-lifecycle.js';
 export { claimBroker, startBrokerRole } from './start/broker-role.js';
 export { isAlone, startJournalRole } from './start/journal-role.js';
 export { keepsMessages, warnOfMessages } from './start/keeps-messages.js';

@@ -18,7 +18,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { nodeDisk } from '@robustmq/wal';
 import { BrokerClaim, type BrokerClaimOptions } from '../src/claim/broker-claim.js';
 import { attemptClaim, CLAIM_TTL_MS } from '../src/claim/claim-attempt.js';
-import { HolderWatch } from '../src/claim/holder-watch.js';
+import { HolderMonitor } from '../src/claim/holder-monitor.js';
 import { closeWhenLost, startClaimedBroker } from '../src/start/claimed-broker.js';
 
 const opened: (() => unknown)[] = [];
@@ -60,11 +60,11 @@ class Cluster {
     const say: LogMethod = (...line: readonly unknown[]) => void said.push(String(line.at(-1)));
     const log = { ...nullLogger, info: say, warn: say, error: say };
     const stop = new AbortController();
-    const ask = async ({ process }: { process: string }) => this.#nodes.get(process)?.state ?? 'gone';
+    const probe = async ({ process }: { process: string }) => this.#nodes.get(process)?.state ?? 'gone';
     const at = { grpc: `node-${node}:1228`, process: dataDirectoryId };
     const claiming = BrokerClaim.take(
       { node, dataDirectoryId, disk, at },
-      { meta, sessions: this.sessions === this.meta ? meta : this.sessions, clock, log, ask },
+      { meta, sessions: this.sessions === this.meta ? meta : this.sessions, clock, log, probe },
       stop.signal,
     );
     opened.push(async () => {
@@ -267,7 +267,7 @@ describe('the claim', () => {
     const second = await cluster.node(2);
     await cluster.clock.advanceAndSettle(LONG_MS);
     expect(second.said).toEqual([
-      expect.stringMatching(/^the messages of this cluster lie on the disk of node 1, .* mqtt\/broker-disk/),
+      expect.stringMatching(/^the messages of this cluster are on the disk of node 1, .* mqtt\/broker-disk/),
     ]);
     await (await cluster.node(1, { disk: 'shared' })).claiming; // they lie elsewhere from now on
     expect(await cluster.meta.get('mqtt/broker-disk')).toBeUndefined();
@@ -346,7 +346,7 @@ describe('a takeover', () => {
         meta,
         sessions: meta,
         clock,
-        watch: new HolderWatch(async () => 'gone', clock),
+        monitor: new HolderMonitor(async () => 'gone', clock),
         signal: new AbortController().signal,
       },
     );

@@ -20,7 +20,7 @@ import { nodeDisk } from '@robustmq/wal';
 import { CLAIM_KEYS } from '../src/claim/claim-record.js';
 import type { Node } from '../src/node/node.js';
 import { reloadOnHangUp } from '../src/node/reload.js';
-import { serveClients } from '../src/start/broker-life.js';
+import { serveClients } from '../src/start/broker-lifecycle.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {
@@ -343,5 +343,5 @@ it('ends when storage refuses it and the metadata names no other broker: another
   claim.mock.calls[0]?.[1]?.(new StorageError('CLAIM_FENCED', 'a higher epoch has claimed the storage'));
   await failed;
   expect(serving.failures).toMatchObject([{ code: 'BROKER_TAKEN' }]);
-  expect(String(serving.failures[0])).toContain('another cluster keeps its messages where this one does');
+  expect(String(serving.failures[0])).toContain('another cluster stores its messages where this one does');
 });

@@ -134,7 +134,7 @@ async function expectNothingLost(
   const acknowledged = publishers.flatMap((publisher) => (publisher.topic === 'line/1' ? publisher.acknowledged : []));
   expect((await resume(next, 'sensor', 'line/1')).sort()).toEqual(acknowledged.sort());
   expect(await resume(next, 'late', 'later/1')).toEqual([]);
-  await paused.server.waitFor(({ msg }) => msg.includes('another broker has taken over while this one stood still'));
+  await paused.server.waitFor(({ msg }) => msg.includes('another broker has taken over while this one was stalled'));
   await paused.server.waitFor(({ msg }) =>
     msg.startsWith('this node stands by, and serves clients again as soon as it may'),
   );

@@ -18,18 +18,18 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LONG_AGO, type Moment } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
-import type { BrokerArrival } from './broker-arrival.js';
 import {
   type AttemptDeps,
   attemptClaim,
   type Candidate,
   claimRenewer,
   type Grant,
-  type StandByReason,
+  type StandbyReason,
   underLease,
 } from './claim-attempt.js';
 import { CLAIM_KEYS, encodeClaim, type Holder } from './claim-record.js';
-import { type AskPeer, HolderWatch } from './holder-watch.js';
+import type { ClusterJoin } from './cluster-join.js';
+import { HolderMonitor, type ProbeHolder } from './holder-monitor.js';
 import { describeRollback } from './rollback-cause.js';
 
 const RETRY_MS = 250;
@@ -47,11 +47,11 @@ export type BrokerClaimOptions = Omit<Holder, 'forAll'> & Pick<Candidate, 'disk'
 
 export interface BrokerClaimDeps extends AttemptDeps {
   readonly log: Logger;
-  readonly ask: AskPeer;
+  readonly probe: ProbeHolder;
   /** Present if the broker is to serve together with others. The claim owns it from then on. */
-  readonly arrival?: BrokerArrival | undefined;
+  readonly join?: ClusterJoin | undefined;
   /** Called after every failed attempt. */
-  readonly onStandBy?: (reason: StandByReason) => void;
+  readonly onStandby?: (reason: StandbyReason) => void;
 }
 
 export class BrokerClaim implements AsyncDisposable {
@@ -71,26 +71,26 @@ export class BrokerClaim implements AsyncDisposable {
 
   /** Stands by until this node may run a broker. Errors: BROKER_TAKEN when the signal aborts. */
   static async take(options: BrokerClaimOptions, deps: BrokerClaimDeps, signal: AbortSignal): Promise<BrokerClaim> {
-    const { arrival, ask, clock } = deps;
+    const { join, probe, clock } = deps;
     const { disk, ...own } = options;
-    const holder: Holder = arrival ? { ...own, forAll: true } : own;
-    const watch = new HolderWatch(ask, clock);
+    const holder: Holder = join ? { ...own, forAll: true } : own;
+    const monitor = new HolderMonitor(probe, clock);
     let claim: BrokerClaim | undefined;
     try {
-      const attempt = () => attemptClaim({ holder, disk }, { ...deps, watch, signal });
-      const grant = await standBy(attempt, { ...deps, retryMs: RETRY_MS, signal }).finally(() => watch.close());
+      const attempt = () => attemptClaim({ holder, disk }, { ...deps, monitor, signal });
+      const grant = await standBy(attempt, { ...deps, retryMs: RETRY_MS, signal }).finally(() => monitor.close());
       claim = new BrokerClaim(holder, grant, deps);
-      if (arrival) await standBy(() => arrival.check(signal), { ...deps, retryMs: PEER_RETRY_MS, signal });
+      if (join) await standBy(() => join.check(signal), { ...deps, retryMs: PEER_RETRY_MS, signal });
       return claim;
     } catch (error) {
-      await (claim ?? arrival)?.[Symbol.asyncDispose]();
+      await (claim ?? join)?.[Symbol.asyncDispose]();
       throw error;
     }
   }
 
   /** Undefined if this is the only broker. */
-  get arrival(): BrokerArrival | undefined {
-    return this.#deps.arrival;
+  get join(): ClusterJoin | undefined {
+    return this.#deps.join;
   }
 
   /** Undefined while the claim is shared: each broker then draws its own epoch. */
@@ -120,14 +120,14 @@ export class BrokerClaim implements AsyncDisposable {
    * Brokers that are to share the claim may join from then on. Errors: MetaError, and those of `fenceStorage`.
    */
   async activate(fenceStorage: (epoch: number, onFenced: (cause: unknown) => void) => Promise<void>): Promise<void> {
-    const { meta, clock, arrival } = this.#deps;
+    const { meta, clock, join } = this.#deps;
     const exclusive = this.#grant;
     if (exclusive.kind === 'shared') return;
     await fenceStorage(exclusive.epoch, (cause) => {
       if (this.#grant === exclusive) this.lose(cause);
     });
     if (exclusive.serveFromMs > clock.now()) await pause(clock, exclusive.serveFromMs - clock.now());
-    if (arrival === undefined) return;
+    if (join === undefined) return;
     await this.#stopMaintenance();
     this.#grant = await underLease(claimRenewer('shared', this.#deps), this.lost, async (renewer, lease) => {
       await this.fenced(meta).put(CLAIM_KEYS.claim, encodeClaim({ many: true }), { lease });
@@ -143,8 +143,8 @@ export class BrokerClaim implements AsyncDisposable {
     if (this.lost.aborted || this.#isClosed) return;
     const what =
       this.#grant.kind === 'exclusive'
-        ? 'another broker has taken over while this one stood still or could not reach the cluster'
-        : 'the other brokers have taken over from this one, or may have, because it stood still or did not reach them';
+        ? 'another broker has taken over while this one was stalled or could not reach the cluster'
+        : 'the other brokers have taken over from this one, or may have, because it was stalled or could not reach them';
     const text =
       describeRollback(cause) ??
       `${what} (${errorMessage(cause)}). Nothing was acknowledged since then; its clients are disconnected`;
@@ -155,7 +155,7 @@ export class BrokerClaim implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
     await this.#stopMaintenance();
-    await Promise.all([this.#release(), this.arrival?.[Symbol.asyncDispose]()]);
+    await Promise.all([this.#release(), this.join?.[Symbol.asyncDispose]()]);
   }
 
   /** Spares the next broker the wait for the lease. A shared claim is released by the last broker. */
@@ -230,23 +230,23 @@ export class BrokerClaim implements AsyncDisposable {
 
 /** Retries, also through outages of the metadata, until the result is no reason to wait. Logs each new reason. */
 async function standBy<Result extends Grant | undefined>(
-  attempt: () => Promise<Result | StandByReason>,
-  { clock, log, onStandBy, retryMs, signal }: BrokerClaimDeps & { retryMs: number; signal: AbortSignal },
+  attempt: () => Promise<Result | StandbyReason>,
+  { clock, log, onStandby, retryMs, signal }: BrokerClaimDeps & { retryMs: number; signal: AbortSignal },
 ): Promise<Result> {
   let logged: string | undefined;
   while (!signal.aborted) {
-    const result = await attempt().catch((error: unknown): StandByReason => {
+    const result = await attempt().catch((error: unknown): StandbyReason => {
       if (!(error instanceof MetaError) || (error.next === 'never' && !TRANSIENT.includes(error.code))) throw error;
       return { why: `cannot check which nodes run a broker: ${errorMessage(error)}`, needs: 'help' };
     });
     if (!isReason(result)) return result;
     if (result.why !== logged) log[result.needs === 'help' ? 'warn' : 'info'](`${result.why}; this node stands by`);
     logged = result.why;
-    onStandBy?.(result);
+    onStandby?.(result);
     await pause(clock, retryMs, signal);
   }
   throw new RuntimeError('BROKER_TAKEN', logged ?? 'the start was aborted');
 }
 
-const isReason = (result: Grant | StandByReason | undefined): result is StandByReason =>
+const isReason = (result: Grant | StandbyReason | undefined): result is StandbyReason =>
   result !== undefined && 'why' in result;

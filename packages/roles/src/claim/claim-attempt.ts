@@ -1,7 +1,7 @@
 // One attempt to acquire the broker claim: the only code that decides whether a node may run a broker.
 //
 // An exclusive claim is taken over when its holder has released it, is dead, has lost its lease and stopped responding
-// (holder-watch.ts), or was an earlier process on the same data directory. Each takeover has a higher epoch.
+// (holder-monitor.ts), or was an earlier process on the same data directory. Each takeover has a higher epoch.
 
 import {
   type KeyValue,
@@ -15,7 +15,7 @@ import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } from './claim-record.js';
-import type { HolderWatch } from './holder-watch.js';
+import type { HolderMonitor } from './holder-monitor.js';
 
 /** The shortest TTL that the metadata grants, for a fast failover. A busy broker is protected by being probed. */
 export const CLAIM_TTL_MS = 2_000;
@@ -37,7 +37,7 @@ export interface AttemptDeps {
   readonly onDead?: (node: number) => void;
 }
 
-export interface StandByReason {
+export interface StandbyReason {
   readonly why: string;
   /** The node that runs the only broker, if one is known. */
   readonly activeBroker?: number | undefined;
@@ -67,9 +67,9 @@ const READ_KEYS = [CLAIM_KEYS.claim, CLAIM_KEYS.epoch, CLAIM_KEYS.disk];
 /** Acquires the claim, or says why the node has to wait. Errors: MetaError. */
 export async function attemptClaim(
   candidate: Candidate,
-  deps: AttemptDeps & { readonly watch: HolderWatch; readonly signal: AbortSignal },
-): Promise<Grant | StandByReason> {
-  const { meta, sessions, clock, watch, signal } = deps;
+  deps: AttemptDeps & { readonly monitor: HolderMonitor; readonly signal: AbortSignal },
+): Promise<Grant | StandbyReason> {
+  const { meta, sessions, clock, monitor, signal } = deps;
   const { holder, disk } = candidate;
   const entries = await Promise.all(READ_KEYS.map((key) => meta.get(key, { signal })));
   const [held, lastEpoch, diskOwner] = entries;
@@ -80,7 +80,7 @@ export async function attemptClaim(
     renewer.renewNow();
     return { kind: 'shared', renewer };
   }
-  if (holder.forAll && !held && watch.node === undefined && (await wasShared(lastEpoch, deps))) {
+  if (holder.forAll && !held && monitor.node === undefined && (await wasShared(lastEpoch, deps))) {
     const grant = await underLease(claimRenewer('shared', deps), signal, async (renewer, lease) => {
       const then = [{ put: { key: CLAIM_KEYS.claim, value: encodeClaim({ many: true }), lease } }];
       const { succeeded } = await meta.transact({ when: [unchanged(CLAIM_KEYS.claim, held)], then }, { signal });
@@ -90,12 +90,12 @@ export async function attemptClaim(
   }
 
   const isInUse = held !== undefined && current.left !== true && current.dataDirectoryId !== holder.dataDirectoryId;
-  if (isInUse) watch.claimed(current.node, current.at);
-  const dead = watch.processIsGone ? current.node : undefined;
+  if (isInUse) monitor.observe(current.node, current.at);
+  const dead = monitor.isDead ? current.node : undefined;
   if (dead !== undefined) deps.onDead?.(dead);
-  if (held ? isInUse && !watch.processIsGone : !watch.isGivenUp()) return heldBy(watch.node, current, holder);
+  if (held ? isInUse && !monitor.isDead : !monitor.hasFailed()) return heldBy(monitor.node, current, holder);
   if (diskOwner && decodeClaim(diskOwner).dataDirectoryId !== holder.dataDirectoryId) {
-    const why = `the messages of this cluster lie on the disk of ${nameOf(decodeClaim(diskOwner).node)}, which is not started (to give them up, remove ${CLAIM_KEYS.disk} from the metadata)`;
+    const why = `the messages of this cluster are on the disk of ${nameOf(decodeClaim(diskOwner).node)}, which is not running (to discard them, remove ${CLAIM_KEYS.disk} from the metadata)`;
     return { why, needs: 'help' };
   }
 
@@ -115,7 +115,7 @@ export async function attemptClaim(
     const serveFromMs = dead === undefined ? 0 : clock.now() + CLAIM_TTL_MS;
     return { kind: 'exclusive', renewer, keyLease: lease, epoch, serveFromMs };
   });
-  return grant ?? { why: 'another node becomes the broker at this moment' };
+  return grant ?? { why: 'another node has just claimed the broker role' };
 }
 
 /** Runs `write` with a new lease, and keeps renewing that only if the result is a grant. */
@@ -143,7 +143,7 @@ async function wasShared(
   return kvs.length > 0 || (await meta.get(BROKER_KEYS.epochs + lastEpoch.value.toString(), { signal })) !== undefined;
 }
 
-function heldBy(node: number | undefined, current: ClaimRecord, { forAll }: Holder): StandByReason {
+function heldBy(node: number | undefined, current: ClaimRecord, { forAll }: Holder): StandbyReason {
   if (current.many) {
     const why =
       'the other nodes serve clients together (mqtt.cluster.brokers is "many" there), and this one is to serve alone';

@@ -2,7 +2,7 @@
 
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
-import type { HolderAddress } from './holder-watch.js';
+import type { HolderAddress } from './holder-monitor.js';
 import { EXPECTED_NODES, forgetNode } from './silent-nodes.js';
 
 export const CLAIM_KEYS = {

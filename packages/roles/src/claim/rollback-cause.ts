@@ -1,7 +1,7 @@
 import { MetaError } from '@robustmq/meta-raft/client';
 import { RollbackError } from '@robustmq/storage-adapter/external';
 
-/** Says why a broker restarts if storage or metadata went back in time; undefined for any other cause. */
+/** Explains a restart that is caused by a rollback of storage or metadata; undefined for any other cause. */
 export function describeRollback(error: unknown): string | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause)
     if (cause instanceof RollbackError || (cause instanceof MetaError && cause.code === 'FUTURE_REVISION'))

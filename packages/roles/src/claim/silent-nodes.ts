@@ -1,9 +1,9 @@
-// The nodes that served clients and cannot be reached, though no operator has stopped or removed them. The metadata has
-// them, so that every node knows of them, also after it was restarted:
+// Tracks broker nodes that are down although no operator has stopped or removed them. They are stored in the metadata,
+// so every node knows them, also after a restart:
 //
 //   expected-nodes/<node>    {"roles":["meta","journal","broker"],"silentSince":1766…}
-//                            from when the node serves until it stops in order or is taken away. The time stands there
-//                            while it is not registered: any other node writes it
+//                            exists from when the node serves until it shuts down gracefully or is removed. Any other
+//                            node sets `silentSince` while the node is not registered
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { type Config, limitedSignal, listNodes } from '@robustmq/node-runtime';
@@ -29,81 +29,77 @@ interface SilentNodesDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly log: Pick<Logger, 'warn'>;
-  /** Nodes that were removed from the members of the metadata, as far as this node knows. */
+  /** The nodes known to have been removed from the metadata cluster. */
   readonly removed: () => readonly number[];
 }
 
-/** Milliseconds between two looks at the registered nodes. */
-const LOOK_EVERY_MS = 5_000;
-const LOOK_MS_MAX = 1_000;
-/**
- * Time limit for telling the others that this node stops. An election of the metadata takes less. Without a majority
- * they cannot be told, which does not hold up the stop.
- */
+const POLL_INTERVAL_MS = 5_000;
+const POLL_MS_MAX = 1_000;
+/** Long enough for a Raft election; bounded so that a lost quorum does not block a shutdown. */
 const LEAVE_MS_MAX = 2_500;
-/** Brokers that take another node id at each start would fill the list: the one that is silent for longest goes. */
+/** Bounds the list when brokers get a new node id at every start. The oldest entries are dropped. */
 export const SILENT_NODES_MAX = 100;
 
 export class SilentNodes {
   readonly #deps: SilentNodesDeps;
-  /** The silent nodes in the last answer of the metadata. */
+  /** The result of the last successful poll. */
   #known: readonly SilentNode[] = [];
 
   constructor(deps: SilentNodesDeps) {
     this.#deps = deps;
   }
 
-  /** Notes which nodes fall silent and which are back, until the signal aborts. */
+  /** Records which nodes go silent and which return, until the signal aborts. */
   async follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.list();
-      await pause(this.#deps.clock, LOOK_EVERY_MS, signal);
+      await pause(this.#deps.clock, POLL_INTERVAL_MS, signal);
     }
   }
 
-  /** The silent nodes by id. While the metadata does not answer, those of the last answer. */
+  /** The silent nodes, sorted by id. Returns the last result while the metadata is unavailable. */
   async list(): Promise<readonly SilentNode[]> {
-    const limit = limitedSignal({ afterMs: LOOK_MS_MAX, clock: this.#deps.clock });
+    const limit = limitedSignal({ afterMs: POLL_MS_MAX, clock: this.#deps.clock });
     try {
-      this.#known = await this.#look(limit.signal);
+      this.#known = await this.#poll(limit.signal);
     } catch {
-      // Health says that the metadata is away.
+      // The health check reports that the metadata is unavailable.
     } finally {
       limit.end();
     }
     return this.#known;
   }
 
-  /** Like `list()`, for callers that ask often: the metadata is asked only if a node was silent at the last look. */
+  /** Like `list()`, for frequent callers: reads the metadata only if a node was silent at the last poll. */
   async listAgain(): Promise<readonly SilentNode[]> {
     return this.#known.length === 0 ? this.#known : await this.list();
   }
 
-  /** Has the others report this node as silent when it is not there. Errors: MetaError. */
+  /** Makes the other nodes report this one if it disappears. Errors: MetaError. */
   async expect({ node_id: node, roles }: Pick<Config, 'node_id' | 'roles'>): Promise<void> {
     await this.#deps.meta.put(EXPECTED_NODES + node, encode({ roles }));
   }
 
-  /** Notes that this node stops because it was told to. */
+  /** Records a graceful shutdown. */
   async leave({ node_id: node }: Pick<Config, 'node_id'>): Promise<void> {
     const { meta, clock } = this.#deps;
     const limit = limitedSignal({ afterMs: LEAVE_MS_MAX, clock });
-    await meta.delete({ key: EXPECTED_NODES + node }, { signal: limit.signal }).catch(() => {}); // it is missed then
+    await meta.delete({ key: EXPECTED_NODES + node }, { signal: limit.signal }).catch(() => {}); // then reported as silent
     limit.end();
   }
 
-  async #look(signal: AbortSignal): Promise<readonly SilentNode[]> {
+  async #poll(signal: AbortSignal): Promise<readonly SilentNode[]> {
     const { meta, clock, log } = this.#deps;
     const registered = new Set((await listNodes(meta, { signal })).map(({ nodeId }) => nodeId));
     const { kvs } = await meta.range({ prefix: EXPECTED_NODES }, { signal });
     const silent: (Pick<SilentNode, 'node' | 'roles'> & { readonly sinceMs: number })[] = [];
-    for (const kept of kvs) {
-      const node = Number(kept.key.slice(EXPECTED_NODES.length));
-      const expected = decode(kept);
+    for (const entry of kvs) {
+      const node = Number(entry.key.slice(EXPECTED_NODES.length));
+      const expected = decode(entry);
       if (expected === undefined) continue;
       const sinceMs = registered.has(node) ? undefined : (expected.silentSince ?? clock.wallTime());
-      if (sinceMs !== undefined && this.#isRemoved(node, expected)) await meta.delete({ key: kept.key }, { signal });
-      else if (await this.#note(kept, { expected, sinceMs, signal }))
+      if (sinceMs !== undefined && this.#isRemoved(node, expected)) await meta.delete({ key: entry.key }, { signal });
+      else if (await this.#update(entry, { expected, sinceMs, signal }))
         silent.push({ node, roles: expected.roles.map(String), sinceMs: sinceMs ?? 0 });
     }
     const byTime = silent.sort((one, other) => other.sinceMs - one.sinceMs);
@@ -116,30 +112,30 @@ export class SilentNodes {
       .map(({ sinceMs, ...one }) => ({ ...one, since: new Date(sinceMs).toISOString() }));
   }
 
-  /** A node may serve clients without being a member, also after it was one. */
+  /** Only a metadata node counts as removed: a former member may still run a broker. */
   #isRemoved(node: number, { roles }: Expectation): boolean {
     return roles.includes('meta') && this.#deps.removed().includes(node);
   }
 
   /**
-   * Notes a change of one node. Returns whether it is silent. If another node has written at this moment, its note
-   * counts, and the next look reads it.
+   * Stores a node's state if it has changed, and returns whether the node is silent. If another node wrote
+   * concurrently, the next poll reads its value.
    */
-  async #note(
-    kept: KeyValue,
+  async #update(
+    entry: KeyValue,
     { expected, sinceMs, signal }: { expected: Expectation; sinceMs: number | undefined; signal: AbortSignal },
   ): Promise<boolean> {
     if (sinceMs === expected.silentSince) return sinceMs !== undefined;
     const value = encode({ roles: expected.roles, silentSince: sinceMs });
     const { succeeded } = await this.#deps.meta.transact(
-      { when: [unchanged(kept.key, kept)], then: [{ put: { key: kept.key, value } }] },
+      { when: [unchanged(entry.key, entry)], then: [{ put: { key: entry.key, value } }] },
       { signal },
     );
     return succeeded && sinceMs !== undefined;
   }
 }
 
-/** Forgets a node that is not to come back. False when it was not expected. Errors: MetaError. */
+/** Forgets a node that will not return. False if it was not expected. Errors: MetaError. */
 export async function forgetNode(meta: MetaClient, node: number): Promise<boolean> {
   const { deleted } = await meta.delete({ key: EXPECTED_NODES + node });
   return deleted > 0;
@@ -149,12 +145,12 @@ function encode(expected: Expectation): Buffer {
   return Buffer.from(JSON.stringify(expected));
 }
 
-/** Reads a record. Undefined for one that no version of ours has written. */
+/** Returns undefined for a malformed record. */
 function decode({ value }: KeyValue): Expectation | undefined {
   try {
     const { roles, silentSince } = JSON.parse(value.toString('utf8'));
-    const isWhole = Array.isArray(roles) && (silentSince === undefined || Number.isSafeInteger(silentSince));
-    return isWhole ? { roles, silentSince } : undefined;
+    const isValid = Array.isArray(roles) && (silentSince === undefined || Number.isSafeInteger(silentSince));
+    return isValid ? { roles, silentSince } : undefined;
   } catch {
     return undefined;
   }

@@ -1,4 +1,4 @@
-// The broker of a node, from its settings.
+// Creates the broker of a node from its configuration.
 
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -25,11 +25,11 @@ import {
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { BrokerArrival } from '../claim/broker-arrival.js';
 import { BrokerClaim } from '../claim/broker-claim.js';
-import type { StandByReason } from '../claim/claim-attempt.js';
-import type { HolderAddress } from '../claim/holder-watch.js';
-import { hasOthers, servesBesideOthers } from '../claim/who-serves.js';
+import { allowsManyBrokers, isMultiNode } from '../claim/broker-mode.js';
+import type { StandbyReason } from '../claim/claim-attempt.js';
+import { ClusterJoin } from '../claim/cluster-join.js';
+import type { HolderAddress } from '../claim/holder-monitor.js';
 import { copiesNow } from '../node/message-copies.js';
 import type { Node } from '../node/node.js';
 import { typedCommand } from '../node/typed-command.js';
@@ -56,8 +56,8 @@ export interface BrokerRoleDeps {
 }
 
 /**
- * Resolves when this node may be a broker of its cluster: the only one, or one of several (mqtt.cluster.brokers). Until
- * the signal aborts it waits for another one to end.
+ * Stands by until this node may run a broker, as the only one or one of several (mqtt.cluster.brokers), or until the
+ * signal aborts.
  */
 export async function claimBroker(
   node: Node,
@@ -66,47 +66,47 @@ export async function claimBroker(
 ): Promise<BrokerClaim> {
   const { config, directory, clock, log, tls, processId } = node;
   const { grpc } = registration.record.addresses;
-  const waiting = new StandBy(node, meta.client);
-  // The broker that begins then has them.
-  node.reloadable.push({ settings: RELOADABLE, apply: (next) => checkReread(node, next) });
+  const standby = new StandBy(node, meta.client);
+  // A standby only validates reloaded settings; the broker applies them when it starts.
+  node.reloadable.push({ settings: RELOADABLE, apply: (next) => validateReloaded(node, next) });
   const options = {
     node: config.node_id,
     dataDirectoryId: directory.id,
     at: grpc === undefined ? undefined : { grpc, process: processId },
     disk: config.storage.type === 'level' || otherStorages(config).has('level') ? 'own' : 'shared',
   } as const;
-  const others = new PeerLiveness({ credentials: tls?.client, clock });
+  const liveness = new PeerLiveness({ credentials: tls?.client, clock });
   const deps = {
     meta: meta.client,
     sessions: meta.clientOf('mqtt'),
     clock,
     log: log.child({ part: 'broker' }),
-    ask: (holder: HolderAddress) => others.ask(holder),
+    probe: (holder: HolderAddress) => liveness.ask(holder),
     onDead: (dead: number) => void revokeLeaseOfDeadNode(meta.client, dead),
-    onStandBy: (reason: StandByReason) => waiting.because(reason),
+    onStandby: (reason: StandbyReason) => standby.because(reason),
   };
   try {
-    const open = () => servesBesideOthers(node, meta.client);
+    const open = () => allowsManyBrokers(node, meta.client);
     const isShared = await whenThere(node, 'the metadata', { signal, open });
-    const arrival = isShared ? await BrokerArrival.open(node, meta.client) : undefined;
-    const claim = await BrokerClaim.take(options, { ...deps, arrival }, signal);
-    waiting.over();
+    const join = isShared ? await ClusterJoin.open(node, meta.client) : undefined;
+    const claim = await BrokerClaim.take(options, { ...deps, join }, signal);
+    standby.over();
     return claim;
   } finally {
-    others.close();
+    liveness.close();
   }
 }
 
 /**
- * The other journal nodes take over from one whose process is dead without waiting for its lease. A failure does no
- * harm: the lease runs out by itself.
+ * Lets the other journal nodes take over from a dead process without waiting for its lease. A failure is harmless: the
+ * lease expires by itself.
  */
 async function revokeLeaseOfDeadNode(meta: MetaClient, node: number): Promise<void> {
   const alive = await meta.get(JOURNAL_KEYS.liveNode(node)).catch(() => undefined);
   if (alive?.lease !== undefined) await meta.revokeLease(alive.lease).catch(() => {});
 }
 
-/** Sessions are recovered and the listeners open when it resolves. */
+/** Resolves when sessions are recovered and the listeners are open. */
 export async function startBrokerRole(
   node: Node,
   { claim, meta, storages }: BrokerRoleDeps,
@@ -115,10 +115,10 @@ export async function startBrokerRole(
   const { config, clock, prng, log, metrics, addresses } = node;
   const logger = log.child({ part: 'broker' });
   const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
-  const isOneOfSeveral = claim.arrival !== undefined || (await hasOthers(config, meta.client).catch(() => true));
+  const hasPeers = claim.join !== undefined || (await isMultiNode(config, meta.client).catch(() => true));
   const deps = {
     ...{ steps: node.steps, onProgress: node.steps.progress, onWarnings: await reportWarnings(node) },
-    datedBy: isOneOfSeveral ? 'several machines' : 'this machine',
+    datedBy: hasPeers ? 'several machines' : 'this machine',
     storage: storages.storage,
     storages: storages.others,
     meta: meta.client,
@@ -130,44 +130,49 @@ export async function startBrokerRole(
     beforeListening: (opened: RunningBroker) => prepareBridges(node, opened, meta.client),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
-  const begunWith = node.reread.config ?? config;
-  const options = brokerOptions({ ...node, config: asReread(config, begunWith) }, await hasBridgeQueues(meta.client));
+  const initialConfig = node.reread.config ?? config;
+  const options = brokerOptions(
+    { ...node, config: withReloaded(config, initialConfig) },
+    await hasBridgeQueues(meta.client),
+  );
   const starting = startClaimedBroker(options, { ...deps, claim, isImpaired: impairmentOf(node) }, signal);
   const broker = await starting.catch(async (error: unknown) => {
     await listening?.close();
-    throw await withAllTakenPorts(withSetting(error, config), config, node.addresses.values());
+    throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
   });
   if (signal.aborted) {
-    // The next broker of this node may have begun: what is known of this one would be taken for it.
+    // The next instance may have started: this one must not register its state with the node.
     await broker.close();
     throw signal.reason;
   }
   for (const { kind, ...address } of broker.addresses)
     addresses.set(kind === 'tcp' ? 'mqtt' : kind, formatAddress(address));
-  // Without the metadata there are none. The broker listens already: nobody would close it if this failed.
+  // Must not throw: the broker is already listening, and nothing would close it.
   node.firstSteps.push(...(await firstSteps(node, meta.client).catch(() => [])));
-  noteBroker(node, broker);
+  exposeBroker(node, broker);
   if (listening !== undefined) node.facts.processes = () => listening.numbers;
   if (config.storage.type === 'journal') node.facts.copies = copiesNow(meta.client, clock);
   node.health.bind('listeners', () => healthOf(broker, node, listening?.numbers));
   const apply = (next: Config) =>
-    broker.reconfigure({ rules: next.mqtt.acl.rules, limits: optionsFromSettings(asReread(config, next)).limits });
+    broker.reconfigure({ rules: next.mqtt.acl.rules, limits: optionsFromSettings(withReloaded(config, next)).limits });
   node.reloadable.push({ settings: RELOADABLE, apply });
   const { config: last = config } = node.reread;
-  if (last !== begunWith)
+  if (last !== initialConfig)
     await apply(last).catch((error: unknown) => {
-      if (node.reread.config === last) node.reread.config = begunWith; // else the next broker of this node cannot begin
-      logger.error(`settings that were read again while the broker began are not in force: ${errorMessage(error)}`);
+      if (node.reread.config === last) node.reread.config = initialConfig; // or the next instance could not start
+      logger.error(
+        `settings that were reloaded while the broker was starting were not applied: ${errorMessage(error)}`,
+      );
     });
   const bridges = await startBridgeRole(node, broker, meta.client);
-  return endingFirst(bridges, claim.arrival ? joinOthers(node, broker) : broker);
+  return closingBridgesFirst(bridges, claim.join ? addClusterControls(node, broker) : broker);
 }
 
-/** Adds the health checks and operator commands of a broker that serves beside others. */
-function joinOthers(node: Node, broker: RunningBroker): SharedBroker {
+/** Adds the health checks and operator commands of a broker that has peers. */
+function addClusterControls(node: Node, broker: RunningBroker): SharedBroker {
   const shared = new SharedBroker(node, broker);
-  // Others that are heard go without the metadata as well. One that is cut off alone is taken off the list, and then
-  // hears nobody.
+  // While it reaches peers, they have lost the metadata too. A broker that is partitioned alone is removed from the
+  // list, and then reaches none.
   node.health.spare(['metadata', 'registration'], () => {
     const { nodes = [], silent = [] } = broker.cluster ?? {};
     return silent.length < nodes.length - 1;
@@ -179,8 +184,8 @@ function joinOthers(node: Node, broker: RunningBroker): SharedBroker {
   return shared;
 }
 
-/** Bridges end before their broker does: what they have under way is acknowledged, or waits for the next owner. */
-function endingFirst(bridges: AsyncDisposable | undefined, broker: AsyncDisposable): AsyncDisposable {
+/** Closes the bridges first, so that their messages in flight are acknowledged or stay queued for the next owner. */
+function closingBridgesFirst(bridges: AsyncDisposable | undefined, broker: AsyncDisposable): AsyncDisposable {
   if (bridges === undefined) return broker;
   return {
     [Symbol.asyncDispose]: async () => {
@@ -205,8 +210,8 @@ function healthOf(
   return { ok: true, detail: `DATA_LOSS: ${losses} losses that nobody has confirmed: ${app.name} losses list` };
 }
 
-/** What people may ask this node, until this life of its broker ends. */
-function noteBroker({ facts, clock }: Node, broker: RunningBroker): void {
+/** Exposes the broker to status requests until this instance stops. */
+function exposeBroker({ facts, clock }: Node, broker: RunningBroker): void {
   facts.broker = broker;
   facts.brokerStartedMs = clock.wallTime();
   facts.connections = () => broker.connectionCount;
@@ -215,8 +220,8 @@ function noteBroker({ facts, clock }: Node, broker: RunningBroker): void {
   facts.clients = (matching) => connectedClients(broker, matching);
 }
 
-/** The broker names the address it cannot have; whoever configured it wants the name of the setting. */
-function withSetting(error: unknown, { mqtt }: Config): unknown {
+/** Adds the name of the setting to an error about an address that cannot be bound. */
+function withSettingName(error: unknown, { mqtt }: Config): unknown {
   if (!(error instanceof MqttError) || error.code !== 'ADDRESS_IN_USE') return error;
   for (const [kind, { bind }] of Object.entries(mqtt.listeners)) {
     if (bind === 'off' || !error.message.includes(` ${formatAddress(bind)}:`)) continue;
@@ -230,11 +235,11 @@ function withSetting(error: unknown, { mqtt }: Config): unknown {
 }
 
 /** The parts of a node that are known before it starts. */
-export interface OfConfig extends Pick<Node, 'app' | 'config' | 'loaded'> {
+export interface ConfiguredNode extends Pick<Node, 'app' | 'config' | 'loaded'> {
   readonly log: Logger;
 }
 
-export function brokerOptions(node: OfConfig, hasQueues = false): BrokerOptions {
+export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOptions {
   const { mqtt } = node.config;
   const { auth, topics } = mqtt;
   const { limits, engine, ...others } = optionsFromSettings(node.config);
@@ -244,7 +249,7 @@ export function brokerOptions(node: OfConfig, hasQueues = false): BrokerOptions 
     rewrite: topics.rewrite,
     autoSubscribe: topics.auto_subscribe,
     ...others,
-    limits: { ...limits, connectionsMax: possibleConnections(node) },
+    limits: { ...limits, connectionsMax: connectionLimit(node) },
     engine: {
       ...engine,
       streams: [...topics.streams, ...streamsOfBridges(node.config, hasQueues)],
@@ -255,17 +260,17 @@ export function brokerOptions(node: OfConfig, hasQueues = false): BrokerOptions 
 
 const RELOADABLE = ['mqtt.acl.rules', ...CHANGEABLE_SETTINGS];
 
-/** The settings of a broker after its file has changed; those that are not RELOADABLE wait for the next start. */
-function asReread(config: Config, { mqtt: next }: Config): Config {
+/** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
+function withReloaded(config: Config, { mqtt: next }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
   return { ...config, mqtt: { ...mqtt, acl, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } } };
 }
 
-/** Errors: CONFIG_INVALID, when no broker could begin with what of them can change: other files may be gone by now. */
-async function checkReread(node: Node, next: Config): Promise<void> {
-  const options = brokerOptions({ ...node, config: asReread(node.config, next), log: nullLogger });
+/** Validates only the reloadable settings, because files that others name may be gone. Errors: CONFIG_INVALID. */
+async function validateReloaded(node: Node, next: Config): Promise<void> {
+  const options = brokerOptions({ ...node, config: withReloaded(node.config, next), log: nullLogger });
   const { auth: { acl = {} } = {}, limits = {} } = options;
   const problems = await checkBroker(
     { auth: { acl }, limits },
@@ -274,7 +279,7 @@ async function checkReread(node: Node, next: Config): Promise<void> {
   if (problems.length > 0) throw new RuntimeError('CONFIG_INVALID', problems.join('; '));
 }
 
-/** For the broker the storage of storage.type has no other name than `default`. */
+/** The broker knows the storage of storage.type only as `default`. */
 function rulesOf({ storage: { type, rules } }: Config): string[] {
   return rules.filter((rule) => rule.includes(' ')).map((rule) => rule.replace(new RegExp(`^${type} `), 'default '));
 }
@@ -303,7 +308,7 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
   };
 }
 
-/** What the log advises when a client is refused. */
+/** The advice that is logged when a client is refused. */
 const adviceOf = (node: Pick<Node, 'app' | 'loaded'>) => ({
   addUser: typedCommand(node, 'users add NAME'),
   allowAnonymous: 'start the server again with --set mqtt.auth.anonymous=everywhere as well',
@@ -324,7 +329,7 @@ function listenersOf({ mqtt }: Config): ListenerOptions[] {
     listeners.push({ kind: 'wss', ...wss.bind, ...commonOf(wss), ...webOf(wss), tls: tlsOf(wss) });
   }
   if (quic.bind !== 'off') {
-    const certificates = [{ cert: quic.cert ?? '', key: quic.key ?? '' }]; // both are there: cross-validation.ts
+    const certificates = [{ cert: quic.cert ?? '', key: quic.key ?? '' }]; // cross-validation.ts requires both
     const { max_connections: connectionsMax } = quic;
     const bound = connectionsMax === undefined ? {} : { connectionsMax };
     listeners.push({ kind: 'quic', ...quic.bind, ...bound, tls: { certificates } });
@@ -332,7 +337,7 @@ function listenersOf({ mqtt }: Config): ListenerOptions[] {
   return listeners;
 }
 
-/** What listeners of every kind have. */
+/** The options common to all listener types. */
 function commonOf({ max_connections, ...proxy }: Config['mqtt']['listeners']['tcp']) {
   const { proxy_protocol: proxyProtocol, proxy_certificates: proxyCertificates } = proxy;
   const connectionsMax = max_connections === undefined ? {} : { connectionsMax: max_connections };
@@ -365,8 +370,8 @@ function tlsOf({
 
 const allOff = (config: Config): boolean => listenersOf(config).length === 0;
 
-/** As many as asked for; fewer, aloud, where the system allows fewer and nobody asked. */
-function possibleConnections({ config, loaded, log }: OfConfig): number {
+/** The configured limit. A default above the file descriptor limit is lowered, with a log message. */
+function connectionLimit({ config, loaded, log }: ConfiguredNode): number {
   const { processes, here } = processCount(config.mqtt.processes, thisMachine());
   const verdict = checkFileDescriptors({
     listenerProcesses: here === 'serves only' ? processes - 1 : 0,

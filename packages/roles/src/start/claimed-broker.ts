@@ -1,4 +1,4 @@
-// A broker behind its claim: what must be refused to the brokers before it is refused before it reads anything.
+// Starts a broker under its claim. Earlier brokers are fenced before it reads anything.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type BrokerOptions, type RunningBroker, type StartBrokerDeps, startBroker } from '@robustmq/mqtt-broker';
@@ -24,14 +24,14 @@ export interface ClaimedBrokerDeps
   readonly claim: BrokerClaim;
   readonly steps: WaitingNode['steps'];
   readonly meta: MetaClient;
-  /** The store of the sessions; may be `meta`. */
+  /** The session store; may be `meta`. */
   readonly sessions: MetaClient;
   readonly logger: Logger & { level: string };
   /** Whether clients are better served by another broker. */
   readonly isImpaired?: () => boolean;
 }
 
-/** Sessions are recovered and the listeners open when it resolves. It closes when the claim is lost. */
+/** Resolves when sessions are recovered and the listeners are open. The broker closes when the claim is lost. */
 export async function startClaimedBroker(
   options: BrokerOptions,
   { claim, meta, sessions, steps, isImpaired = () => false, ...deps }: ClaimedBrokerDeps,
@@ -45,17 +45,17 @@ export async function startClaimedBroker(
     // Retried while the shards of a journal node that has just died fail over.
     return whenThere({ clock, steps, log: logger }, 'the messages', { signal, open });
   });
-  const { arrival } = claim;
+  const { join } = claim;
   const broker = await startBroker(options, {
     ...deps,
     meta: claim.fenced(meta),
     sessions: claim.fenced(sessions),
-    ...(arrival
-      ? { cluster: { ...arrival.cluster, isImpaired, onLost: (cause: unknown) => claim.lose(cause) } }
+    ...(join
+      ? { cluster: { ...join.cluster, isImpaired, onLost: (cause: unknown) => claim.lose(cause) } }
       : { soleUntilMs: () => claim.exclusiveUntil.nowMs, soleUntilWallMs: () => claim.exclusiveUntil.wallMs }),
   });
   closeWhenLost(claim, broker, logger);
-  if (arrival) await arrival.complete();
+  if (join) await join.complete();
   return broker;
 }
 
@@ -66,9 +66,9 @@ export function closeWhenLost(
   logger: { level: string },
 ): void {
   onAbort(lost, () => {
-    logger.level = 'silent'; // it fails with everything it still tries; that it was replaced has been said
-    // In this very turn: what storage refused must not be answered, not even with a reason. Who disposes of it is told
-    // of a failure.
+    logger.level = 'silent'; // every pending operation now fails; the cause is already logged
+    // Synchronously, so that a write that storage rejected gets no response at all. A failure to close is reported when
+    // the broker is disposed of.
     void broker.close().catch(() => {});
   });
 }

@@ -2,7 +2,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, listNodes, type NodeRecord, parseAddress } from '@robustmq/node-runtime';
-import type { StandByReason } from '../claim/claim-attempt.js';
+import type { StandbyReason } from '../claim/claim-attempt.js';
 import type { Node } from '../node/node.js';
 import { showScreen, standByScreen } from './first-screen.js';
 
@@ -22,7 +22,7 @@ export class StandBy {
   }
 
   /** To be called again and again while it lasts. */
-  because({ why, activeBroker }: StandByReason): void {
+  because({ why, activeBroker }: StandbyReason): void {
     const { health, facts, clock } = this.#node;
     health.standBy(why);
     if (activeBroker !== facts.activeBroker?.node) {

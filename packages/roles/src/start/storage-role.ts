@@ -58,7 +58,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     for (const storage of opened.reverse()) await storage.close();
   });
   const open = async (wanted: StorageType): Promise<ShardStorage> => {
-    if (wanted === 'journal' && deps.journal && deps.claim.arrival === undefined) return deps.journal;
+    if (wanted === 'journal' && deps.journal && deps.claim.join === undefined) return deps.journal;
     const mayRollBack = wanted === 'redis' || wanted === 'postgres';
     const offsets = mayRollBack
       ? await StorageOffsets.read(wanted, {

@@ -21,7 +21,7 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
   const never = new AbortController().signal;
   const claim = await BrokerClaim.take(
     { node, dataDirectoryId: `disk-${node}`, at: { grpc: `machine-${node}`, process }, disk: 'shared' },
-    { meta, sessions: meta, clock, log: logger, ask: (holder) => life.ask(holder.process) },
+    { meta, sessions: meta, clock, log: logger, probe: (holder) => life.ask(holder.process) },
     never,
   );
   const steps = { note: () => {} };

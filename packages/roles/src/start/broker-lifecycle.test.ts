@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { StorageError } from '@robustmq/storage-adapter';
-import { wasReplaced } from './broker-life.js';
+import { wasReplaced } from './broker-lifecycle.js';
 
 it('A start that ends because others have its place is told from one that fails', () => {
   const failed = (cause: Error) => new RuntimeError('START_FAILED', 'the broker did not start', { cause });

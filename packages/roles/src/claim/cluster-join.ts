@@ -1,11 +1,9 @@
-// A broker that is about to serve beside others. Two that do not reach each other would take each other for dead, and
-// each would send the other away: so it first looks whether it reaches all that came before it, and stands by while it
-// does not. It also stands by while another broker of this machine has the ports that its clients are to use.
+// Checks that a broker can join its peers. Two brokers that cannot reach each other would each evict the other, so a
+// broker stands by until it reaches all that came before it. It also stands by while its listener ports are in use.
 //
-//   mqtt/broker-arriving/<node>    one that has not opened its listeners yet, under a lease
+//   mqtt/broker-arriving/<node>    a broker that has not opened its listeners yet, under a lease
 //
-// Of two that arrive at the same time the one whose key was written later looks at the other: nobody looks before its
-// own key is there.
+// A broker writes its key before it checks. So of two that join at once, the later one always checks the earlier one.
 
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
@@ -14,70 +12,79 @@ import { BrokerPort, type ClusterPlace } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isUnknownName } from '@robustmq/mqtt-broker/cluster';
 import { brokersBind, type Config, formatAddress, limitedSignal, listenError, listNodes } from '@robustmq/node-runtime';
 import { type BrokerSummary, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import type { RpcTls } from '@robustmq/node-runtime/tls';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import type { StandByReason } from './claim-attempt.js';
-import type { ClaimingNode } from './claiming-node.js';
+import type { StandbyReason } from './claim-attempt.js';
 
-const ARRIVING = 'mqtt/broker-arriving/';
+const JOIN_PREFIX = 'mqtt/broker-arriving/';
 const LEASE_MS = 10_000;
 const POLL_MS = 1_000;
 /** Removing the key must not delay a start or a shutdown; its lease expires by itself. */
 const REMOVE_MS_MAX = 500;
 
-interface Arriving {
-  /** `waiting`: an obstacle keeps the broker from joining, and it keeps no other one from that. */
+interface JoinRecord {
+  /** `waiting`: the broker is blocked, and does not block others. */
   readonly state: 'arriving' | 'waiting';
   /** The address at which other brokers reach this one. */
   readonly address: string;
   readonly machine: string;
-  /** host:port, where its clients are to connect. */
+  /** The host:port of each MQTT listener. */
   readonly listeners: readonly string[];
-  /** Nodes whose port for brokers it does not reach. */
+  /** The nodes whose peer port it cannot reach. */
   readonly misses: readonly number[];
 }
 
-interface Obstacle {
+interface Blocker {
   readonly why: string;
   readonly misses: readonly number[];
 }
 
-interface Earlier {
+interface Peer {
   readonly node: number;
   readonly address: string;
-  /** `listed`: perhaps it is an earlier life of a node that has started again. */
+  /** `listed`: on the broker list, possibly as the previous instance of a node that has restarted. */
   readonly state: 'listed' | 'arriving';
 }
 
-type Said = Pick<Arriving, 'state' | 'misses'>;
+type JoinStatus = Pick<JoinRecord, 'state' | 'misses'>;
 
-interface ArrivalDeps {
+interface JoiningNode {
+  readonly config: Config;
+  readonly tls: RpcTls | undefined;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+interface ClusterJoinDeps {
   readonly meta: MetaClient;
   readonly port: Pick<BrokerPort, 'dial' | 'onTransport' | typeof Symbol.asyncDispose>;
   readonly address: string;
 }
 
-export class BrokerArrival implements AsyncDisposable {
-  readonly #node: ClaimingNode;
-  readonly #deps: ArrivalDeps;
+export class ClusterJoin implements AsyncDisposable {
+  readonly #node: JoiningNode;
+  readonly #deps: ClusterJoinDeps;
   readonly #lease: LeaseRenewer;
   readonly #closing = new AbortController();
   #polling: Promise<void> | undefined;
   /** The state last written; undefined while that is unknown. */
-  #said: Said | undefined;
+  #status: JoinStatus | undefined;
   #isComplete = false;
 
-  constructor(node: ClaimingNode, deps: ArrivalDeps) {
+  constructor(node: JoiningNode, deps: ClusterJoinDeps) {
     this.#node = node;
     this.#deps = deps;
     this.#lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: POLL_MS }, { meta: deps.meta, clock: node.clock });
   }
 
   /** Opens the port for other brokers. Errors: PORT_IN_USE. */
-  static async open(node: ClaimingNode, meta: MetaClient): Promise<BrokerArrival> {
+  static async open(node: JoiningNode, meta: MetaClient): Promise<ClusterJoin> {
     const port = await openPort(node);
     const address = formatAddress({ host: node.config.advertise_host, port: port.port });
-    return new BrokerArrival(node, { meta, port, address });
+    return new ClusterJoin(node, { meta, port, address });
   }
 
   /** How the broker connects to its peers. */
@@ -89,20 +96,21 @@ export class BrokerArrival implements AsyncDisposable {
   }
 
   /** Returns why the broker cannot join yet, or undefined if it can. Errors: MetaError. */
-  async check(signal: AbortSignal): Promise<StandByReason | undefined> {
+  async check(signal: AbortSignal): Promise<StandbyReason | undefined> {
     if (this.#polling === undefined) {
       // The previous instance on this node has ended, because this process holds its data directory. New streams take
       // effect only while the broker list is empty (shard-layout.ts in mqtt-broker).
       await this.#deps.meta.delete({ key: BROKER_KEYS.brokers + this.#node.config.node_id }, { signal });
       this.#polling = this.#poll();
     }
-    let obstacle = this.#said?.state === 'waiting' ? await this.#find(Number.POSITIVE_INFINITY, signal) : undefined;
-    if (obstacle === undefined) {
-      this.#said = undefined; // unknown if the write fails
-      obstacle = await this.#find(await this.#write({ state: 'arriving', misses: [] }, signal), signal);
-      if (obstacle !== undefined) await this.#write({ state: 'waiting', misses: obstacle.misses }, signal);
+    let blocker =
+      this.#status?.state === 'waiting' ? await this.#findBlocker(Number.POSITIVE_INFINITY, signal) : undefined;
+    if (blocker === undefined) {
+      this.#status = undefined; // unknown if the write fails
+      blocker = await this.#findBlocker(await this.#write({ state: 'arriving', misses: [] }, signal), signal);
+      if (blocker !== undefined) await this.#write({ state: 'waiting', misses: blocker.misses }, signal);
     }
-    return obstacle && { why: obstacle.why, needs: 'help' };
+    return blocker && { why: blocker.why, needs: 'help' };
   }
 
   /** Removes the key. To be called when the listeners are open. */
@@ -131,9 +139,9 @@ export class BrokerArrival implements AsyncDisposable {
     const warned = new Set<number>();
     while (!signal.aborted) {
       try {
-        if (!this.#isComplete && this.#said && this.#lease.id === undefined) await this.#write(this.#said, signal);
-        const { kvs } = await meta.range({ prefix: ARRIVING }, { signal, consistency: 'serializable' });
-        for (const { node, misses } of kvs.map(decodeArriving)) {
+        if (!this.#isComplete && this.#status && this.#lease.id === undefined) await this.#write(this.#status, signal);
+        const { kvs } = await meta.range({ prefix: JOIN_PREFIX }, { signal, consistency: 'serializable' });
+        for (const { node, misses } of kvs.map(decodeJoinRecord)) {
           if (warned.has(node) || !misses.includes(config.node_id)) continue;
           warned.add(node);
           const text = `node ${node} stands by, because it does not reach the port for brokers of this node, ${address}: let it through (mqtt.cluster.bind)`;
@@ -147,16 +155,16 @@ export class BrokerArrival implements AsyncDisposable {
   }
 
   /** Returns the revision of the key. */
-  async #write(said: Said, signal: AbortSignal): Promise<number> {
+  async #write(status: JoinStatus, signal: AbortSignal): Promise<number> {
     const { meta, address } = this.#deps;
     const { config } = this.#node;
-    const written: Arriving = { ...said, address, machine: hostname(), listeners: portsOf(config) };
+    const written: JoinRecord = { ...status, address, machine: hostname(), listeners: portsOf(config) };
     const value = Buffer.from(JSON.stringify(written));
     for (;;) {
       const lease = await this.#lease.acquire({ signal });
       try {
-        const { revision } = await meta.put(ARRIVING + config.node_id, value, { lease, signal });
-        this.#said = said;
+        const { revision } = await meta.put(JOIN_PREFIX + config.node_id, value, { lease, signal });
+        this.#status = status;
         return revision;
       } catch (error) {
         if (!this.#lease.noteExpiry(lease, error) || this.#isComplete) throw error;
@@ -166,27 +174,27 @@ export class BrokerArrival implements AsyncDisposable {
     }
   }
 
-  /** Looks at those on the list, and at those that arrive and were written before that revision. */
-  async #find(revision: number, signal: AbortSignal): Promise<Obstacle | undefined> {
+  /** Checks the listed brokers, and the joining ones whose key was written up to this revision. */
+  async #findBlocker(revision: number, signal: AbortSignal): Promise<Blocker | undefined> {
     const { meta } = this.#deps;
     const { config } = this.#node;
     const [listed, arriving] = await Promise.all([
       meta.range({ prefix: BROKER_KEYS.brokers }, { signal }),
-      meta.range({ prefix: ARRIVING }, { signal }),
+      meta.range({ prefix: JOIN_PREFIX }, { signal }),
     ]);
-    const earlier = new Map<number, Earlier>();
+    const peers = new Map<number, Peer>();
     for (const { key, value } of listed.kvs) {
       const node = Number(key.slice(BROKER_KEYS.brokers.length));
       const other = decodeBroker(node, value);
       if (other === undefined)
         return { why: `the version of the broker on node ${node} is not known here`, misses: [] };
-      earlier.set(node, { node, address: other.address, state: 'listed' });
+      peers.set(node, { node, address: other.address, state: 'listed' });
     }
-    earlier.delete(config.node_id); // an earlier life of this one
+    peers.delete(config.node_id); // the previous instance on this node
     const own = portsOf(config);
-    for (const { node, modRevision, ...other } of arriving.kvs.map(decodeArriving)) {
+    for (const { node, modRevision, ...other } of arriving.kvs.map(decodeJoinRecord)) {
       if (node === config.node_id || other.state === 'waiting' || modRevision > revision) continue;
-      earlier.set(node, { node, address: other.address, state: 'arriving' });
+      peers.set(node, { node, address: other.address, state: 'arriving' });
       const taken = other.machine === hostname() && other.listeners.find((listener) => own.includes(listener));
       if (taken)
         return {
@@ -194,41 +202,41 @@ export class BrokerArrival implements AsyncDisposable {
           misses: [],
         };
     }
-    if (earlier.size === 0) return undefined;
-    return (await this.#findMissed([...earlier.values()])) ?? (await findTakenPort(config));
+    if (peers.size === 0) return undefined;
+    return (await this.#findUnreachable([...peers.values()])) ?? (await findUnavailablePort(config));
   }
 
   /**
-   * Looks for brokers that keep this one from joining. A broker that has ended does not: the others take it off the
-   * list. A broker that runs counts, also while it takes no clients because it is drained or its disk is full. A broker
-   * that answers nowhere counts for as long as it is registered: refused connections do not say that it has ended.
+   * Finds running brokers that are unreachable, including drained ones and those with a full disk. Stopped brokers do
+   * not count: their peers remove them. A node that does not respond at all counts while it is registered, because
+   * refused connections do not prove that it has stopped.
    */
-  async #findMissed(earlier: readonly Earlier[]): Promise<Obstacle | undefined> {
+  async #findUnreachable(peers: readonly Peer[]): Promise<Blocker | undefined> {
     const { config, tls } = this.#node;
-    const troubles = await Promise.all(earlier.map(async (other) => ({ ...other, trouble: await this.#dial(other) })));
-    const missed = troubles.filter(({ trouble }) => trouble !== undefined);
-    if (missed.length === 0) return undefined;
+    const dialed = await Promise.all(peers.map(async (other) => ({ ...other, error: await this.#dial(other) })));
+    const unreachable = dialed.filter(({ error }) => error !== undefined);
+    if (unreachable.length === 0) return undefined;
     const nodes = await listNodes(this.#deps.meta);
     const calls = new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client });
-    const alive: typeof missed = [];
-    for (const one of missed) {
+    const alive: typeof unreachable = [];
+    for (const one of unreachable) {
       const registered = nodes.find(({ nodeId }) => nodeId === one.node);
       const grpc = registered?.addresses['grpc'];
-      const answer = grpc === undefined ? undefined : await calls.broker(grpc, one.node).catch(() => undefined);
-      const isAlive = answer ? one.state === 'arriving' || runsBroker(answer) : registered !== undefined;
+      const summary = grpc === undefined ? undefined : await calls.broker(grpc, one.node).catch(() => undefined);
+      const isAlive = summary ? one.state === 'arriving' || runsBroker(summary) : registered !== undefined;
       if (isAlive) alive.push(one);
     }
     if (alive.length === 0) return undefined;
-    const each = alive.map(({ node, address, trouble }) => `node ${node} at ${address} (${errorMessage(trouble)})`);
-    const needs = alive.some(({ trouble }) => isUnknownName(trouble))
+    const each = alive.map(({ node, address, error }) => `node ${node} at ${address} (${errorMessage(error)})`);
+    const needs = alive.some(({ error }) => isUnknownName(error))
       ? 'if it runs, set advertise_host there to a name or an address that all nodes know'
       : "nodes need each other's mqtt.cluster.bind, by default port 1229";
     const why = `this node does not reach the port for brokers of ${each.join(', ')}: ${needs}`;
     return { why, misses: alive.map(({ node }) => node) };
   }
 
-  /** Connects to the port of a broker. Undefined when it is reached, and the error otherwise. */
-  async #dial({ address }: Pick<Earlier, 'address'>): Promise<unknown> {
+  /** Connects to the peer port of a broker. Returns the error, or undefined on success. */
+  async #dial({ address }: Pick<Peer, 'address'>): Promise<unknown> {
     try {
       if (address === this.#deps.address) return new Error('which is the address of this node as well');
       const transport = await this.#deps.port.dial(address);
@@ -242,15 +250,15 @@ export class BrokerArrival implements AsyncDisposable {
   }
 }
 
-/** Earlier versions say it only of one that takes clients. */
+/** Earlier versions do not report `runs`. */
 const runsBroker = ({ runs, state }: BrokerSummary) => runs || state === 'serves';
 
-function decodeArriving({ key, value, modRevision }: KeyValue): Arriving & { node: number; modRevision: number } {
-  return { ...JSON.parse(value.toString()), node: Number(key.slice(ARRIVING.length)), modRevision };
+function decodeJoinRecord({ key, value, modRevision }: KeyValue): JoinRecord & { node: number; modRevision: number } {
+  return { ...JSON.parse(value.toString()), node: Number(key.slice(JOIN_PREFIX.length)), modRevision };
 }
 
 /** Falls back to any free port if the default one is in use: peers look it up in the metadata. Errors: PORT_IN_USE. */
-async function openPort({ config, tls, log, clock }: ClaimingNode): Promise<BrokerPort> {
+async function openPort({ config, tls, log, clock }: JoiningNode): Promise<BrokerPort> {
   const bind = brokersBind(config);
   const open = (port: number) => BrokerPort.open({ host: bind.host, port, tls: tls?.pem, clock });
   try {
@@ -260,16 +268,16 @@ async function openPort({ config, tls, log, clock }: ClaimingNode): Promise<Brok
     if (!isTaken || config.mqtt.cluster.bind !== undefined)
       throw listenError(error, { what: 'the port for other brokers', address: bind, setting: 'mqtt.cluster.bind' });
   }
-  const elsewhere = await open(0);
+  const fallback = await open(0);
   log.info(
     { part: 'broker' },
-    `another program listens on ${formatAddress(bind)}, so other brokers reach this one at port ${elsewhere.port} until it stops. For one that stays, set mqtt.cluster.bind`,
+    `another program listens on ${formatAddress(bind)}, so other brokers reach this one at port ${fallback.port} until it stops. For one that stays, set mqtt.cluster.bind`,
   );
-  return elsewhere;
+  return fallback;
 }
 
 function bindsOf({ mqtt: { listeners } }: Config) {
-  const { quic: _ofUdp, ...others } = listeners;
+  const { quic: _udp, ...others } = listeners;
   return Object.entries(others).flatMap(([kind, { bind }]) =>
     bind === 'off' || bind.port === 0 ? [] : [{ kind, bind }],
   );
@@ -277,8 +285,8 @@ function bindsOf({ mqtt: { listeners } }: Config) {
 
 const portsOf = (config: Config): string[] => bindsOf(config).map(({ bind }) => formatAddress(bind));
 
-/** Looks for a port or an address of this node that is taken: on the other nodes it may be taken as well. */
-async function findTakenPort(config: Config): Promise<Obstacle | undefined> {
+/** Finds a listener address that cannot be bound, typically because a peer on the same machine uses it. */
+async function findUnavailablePort(config: Config): Promise<Blocker | undefined> {
   for (const { kind, bind } of bindsOf(config)) {
     const server = createServer();
     const code = await new Promise<string | undefined>((resolve) => {

@@ -10,10 +10,10 @@ import { Health, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { systemClock as clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { BrokerArrival } from '../src/claim/broker-arrival.js';
 import { BrokerClaim } from '../src/claim/broker-claim.js';
+import { allowsManyBrokers } from '../src/claim/broker-mode.js';
 import { CLAIM_KEYS } from '../src/claim/claim-record.js';
-import { servesBesideOthers } from '../src/claim/who-serves.js';
+import { ClusterJoin } from '../src/claim/cluster-join.js';
 import type { Node } from '../src/node/node.js';
 
 const opened: (() => unknown)[] = [];
@@ -25,7 +25,7 @@ const json = (value: object) => Buffer.from(JSON.stringify(value));
 /** What a broker writes of itself (broker-list.ts of the broker). */
 const listed = ({ address }: { address: string }) => json({ epoch: 1, address, state: 'serving', unheard: {} });
 
-const addressOf = ({ arrival }: BrokerClaim) => arrival?.cluster.address ?? '';
+const addressOf = ({ join }: BrokerClaim) => join?.cluster.address ?? '';
 
 /** A port that only dials. */
 const portWith = (dial: BrokerPort['dial']) => ({ dial, onTransport: () => {}, [Symbol.asyncDispose]: async () => {} });
@@ -71,8 +71,8 @@ class Cluster {
     const options = { node: nodeId, dataDirectoryId: `disk-${nodeId}`, disk: 'shared' } as const;
     const say = (...line: readonly unknown[]) => this.#say(`[${nodeId}] ${line.at(-1)}`);
     const log = { ...nullLogger, info: say, warn: say, error: say };
-    const ask = async () => 'answers' as const;
-    return { options, deps: { meta: this.meta, sessions: this.meta, clock, log, ask } };
+    const probe = async () => 'answers' as const;
+    return { options, deps: { meta: this.meta, sessions: this.meta, clock, log, probe } };
   }
 
   /** The claim of a node that serves alone. */
@@ -86,8 +86,8 @@ class Cluster {
     const own = [`node_id=${nodeId}`, 'mqtt.cluster.bind=127.0.0.1:0', 'mqtt.listeners.tcp.bind=127.0.0.1:0'];
     const { config } = loadConfig({ set: [...own, 'mqtt.listeners.ws.bind=off', ...set] });
     const stop = new AbortController();
-    const arrival = await BrokerArrival.open({ config, clock, log: deps.log, tls: undefined }, this.meta);
-    const taking = BrokerClaim.take(options, { ...deps, arrival }, stop.signal);
+    const join = await ClusterJoin.open({ config, clock, log: deps.log, tls: undefined }, this.meta);
+    const taking = BrokerClaim.take(options, { ...deps, join }, stop.signal);
     opened.push(async () => {
       stop.abort();
       await taking.then((place) => place[Symbol.asyncDispose]()).catch(() => {}); // it may still have waited
@@ -120,7 +120,7 @@ describe('a broker that is to serve beside others', () => {
     for (const node of [2, 3]) await cluster.heard(`[${node}] node 1 serves this cluster alone`);
     await alone[Symbol.asyncDispose]();
     const first = await Promise.any(places);
-    await cluster.heard(`node ${first.arrival?.cluster.node} takes over for all nodes`);
+    await cluster.heard(`node ${first.join?.cluster.node} takes over for all nodes`);
     const refused: number[] = [];
     await first.activate(async (epoch) => void refused.push(epoch));
     expect(refused).toEqual([expect.any(Number)]);
@@ -135,7 +135,7 @@ describe('a broker that is to serve beside others', () => {
     ['is of the version before', { state: 'serves', runs: false }],
   ])('stands by while it does not reach the port of an earlier one that %s, and both say so', async (_, alive) => {
     const cluster = new Cluster();
-    await (await cluster.place(1)).arrival?.complete();
+    await (await cluster.place(1)).join?.complete();
     const summary = { state: 'starting', clients: 0, sessions: 0, unheard: [], runs: false };
     const { address: grpc, close } = await serveAnswers(async () => summary);
     const { server, address } = await listen();
@@ -166,8 +166,8 @@ describe('a broker that is to serve beside others', () => {
     const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses, version: '1', startedAt: '' };
     await meta.put('nodes/1', json(record));
     await meta.put('mqtt/brokers/1', listed({ address }));
-    await using arrival = new BrokerArrival(node, { meta, address: 'a:1', port });
-    const check = async () => (await arrival.check(new AbortController().signal))?.why;
+    await using join = new ClusterJoin(node, { meta, address: 'a:1', port });
+    const check = async () => (await join.check(new AbortController().signal))?.why;
     expect([await check(), await check()]).toEqual([expect.stringMatching(wanted), expect.stringMatching(wanted)]);
     await meta.delete({ key: 'nodes/1' });
     expect(await check()).toBeUndefined();
@@ -181,8 +181,8 @@ describe('a broker that is to serve beside others', () => {
     const record = { nodeId: 1, incarnation: 'a', roles: ['broker'], addresses: {}, version: '1', startedAt: '' };
     await meta.put('nodes/1', json(record));
     await meta.put('mqtt/brokers/1', listed({ address: 'pc1:1229' }));
-    await using arrival = new BrokerArrival(node, { meta, address: 'a:1', port: portWith(dial) });
-    const reason = await arrival.check(new AbortController().signal);
+    await using join = new ClusterJoin(node, { meta, address: 'a:1', port: portWith(dial) });
+    const reason = await join.check(new AbortController().signal);
     expect(reason?.why).toMatch(
       /node 1 at pc1:1229 \(getaddrinfo ENOTFOUND pc1\): if it runs, set advertise_host there/,
     );
@@ -217,7 +217,7 @@ it.each([
   const said: string[] = [];
   const log = { ...nullLogger, info: (...line: readonly unknown[]) => void said.push(String(line.at(-1))) };
   const node = { loaded: loadConfig({ set }), log } as unknown as Node; // all that it needs of one
-  const state = (await servesBesideOthers(node, createMemoryMeta({ clock }))) ? 'together' : 'alone';
+  const state = (await allowsManyBrokers(node, createMemoryMeta({ clock }))) ? 'together' : 'alone';
   expect([state, ...said].join().replace(/,.*stand by/, '')).toContain(wanted);
 });
 
@@ -229,7 +229,7 @@ it.each([
   const record = { nodeId: 2, incarnation: 'a', roles: ['broker'], addresses: {}, version: '1', startedAt: '' };
   await meta.put(key, json(record));
   const node = { loaded: loadConfig({ set: [] }), log: nullLogger } as unknown as Node; // all that it needs of one
-  expect(await servesBesideOthers(node, meta)).toBe(true);
+  expect(await allowsManyBrokers(node, meta)).toBe(true);
 });
 
 it('a broker that has arrived says so no more, also when it arrives while its expired lease is replaced', async () => {
@@ -237,15 +237,15 @@ it('a broker that has arrived says so no more, also when it arrives while its ex
   const { config } = loadConfig({ set: ['node_id=1', 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'] });
   const manual = new ManualClock();
   const node = { config, clock: manual, log: nullLogger } as unknown as Node; // all that it needs of one
-  await using arrival = new BrokerArrival(node, { meta, address: 'a:1', port: portWith(async () => 'refused') });
+  await using join = new ClusterJoin(node, { meta, address: 'a:1', port: portWith(async () => 'refused') });
   const { signal } = new AbortController();
-  await arrival.check(signal);
+  await join.check(signal);
   const arriving = () => meta.get('mqtt/broker-arriving/1');
   expect(await arriving()).toBeDefined();
   await meta.revokeLease((await arriving())?.lease ?? '');
   const grant = meta.grantLease.bind(meta);
   const granted = jest.spyOn(meta, 'grantLease').mockImplementation(async (...lease) => {
-    await arrival.complete();
+    await join.complete();
     return await grant(...lease);
   });
   await manual.advanceAndSettle(3_000);
@@ -260,13 +260,17 @@ describe('a shared claim', () => {
     const take = async (node: number) => {
       const set = [`node_id=${node}`, 'mqtt.listeners.tcp.bind=off', 'mqtt.listeners.ws.bind=off'];
       const connection = meta.connect();
-      const arrival = new BrokerArrival(
+      const join = new ClusterJoin(
         { config: loadConfig({ set }).config, clock: manual, log: nullLogger, tls: undefined },
         { meta: connection, address: `node-${node}:1229`, port: portWith(async () => 'refused') },
       );
-      const deps = { meta: connection, sessions: meta, clock: manual, log: nullLogger, arrival };
+      const deps = { meta: connection, sessions: meta, clock: manual, log: nullLogger, join };
       const options = { node, dataDirectoryId: `disk-${node}`, disk: 'shared' } as const;
-      const claim = await BrokerClaim.take(options, { ...deps, ask: async () => 'gone' }, new AbortController().signal);
+      const claim = await BrokerClaim.take(
+        options,
+        { ...deps, probe: async () => 'gone' },
+        new AbortController().signal,
+      );
       return { claim, kill: () => connection.close() };
     };
     return { manual, meta, take, held: () => meta.get(CLAIM_KEYS.claim) };
