@@ -73,7 +73,7 @@ const LONG_TESTS = {
     'test/cluster-trimmed',
     'test/lost-while-starting',
     'test/cluster-raised',
-    'test/api-compatibility',
+    'test/earlier-programs',
     'src/delivery/waiting-memory',
     'test/http-authorizer',
     'src/access/password-hash',

@@ -1,13 +1,13 @@
 // Formats numbers, times and names for display.
 
 /** 24857 → "24,857". */
-export const whole = (value: number): string => Math.round(value).toLocaleString('en');
+export const formatInteger = (value: number): string => Math.round(value).toLocaleString('en');
 
 /** Formats a number compactly: 18214 → "18.2k", 0.034 → "0.03". */
-export function short(value: number): string {
+export function formatCompact(value: number): string {
   if (value >= 999_500) return `${(value / 1e6).toFixed(1)}M`;
   if (value >= 9_950) return `${(value / 1000).toFixed(1)}k`;
-  if (value >= 100) return whole(value);
+  if (value >= 100) return formatInteger(value);
   if (value >= 9.95) return value.toFixed(0);
   if (value === 0) return '0';
   if (value < 0.005) return '<0.01';
@@ -15,10 +15,10 @@ export function short(value: number): string {
 }
 
 export const plural = (count: number, one: string, many = `${one}s`): string =>
-  `${whole(count)} ${count === 1 ? one : many}`;
+  `${formatInteger(count)} ${count === 1 ? one : many}`;
 
 /** Truncates a name in the middle, because device names often differ only at the end. */
-export function shortened(name: string, lengthMax: number): string {
+export function truncateMiddle(name: string, lengthMax: number): string {
   const characters = [...name];
   const half = Math.max(2, Math.floor((lengthMax - 1) / 2));
   if (characters.length <= Math.max(lengthMax, 2 * half + 1)) return name;

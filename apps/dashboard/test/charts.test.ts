@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { type Fate, type Flow, layOut } from '../src/charts/flow-layout.js';
+import { type Flow, type FlowOutcome, layOut } from '../src/charts/flow-layout.js';
 import { linePath, runsOf, ticksOf } from '../src/charts/line-geometry.js';
 
-const BOX = { width: 300, height: 40, margin: 3, leastSpan: 0.07 };
+const BOX = { width: 300, height: 40, margin: 3, minSpan: 0.07 };
 
 describe('a line', () => {
   test('ends where its values end', () => expect(linePath([1, 2], BOX)).toBe('M0.0 37.0L300.0 3.0'));
@@ -36,7 +36,7 @@ test.each([
   expect(runsOf(seconds.map((second) => ({ timeMs: second * 1000 }))).map((run) => run.length)).toEqual(lengths),
 );
 
-const FATES: readonly Fate[] = ['arrives', 'waits', 'lost'];
+const OUTCOMES: readonly FlowOutcome[] = ['arrives', 'waits', 'lost'];
 
 const flows = fc
   .record({
@@ -53,7 +53,7 @@ const flows = fc
         from: from(i),
         to: to(i),
         rate: rates[i] ?? 0,
-        fate: FATES[i % 3] ?? 'arrives',
+        outcome: OUTCOMES[i % 3] ?? 'arrives',
       }));
     return {
       columns: [items(publishers, 'p'), items(topics, 't'), items(receivers, 'r')],

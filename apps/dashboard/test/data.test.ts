@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { Payload, TopicRow } from '@robustmq/roles/api';
 import { clientOptions } from '../src/data/mqtt-cli-options.js';
-import { changed, fieldsOf, indented } from '../src/data/payload-fields.js';
+import { diffParts, fieldsOf, indented } from '../src/data/payload-fields.js';
 import { chartsIn } from '../src/data/pinned-charts.js';
 import { summaryOf } from '../src/data/sensor-fields.js';
 import { foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
@@ -46,7 +46,7 @@ describe('what is in a payload', () => {
   });
 
   test('only what differs from the message before is new', () => {
-    const parts = changed(payload('{"a":1,"b":"x y"}'), payload('{"a":1,"b":"x z"}'));
+    const parts = diffParts(payload('{"a":1,"b":"x y"}'), payload('{"a":1,"b":"x z"}'));
     expect(parts.filter((part) => part.isNew).map((part) => part.text)).toEqual(['"x y"']);
     expect(parts.map((part) => part.text).join('')).toBe('{"a":1,"b":"x y"}');
   });
@@ -76,7 +76,7 @@ const row = (path: string, more: Partial<TopicRow> = {}): TopicRow => ({
 });
 const SEEN = { rate: 1, oneOf: 1, uncounted: 0 };
 const take = (tree: TopicTree, items: TopicRow[], more = {}, gone: string[] = []): void =>
-  tree.take({ items, gone, more, seen: SEEN }, 1_000_000);
+  tree.apply({ items, gone, more, seen: SEEN }, 1_000_000);
 
 describe('the tree of topics', () => {
   test('shows the rows below open branches, numbers in their order', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { ago, bytes, duration, plural, short, whole } from '../src/format.js';
+import { ago, bytes, duration, formatCompact, formatInteger, plural } from '../src/format.js';
 
 describe('numbers and times in words', () => {
   test.each([
@@ -11,9 +11,9 @@ describe('numbers and times in words', () => {
     [312, '312'],
     [18_214, '18.2k'],
     [999_600, '1.0M'],
-  ])('%p a second is written %p', (value, text) => expect(short(value)).toBe(text));
+  ])('%p a second is written %p', (value, text) => expect(formatCompact(value)).toBe(text));
 
-  test('whole numbers have commas', () => expect(whole(24_857.4)).toBe('24,857'));
+  test('whole numbers have commas', () => expect(formatInteger(24_857.4)).toBe('24,857'));
   test('one is singular', () => expect([plural(1, 'client'), plural(0, 'client')]).toEqual(['1 client', '0 clients']));
 
   test.each([

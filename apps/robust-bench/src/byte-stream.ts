@@ -16,7 +16,7 @@ export interface ByteStreamReceiver {
 
 export interface ByteStream {
   /** Returns 'buffered' if the stream still references the bytes. They must not be modified until onDrain. */
-  write(bytes: Buffer): 'taken' | 'held';
+  write(bytes: Buffer): 'written' | 'buffered';
   readonly pendingBytes: number;
   /** Closes the stream after all buffered bytes have been written. */
   end(): void;
@@ -55,9 +55,9 @@ class TcpByteStream implements ByteStream {
       .on('close', () => receiver.onClosed(reason));
   }
 
-  write(bytes: Buffer): 'taken' | 'held' {
+  write(bytes: Buffer): 'written' | 'buffered' {
     this.#socket.write(bytes);
-    return this.#socket.writableLength === 0 ? 'taken' : 'held'; // Node.js tries a synchronous write first
+    return this.#socket.writableLength === 0 ? 'written' : 'buffered'; // Node.js tries a synchronous write first
   }
 
   get pendingBytes(): number {
@@ -92,9 +92,9 @@ class WebSocketByteStream implements ByteStream {
       .on('close', () => receiver.onClosed(reason));
   }
 
-  write(bytes: Buffer): 'taken' | 'held' {
+  write(bytes: Buffer): 'written' | 'buffered' {
     this.#socket.send(bytes, this.#onSent);
-    return this.#socket.bufferedAmount === 0 ? 'taken' : 'held';
+    return this.#socket.bufferedAmount === 0 ? 'written' : 'buffered';
   }
 
   readonly #onSent = (): void => {

@@ -18,7 +18,7 @@ export interface Request {
   readonly json: string | undefined;
 }
 
-interface Surroundings {
+interface CliContext {
   readonly version: string;
   /** The default run id, which differs for each run. */
   readonly run: number;
@@ -28,17 +28,17 @@ interface Surroundings {
 const UNTIL_STOPPED_SECONDS = 30 * 86_400;
 
 /** Returns undefined after printing --help or --version. Throws USAGE. */
-export async function parseCommandLine(argv: readonly string[], around: Surroundings): Promise<Request | undefined> {
-  return (await readCommand(programOf(around), argv))?.();
+export async function parseCommandLine(argv: readonly string[], context: CliContext): Promise<Request | undefined> {
+  return (await readCommand(programOf(context), argv))?.();
 }
 
-export function programOf(around: Surroundings): Program<Request> {
+export function programOf(context: CliContext): Program<Request> {
   return {
     name: 'robust-bench',
     about: 'Measures an MQTT broker: throughput, latency, loss, order.',
-    version: around.version,
+    version: context.version,
     groups: { mqtt: 'measure an MQTT broker' },
-    commands: [scenarioCommand(around), pubCommand(), subCommand(), connCommand(around)],
+    commands: [scenarioCommand(context), pubCommand(), subCommand(), connCommand(context)],
     examples: [
       { typed: 'mqtt scenario pair1', does: 'acknowledged messages to a broker on this machine' },
       { typed: 'mqtt conn --connections 10000 --host broker.example.net', does: 'many idle clients' },
@@ -46,7 +46,7 @@ export function programOf(around: Surroundings): Program<Request> {
   };
 }
 
-function scenarioCommand(around: Surroundings): Command<Request> {
+function scenarioCommand(context: CliContext): Command<Request> {
   const names = Object.keys(SCENARIOS);
   return command({
     typed: 'mqtt scenario <name>',
@@ -63,7 +63,7 @@ function scenarioCommand(around: Surroundings): Command<Request> {
       { typed: 'mqtt scenario idle --connections 1000', does: 'connections that do nothing' },
     ],
     epilogue: names.map((name) => `${name.padEnd(10)} ${SCENARIOS[name]?.about}`).join('\n'),
-    run: (flags) => scenarioRequest(flags.name, flags, around),
+    run: (flags) => scenarioRequest(flags.name, flags, context),
   });
 }
 
@@ -99,14 +99,14 @@ function subCommand(): Command<Request> {
   });
 }
 
-function connCommand(around: Surroundings): Command<Request> {
+function connCommand(context: CliContext): Command<Request> {
   return command({
     typed: 'mqtt conn',
     about: 'open connections and hold them',
     args: {},
     flags: { ...CONNECTION_FLAGS, ...IDLE_FLAGS },
     examples: [{ typed: 'mqtt conn --connections 1000 --hold 60', does: 'for a minute' }],
-    run: (flags) => idleRequest('conn', { ...IDLE_DEFAULTS, run: around.run }, flags),
+    run: (flags) => idleRequest('conn', { ...IDLE_DEFAULTS, run: context.run }, flags),
   });
 }
 
@@ -153,18 +153,18 @@ type ConnectionFlags = FlagTypes<typeof CONNECTION_FLAGS>;
 type LoadFlags = ConnectionFlags & FlagTypes<typeof LOAD_FLAGS>;
 type IdleFlags = ConnectionFlags & Partial<FlagTypes<typeof IDLE_FLAGS>>;
 
-function scenarioRequest(name: string, flags: LoadFlags & IdleFlags, around: Surroundings): Request {
+function scenarioRequest(name: string, flags: LoadFlags & IdleFlags, context: CliContext): Request {
   const scenario = SCENARIOS[name];
   if (scenario === undefined) throw new RuntimeError('USAGE', `there is no scenario ${name}`);
-  const foreign = Object.keys(flags).find((flag) => flag in FLAGS_OF_ONE && FLAGS_OF_ONE[flag] !== scenario.kind);
+  const foreign = Object.keys(flags).find((flag) => flag in FLAG_KINDS && FLAG_KINDS[flag] !== scenario.kind);
   if (foreign !== undefined) throw new RuntimeError('USAGE', `the scenario ${name} has no --${foreign}`);
   return scenario.kind === 'idle'
-    ? idleRequest(name, { ...scenario.plan, run: around.run }, flags)
-    : loadRequest(name, { ...scenario.plan, run: around.run }, flags);
+    ? idleRequest(name, { ...scenario.plan, run: context.run }, flags)
+    : loadRequest(name, { ...scenario.plan, run: context.run }, flags);
 }
 
 /** Flags that apply to only one kind of scenario. */
-const FLAGS_OF_ONE: Readonly<Record<string, 'load' | 'idle'>> = {
+const FLAG_KINDS: Readonly<Record<string, 'load' | 'idle'>> = {
   connections: 'idle',
   hold: 'idle',
   subscribe: 'idle',
@@ -203,7 +203,7 @@ function loadRequest(scenario: string, preset: LoadPlan, flags: LoadFlags): Requ
     prefix: flags.prefix ?? preset.prefix,
     run: flags.run ?? preset.run,
   };
-  return { ...surroundingsOf(scenario, flags), work: { kind: 'load', plan } };
+  return { ...commonOptionsOf(scenario, flags), work: { kind: 'load', plan } };
 }
 
 function idleRequest(scenario: string, preset: IdlePlan, flags: IdleFlags): Request {
@@ -215,10 +215,10 @@ function idleRequest(scenario: string, preset: IdlePlan, flags: IdleFlags): Requ
     prefix: flags.prefix ?? preset.prefix,
     run: flags.run ?? preset.run,
   };
-  return { ...surroundingsOf(scenario, flags), work: { kind: 'idle', plan } };
+  return { ...commonOptionsOf(scenario, flags), work: { kind: 'idle', plan } };
 }
 
-function surroundingsOf(scenario: string, flags: ConnectionFlags): Omit<Request, 'work'> {
+function commonOptionsOf(scenario: string, flags: ConnectionFlags): Omit<Request, 'work'> {
   const { host, port, transport, path, username, password, concurrency } = flags;
   if (!Number.isInteger(port) || port < 1 || port > 65_535) {
     throw new RuntimeError('USAGE', `--port is between 1 and 65535, not ${port}`);

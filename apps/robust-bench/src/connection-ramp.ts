@@ -4,7 +4,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { BenchError } from './errors.js';
 import { Histogram } from './histogram.js';
 
-export interface OpeningPlan {
+export interface RampPlan {
   readonly count: number;
   /** The maximum number of concurrent handshakes. */
   readonly concurrency: number;
@@ -15,17 +15,17 @@ export interface OpeningPlan {
 }
 
 /** The broker is considered unavailable if no handshake completes for this long. */
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 /** The interval at which the rate and the timeout are checked. */
-const LOOK_EVERY_MS = 5;
+const POLL_MS = 5;
 
-export class Opening {
-  readonly #plan: OpeningPlan;
+export class ConnectionRamp {
+  readonly #plan: RampPlan;
   readonly #clock: Clock;
   readonly #openedAtMs: Float64Array;
   #opened = 0;
   #ready = 0;
-  #beganMs = 0;
+  #startMs = 0;
   #progressMs = 0;
   #timer: Timer | undefined;
   #settle: { resolve: () => void; reject: (error: unknown) => void } | undefined;
@@ -34,7 +34,7 @@ export class Opening {
   /** The total time to open all connections, in milliseconds. */
   tookMs = 0;
 
-  constructor(plan: OpeningPlan, clock: Clock) {
+  constructor(plan: RampPlan, clock: Clock) {
     this.#plan = plan;
     this.#clock = clock;
     this.#openedAtMs = new Float64Array(plan.count);
@@ -46,17 +46,17 @@ export class Opening {
 
   /** Resolves when all connections are ready. Throws UNAVAILABLE, or the error passed to fail(). */
   async run(): Promise<void> {
-    this.#beganMs = this.#clock.now();
-    this.#progressMs = this.#beganMs;
+    this.#startMs = this.#clock.now();
+    this.#progressMs = this.#startMs;
     const done = new Promise<void>((resolve, reject) => {
       this.#settle = { resolve, reject };
     });
-    this.#look();
+    this.#poll();
     try {
       await done;
     } finally {
       this.#timer?.cancel();
-      this.tookMs = this.#clock.now() - this.#beganMs;
+      this.tookMs = this.#clock.now() - this.#startMs;
     }
   }
 
@@ -73,24 +73,24 @@ export class Opening {
     this.#settle?.reject(error);
   }
 
-  #look(): void {
+  #poll(): void {
     this.#openMore();
-    if (this.#clock.now() - this.#progressMs > PATIENCE_MS && this.#opened > this.#ready) {
+    if (this.#clock.now() - this.#progressMs > TIMEOUT_MS && this.#opened > this.#ready) {
       this.fail(
         new BenchError(
           'UNAVAILABLE',
-          `the broker accepted ${this.#ready} of ${this.#plan.count} connections and then none for ${PATIENCE_MS / 1000} s`,
+          `the broker accepted ${this.#ready} of ${this.#plan.count} connections and then none for ${TIMEOUT_MS / 1000} s`,
         ),
       );
       return;
     }
-    this.#timer = this.#clock.setTimer(LOOK_EVERY_MS, () => this.#look());
+    this.#timer = this.#clock.setTimer(POLL_MS, () => this.#poll());
   }
 
   #openMore(): void {
     const { count, concurrency, rate, open } = this.#plan;
     const nowMs = this.#clock.now();
-    const allowed = rate === 0 ? count : Math.min(count, 1 + Math.floor(((nowMs - this.#beganMs) * rate) / 1000));
+    const allowed = rate === 0 ? count : Math.min(count, 1 + Math.floor(((nowMs - this.#startMs) * rate) / 1000));
     while (this.#opened < allowed && this.#opened - this.#ready < concurrency) {
       const number = this.#opened++;
       this.#openedAtMs[number] = nowMs;

@@ -1,7 +1,7 @@
 import { Histogram } from './histogram.js';
 
 /** The counters of a run. All its clients update one shared instance. */
-export class Tally {
+export class Counters {
   sent = 0;
   acked = 0;
   /** Messages that the broker rejected. */

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 /** USER_HZ, which Linux fixes at 100 for /proc. */
 const TICKS_PER_SECOND = 100;
 
-export interface ProcessorTime {
+export interface CpuTime {
   /** The user and system time of this process, in seconds. */
   readonly client: number;
   /** The total of the broker processes, in seconds; undefined if there are none or one cannot be read. */
@@ -17,7 +17,7 @@ export interface ProcessorTime {
   readonly machine: number | undefined;
 }
 
-export function readProcessorTime(brokerPids: readonly number[]): ProcessorTime {
+export function readCpuTime(brokerPids: readonly number[]): CpuTime {
   const { user, system } = process.cpuUsage();
   const brokers = brokerPids.map((pid) => readTicks(`/proc/${pid}/stat`, ticksOfProcess));
   return {

@@ -1,33 +1,33 @@
 // The idle scenario: opens connections, holds them without traffic, and measures their cost to the broker.
 
-import { Opening } from './connection-ramp.js';
-import { Tally } from './counters.js';
-import { type ProcessorTime, readProcessorTime, readResidentBytes } from './cpu-usage.js';
+import { ConnectionRamp } from './connection-ramp.js';
+import { Counters } from './counters.js';
+import { type CpuTime, readCpuTime, readResidentBytes } from './cpu-usage.js';
 import { BenchError } from './errors.js';
-import { RunWait } from './interruptible-wait.js';
+import { InterruptibleWait } from './interruptible-wait.js';
 import { checkIdlePlan, type IdlePlan } from './load-plan.js';
 import type { RunDeps } from './load-run.js';
 import { type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 import { type IdleReport, latencyReport } from './report.js';
-import { Parting } from './teardown.js';
+import { Teardown } from './teardown.js';
 
 const TICK_MS = 100;
 
 export class IdleRun {
   readonly #plan: IdlePlan;
   readonly #deps: RunDeps;
-  readonly #links: { readonly link: MqttConnection; readonly clientId: string }[] = [];
-  readonly #tally = new Tally();
-  readonly #wait: RunWait;
-  readonly #opening: Opening;
-  #phase: 'connecting' | 'measuring' | 'parting' = 'connecting';
+  readonly #connections: { readonly connection: MqttConnection; readonly clientId: string }[] = [];
+  readonly #counters = new Counters();
+  readonly #wait: InterruptibleWait;
+  readonly #ramp: ConnectionRamp;
+  #phase: 'connecting' | 'measuring' | 'disconnecting' = 'connecting';
 
   constructor(plan: IdlePlan, deps: RunDeps) {
     this.#plan = checkIdlePlan(plan);
     this.#deps = deps;
-    this.#wait = new RunWait(deps.clock, deps.stopSignal);
+    this.#wait = new InterruptibleWait(deps.clock, deps.stopSignal);
     const { concurrency } = deps.target;
-    this.#opening = new Opening(
+    this.#ramp = new ConnectionRamp(
       { count: plan.connections, concurrency, rate: plan.rate, open: (number) => this.#open(number) },
       deps.clock,
     );
@@ -37,17 +37,17 @@ export class IdleRun {
   async run(): Promise<IdleReport> {
     const { brokerPids } = this.#deps;
     const bytesBefore = readResidentBytes(brokerPids);
-    const before = readProcessorTime(brokerPids);
+    const before = readCpuTime(brokerPids);
     const ticking = this.#wait.every(TICK_MS, () => this.#showProgress());
     try {
-      await this.#wait.openOrStop(this.#opening);
-      const after = readProcessorTime(brokerPids);
+      await this.#wait.openOrStop(this.#ramp);
+      const after = readCpuTime(brokerPids);
       this.#phase = 'measuring';
       await this.#wait.pause(this.#plan.holdMs);
       const bytesAfter = readResidentBytes(brokerPids);
-      const stillOpen = this.#links.filter(({ link }) => link.ready).length;
-      this.#phase = 'parting';
-      await new Parting(this.#links, this.#deps).run([]);
+      const stillOpen = this.#connections.filter(({ connection }) => connection.ready).length;
+      this.#phase = 'disconnecting';
+      await new Teardown(this.#connections, this.#deps).run([]);
       return this.#report({ before, after, bytesBefore, bytesAfter, stillOpen });
     } finally {
       ticking.cancel();
@@ -58,9 +58,9 @@ export class IdleRun {
   #open(number: number): void {
     const { prefix, run, subscribe } = this.#plan;
     const receiver: ConnectionReceiver = {
-      onReady: () => this.#opening.onReady(number),
+      onReady: () => this.#ramp.onReady(number),
       onMessage: () => {
-        this.#tally.foreign++;
+        this.#counters.foreign++;
       },
       onAcked: () => {},
       onChunkEnd: () => {},
@@ -70,22 +70,22 @@ export class IdleRun {
     const subscription =
       subscribe === 'nothing' ? undefined : { topicFilter: `${prefix}/${run}/idle/${number}`, qos: 0 as const };
     const clientId = `${prefix}-${run}-i${number}`;
-    this.#links.push({
+    this.#connections.push({
       clientId,
-      link: new MqttConnection({ clientId, session: 'clean', subscription }, receiver, this.#deps),
+      connection: new MqttConnection({ clientId, session: 'clean', subscription }, receiver, this.#deps),
     });
   }
 
   #onClosed(reason: string): void {
-    if (this.#phase === 'parting') return;
-    this.#tally.disconnects++;
+    if (this.#phase === 'disconnecting') return;
+    this.#counters.disconnects++;
     if (this.#phase === 'measuring') {
       this.#wait.fail(`a connection was lost while it was idle: ${reason}`);
       return;
     }
     const { host, port } = this.#deps.target;
-    const ready = `${this.#opening.readyCount} of ${this.#plan.connections} were open`;
-    this.#opening.fail(
+    const ready = `${this.#ramp.readyCount} of ${this.#plan.connections} were open`;
+    this.#ramp.fail(
       new BenchError(
         'UNAVAILABLE',
         `cannot connect to ${host}:${port}: ${reason} (${ready}). Is the broker running, and is "ulimit -n" high enough on both sides?`,
@@ -94,20 +94,20 @@ export class IdleRun {
   }
 
   #showProgress(): void {
-    const inFlight = this.#opening.readyCount;
-    this.#deps.onProgress({ phase: this.#phase, tally: this.#tally, inFlight, lost: this.#tally.disconnects });
+    const inFlight = this.#ramp.readyCount;
+    this.#deps.onProgress({ phase: this.#phase, counters: this.#counters, inFlight, lost: this.#counters.disconnects });
   }
 
   #report(seen: {
-    readonly before: ProcessorTime;
-    readonly after: ProcessorTime;
+    readonly before: CpuTime;
+    readonly after: CpuTime;
     readonly bytesBefore: number | undefined;
     readonly bytesAfter: number | undefined;
     readonly stillOpen: number;
   }): IdleReport {
     const { before, after, bytesBefore, bytesAfter } = seen;
-    const connected = this.#opening.readyCount;
-    const seconds = this.#opening.tookMs / 1000;
+    const connected = this.#ramp.readyCount;
+    const seconds = this.#ramp.tookMs / 1000;
     const grown = bytesBefore === undefined || bytesAfter === undefined ? undefined : bytesAfter - bytesBefore;
     return {
       kind: 'idle',
@@ -115,9 +115,9 @@ export class IdleRun {
       connected,
       connectSeconds: seconds,
       connectsPerSecond: connected / Math.max(seconds, 1e-3),
-      handshakeUs: latencyReport(this.#opening.handshakes),
+      handshakeUs: latencyReport(this.#ramp.handshakes),
       stillOpen: seen.stillOpen,
-      disconnects: this.#tally.disconnects,
+      disconnects: this.#counters.disconnects,
       clientCpuSeconds: after.client - before.client,
       brokerCpuSeconds:
         after.broker === undefined || before.broker === undefined ? undefined : after.broker - before.broker,

@@ -1,9 +1,9 @@
 // Interruptible waits for a run. A wait ends early if the run is stopped or fails.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type { Opening } from './connection-ramp.js';
+import type { ConnectionRamp } from './connection-ramp.js';
 
-export class RunWait {
+export class InterruptibleWait {
   readonly #clock: Clock;
   readonly #stopSignal: AbortSignal;
   #wake: (() => void) | undefined;
@@ -46,7 +46,7 @@ export class RunWait {
   }
 
   /** Ignores the stop signal and reports only a failure. Use it for short delays. */
-  async pauseThoughStopped(ms: number): Promise<'elapsed' | 'failed'> {
+  async pauseIgnoringStop(ms: number): Promise<'elapsed' | 'failed'> {
     if (this.failure === undefined) {
       await new Promise<void>((resolve) => {
         this.#clock.setTimer(ms, resolve);
@@ -56,24 +56,24 @@ export class RunWait {
   }
 
   /** Waits until all connections are open or the run is stopped. */
-  async openOrStop(opening: Opening): Promise<void> {
+  async openOrStop(ramp: ConnectionRamp): Promise<void> {
     if (this.#stopSignal.aborted) return;
     const stopped = new Promise<void>((resolve) => {
       this.#wake = resolve;
     });
     try {
-      await Promise.race([opening.run(), stopped]);
+      await Promise.race([ramp.run(), stopped]);
     } finally {
       this.#wake = undefined;
     }
   }
 
-  every(ms: number, look: () => void): Timer {
+  every(ms: number, callback: () => void): Timer {
     let timer = this.#clock.setTimer(ms, again);
     let state: 'ticking' | 'cancelled' = 'ticking';
     const clock = this.#clock;
     function again(): void {
-      look();
+      callback();
       if (state === 'ticking') timer = clock.setTimer(ms, again);
     }
     return {

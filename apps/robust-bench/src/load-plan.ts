@@ -101,31 +101,33 @@ export const BATCH_BYTES = 64 * 1024;
 /** Throws USAGE if the plan is invalid or needs too much memory. */
 export function checkLoadPlan(plan: LoadPlan): LoadPlan {
   const { topology, publishers, subscribers } = plan;
-  whole('--publishers', publishers, { from: 1, to: 100_000 });
-  whole('--subscribers', subscribers, { from: 1, to: 100_000 });
-  whole('--payload-bytes', plan.payloadBytes, { from: PAYLOAD_HEADER_BYTES, to: 16 * 1024 * 1024 });
-  whole('--inflight', plan.inflight, { from: 1, to: PACKET_IDS });
-  whole('--window', plan.window, { from: 0, to: 1_000_000 });
-  whole('--batch', plan.batch, { from: 1, to: 10_000 });
-  within('--rate', plan.rate, { from: 0, to: 100_000_000 });
-  within('--duration', plan.durationMs / 1000, { from: 0.001, to: 30 * 86_400 });
-  within('--warmup', plan.warmupMs / 1000, { from: 0, to: 86_400 });
+  checkInteger('--publishers', publishers, { from: 1, to: 100_000 });
+  checkInteger('--subscribers', subscribers, { from: 1, to: 100_000 });
+  checkInteger('--payload-bytes', plan.payloadBytes, { from: PAYLOAD_HEADER_BYTES, to: 16 * 1024 * 1024 });
+  checkInteger('--inflight', plan.inflight, { from: 1, to: PACKET_IDS });
+  checkInteger('--window', plan.window, { from: 0, to: 1_000_000 });
+  checkInteger('--batch', plan.batch, { from: 1, to: 10_000 });
+  checkRange('--rate', plan.rate, { from: 0, to: 100_000_000 });
+  checkRange('--duration', plan.durationMs / 1000, { from: 0.001, to: 30 * 86_400 });
+  checkRange('--warmup', plan.warmupMs / 1000, { from: 0, to: 86_400 });
   if (topology === 'pairwise' && publishers !== subscribers && plan.sides === 'both') {
-    refuse(`pairwise wants as many publishers as subscribers, not ${publishers} and ${subscribers}`);
+    usageError(`pairwise wants as many publishers as subscribers, not ${publishers} and ${subscribers}`);
   }
   if (publishers * subscribers > STREAMS_MAX && topology !== 'pairwise') {
-    refuse(`${publishers} publishers times ${subscribers} subscribers are more than ${STREAMS_MAX} streams to watch`);
+    usageError(
+      `${publishers} publishers times ${subscribers} subscribers are more than ${STREAMS_MAX} streams to watch`,
+    );
   }
   if (publishers * Math.max(BATCH_BYTES, plan.payloadBytes) > WRITE_BYTES_MAX && plan.sides !== 'subscribe') {
-    refuse(`${publishers} publishers of ${plan.payloadBytes} bytes need more than 1 GiB of buffers`);
+    usageError(`${publishers} publishers of ${plan.payloadBytes} bytes need more than 1 GiB of buffers`);
   }
   return plan;
 }
 
 export function checkIdlePlan(plan: IdlePlan): IdlePlan {
-  whole('--connections', plan.connections, { from: 1, to: 1_000_000 });
-  within('--rate', plan.rate, { from: 0, to: 1_000_000 });
-  within('--hold', plan.holdMs / 1000, { from: 0, to: 30 * 86_400 });
+  checkInteger('--connections', plan.connections, { from: 1, to: 1_000_000 });
+  checkRange('--rate', plan.rate, { from: 0, to: 1_000_000 });
+  checkRange('--hold', plan.holdMs / 1000, { from: 0, to: 30 * 86_400 });
   return plan;
 }
 
@@ -143,15 +145,15 @@ export function topicFilterOf(plan: LoadPlan, subscriber: number): string {
   return plan.topology === 'shared' ? `$share/robust-bench/${topic}` : topic;
 }
 
-function whole(flag: string, value: number, range: { readonly from: number; readonly to: number }): void {
-  within(flag, value, range);
-  if (!Number.isInteger(value)) refuse(`${flag} is a whole number, not ${value}`);
+function checkInteger(flag: string, value: number, range: { readonly from: number; readonly to: number }): void {
+  checkRange(flag, value, range);
+  if (!Number.isInteger(value)) usageError(`${flag} is a whole number, not ${value}`);
 }
 
-function within(flag: string, value: number, { from, to }: { readonly from: number; readonly to: number }): void {
-  if (!(value >= from && value <= to)) refuse(`${flag} is between ${from} and ${to}, not ${value}`);
+function checkRange(flag: string, value: number, { from, to }: { readonly from: number; readonly to: number }): void {
+  if (!(value >= from && value <= to)) usageError(`${flag} is between ${from} and ${to}, not ${value}`);
 }
 
-function refuse(why: string): never {
+function usageError(why: string): never {
   throw new RuntimeError('USAGE', `${why}. See robust-bench mqtt --help`);
 }

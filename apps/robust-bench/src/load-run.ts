@@ -2,19 +2,19 @@
 // Loss, duplicates and ordering are checked over the whole run.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { Opening } from './connection-ramp.js';
-import { Tally } from './counters.js';
-import { type ProcessorTime, readProcessorTime, readResidentBytes } from './cpu-usage.js';
+import { ConnectionRamp } from './connection-ramp.js';
+import { Counters } from './counters.js';
+import { type CpuTime, readCpuTime, readResidentBytes } from './cpu-usage.js';
 import { BenchError } from './errors.js';
-import { RunWait } from './interruptible-wait.js';
+import { InterruptibleWait } from './interruptible-wait.js';
 import { checkLoadPlan, deliveriesPerMessage, type LoadPlan } from './load-plan.js';
 import type { ConnectionDeps } from './mqtt-connection.js';
-import { Traffic } from './publish-scheduler.js';
+import { PublishScheduler } from './publish-scheduler.js';
 import { Publisher } from './publisher.js';
 import { type CoresReport, type LoadReport, latencyReport } from './report.js';
 import { SequenceAudit } from './sequence-audit.js';
 import { Subscriber, streamsOf } from './subscriber.js';
-import { Parting } from './teardown.js';
+import { Teardown } from './teardown.js';
 
 export interface RunDeps extends ConnectionDeps {
   /** The offset from clock.now() to the system-wide monotonic clock, in milliseconds. */
@@ -28,8 +28,8 @@ export interface RunDeps extends ConnectionDeps {
 }
 
 export interface Progress {
-  readonly phase: 'connecting' | 'warming up' | 'measuring' | 'draining' | 'parting';
-  readonly tally: Readonly<Tally>;
+  readonly phase: 'connecting' | 'warming up' | 'measuring' | 'draining' | 'disconnecting';
+  readonly counters: Readonly<Counters>;
   /** Sent messages that not all of their subscribers have received. */
   readonly inFlight: number;
   readonly lost: number;
@@ -38,7 +38,7 @@ export interface Progress {
 const SETTLE_MS = 200;
 const TICK_MS = 100;
 const STALL_MS = 1000;
-const DRAIN_LOOK_MS = 20;
+const DRAIN_POLL_MS = 20;
 const DRAIN_MS_MAX = 60_000;
 
 /** A snapshot of the counters. */
@@ -47,20 +47,20 @@ interface Sample {
   readonly sent: number;
   readonly received: number;
   readonly acked: number;
-  readonly cpu: ProcessorTime;
+  readonly cpu: CpuTime;
 }
 
 export class LoadRun {
   readonly #plan: LoadPlan;
   readonly #deps: RunDeps;
   readonly #clock: Clock;
-  readonly #tally = new Tally();
+  readonly #counters = new Counters();
   readonly #audit: SequenceAudit;
   readonly #publishers: Publisher[] = [];
   readonly #subscribers: Subscriber[] = [];
-  readonly #traffic: Traffic;
-  readonly #wait: RunWait;
-  readonly #opening: Opening;
+  readonly #scheduler: PublishScheduler;
+  readonly #wait: InterruptibleWait;
+  readonly #ramp: ConnectionRamp;
   #phase: Progress['phase'] = 'connecting';
   #pingedMs = 0;
 
@@ -68,10 +68,10 @@ export class LoadRun {
     this.#plan = checkLoadPlan(plan);
     this.#deps = deps;
     this.#clock = deps.clock;
-    this.#audit = new SequenceAudit(streamsOf(plan), plan.sides === 'both' ? 'is zero' : 'is whatever comes first');
-    this.#wait = new RunWait(deps.clock, deps.stopSignal);
-    this.#traffic = new Traffic(this.#publishers, deps.clock, { rate: plan.rate, originMs: deps.originMs });
-    this.#opening = new Opening(
+    this.#audit = new SequenceAudit(streamsOf(plan), plan.sides === 'both' ? 'zero' : 'any');
+    this.#wait = new InterruptibleWait(deps.clock, deps.stopSignal);
+    this.#scheduler = new PublishScheduler(this.#publishers, deps.clock, { rate: plan.rate, originMs: deps.originMs });
+    this.#ramp = new ConnectionRamp(
       { count: this.#clients, concurrency: deps.target.concurrency, rate: 0, open: (number) => this.#open(number) },
       deps.clock,
     );
@@ -79,30 +79,30 @@ export class LoadRun {
 
   /** Throws UNAVAILABLE if any client fails to connect. Later failures are returned in the report's `failure`. */
   async run(): Promise<LoadReport> {
-    await this.#wait.openOrStop(this.#opening);
+    await this.#wait.openOrStop(this.#ramp);
     const ticking = this.#wait.every(TICK_MS, () => this.#tick());
     await this.#wait.pause(SETTLE_MS);
     this.#phase = 'warming up';
-    this.#tally.lastReceivedMs = this.#clock.now();
-    this.#traffic.start();
+    this.#counters.lastReceivedMs = this.#clock.now();
+    this.#scheduler.start();
     await this.#wait.pause(this.#plan.warmupMs);
 
     this.#phase = 'measuring';
     const from = this.#sample();
-    this.#tally.measuring = true;
+    this.#counters.measuring = true;
     await this.#wait.pause(this.#plan.durationMs);
-    this.#tally.measuring = false;
+    this.#counters.measuring = false;
     const to = this.#sample();
     const residentBytes = readResidentBytes(this.#deps.brokerPids);
-    this.#traffic.stop();
+    this.#scheduler.stop();
 
     this.#phase = 'draining';
     await this.#drain(to.atMs);
     const drainedMs = this.#clock.now();
-    this.#phase = 'parting';
+    this.#phase = 'disconnecting';
     ticking.cancel();
-    const parting = new Parting([...this.#publishers, ...this.#subscribers], this.#deps);
-    await parting.run(this.#plan.session === 'persistent' ? this.#subscribers : []);
+    const teardown = new Teardown([...this.#publishers, ...this.#subscribers], this.#deps);
+    await teardown.run(this.#plan.session === 'persistent' ? this.#subscribers : []);
     this.#wait.release();
     return this.#report({ from, to, drainedMs, residentBytes });
   }
@@ -118,25 +118,25 @@ export class LoadRun {
 
   get #lost(): number {
     const { sides, qos } = this.#plan;
-    const { sent, acked, refused } = this.#tally;
+    const { sent, acked, refused } = this.#counters;
     if (sides === 'subscribe') return this.#audit.missing;
     if (sides === 'publish') return qos === 0 ? 0 : sent - acked - refused;
     return Math.max(0, this.#expected - this.#audit.unique);
   }
 
   get #expected(): number {
-    return (this.#tally.sent - this.#tally.refused) * deliveriesPerMessage(this.#plan);
+    return (this.#counters.sent - this.#counters.refused) * deliveriesPerMessage(this.#plan);
   }
 
   #open(number: number): void {
     const { target, clock, originMs } = this.#deps;
     const plan = this.#plan;
     const owner = {
-      onReady: () => this.#opening.onReady(number),
-      onRoom: () => this.#traffic.wake(),
+      onReady: () => this.#ramp.onReady(number),
+      onCapacity: () => this.#scheduler.wake(),
       onClosed: (reason: string) => this.#onClosed(reason),
     };
-    const shared = { target, clock, plan, owner, tally: this.#tally };
+    const shared = { target, clock, plan, owner, counters: this.#counters };
     if (number < this.#subscriberCount) {
       const publishers = plan.sides === 'both' ? this.#publishers : [];
       this.#subscribers.push(new Subscriber(number, { ...shared, audit: this.#audit, publishers, originMs }));
@@ -147,12 +147,12 @@ export class LoadRun {
 
   /** Any unexpected disconnect ends the run, because the remaining clients would measure a different load. */
   #onClosed(reason: string): void {
-    if (this.#phase === 'parting') return;
-    this.#tally.disconnects++;
+    if (this.#phase === 'disconnecting') return;
+    this.#counters.disconnects++;
     const { host, port } = this.#deps.target;
     if (this.#phase === 'connecting') {
-      const ready = `${this.#opening.readyCount} of ${this.#clients} clients were ready`;
-      this.#opening.fail(
+      const ready = `${this.#ramp.readyCount} of ${this.#clients} clients were ready`;
+      this.#ramp.fail(
         new BenchError(
           'UNAVAILABLE',
           `cannot connect to ${host}:${port}: ${reason} (${ready}). Is the broker running?`,
@@ -160,71 +160,71 @@ export class LoadRun {
       );
       return;
     }
-    this.#traffic.stop();
+    this.#scheduler.stop();
     this.#wait.fail(`a connection was lost while ${this.#phase}: ${reason}`);
   }
 
   #tick(): void {
     const nowMs = this.#clock.now();
     const { window, rate } = this.#plan;
-    const tally = this.#tally;
+    const counters = this.#counters;
     if (
       window > 0 &&
       rate === 0 &&
-      tally.sent > 0 &&
-      nowMs - tally.lastReceivedMs > STALL_MS &&
+      counters.sent > 0 &&
+      nowMs - counters.lastReceivedMs > STALL_MS &&
       this.#phase !== 'draining'
     ) {
-      tally.stalls++;
-      tally.lastReceivedMs = nowMs;
-      for (const publisher of this.#publishers) publisher.forgive();
-      this.#traffic.wake();
+      counters.stalls++;
+      counters.lastReceivedMs = nowMs;
+      for (const publisher of this.#publishers) publisher.resetWindow();
+      this.#scheduler.wake();
     }
-    this.#pingWhereAsked(nowMs);
+    this.#pingIfRequired(nowMs);
     const inFlight = this.#plan.sides === 'both' ? this.#lost : this.#unacknowledged();
-    this.#deps.onProgress({ phase: this.#phase, tally, inFlight, lost: this.#audit.missing });
+    this.#deps.onProgress({ phase: this.#phase, counters, inFlight, lost: this.#audit.missing });
   }
 
   /** The clients disable keep alive, but an MQTT 5 broker may impose one. */
-  #pingWhereAsked(nowMs: number): void {
+  #pingIfRequired(nowMs: number): void {
     const clients = [...this.#publishers, ...this.#subscribers];
     const shortest = clients.reduce(
-      (least, { link }) => (link.keepAlive > 0 ? Math.min(least, link.keepAlive) : least),
+      (least, { connection }) => (connection.keepAlive > 0 ? Math.min(least, connection.keepAlive) : least),
       Number.POSITIVE_INFINITY,
     );
     if (nowMs - this.#pingedMs < (shortest * 1000) / 2) return;
     this.#pingedMs = nowMs;
-    for (const { link } of clients) link.ping();
+    for (const { connection } of clients) connection.ping();
   }
 
   #unacknowledged(): number {
-    return this.#publishers.reduce((sum, publisher) => sum + publisher.underWay, 0);
+    return this.#publishers.reduce((sum, publisher) => sum + publisher.inFlight, 0);
   }
 
   /** Waits for outstanding messages. This also runs after an interrupt, so that sent messages are still checked. */
   async #drain(endedMs: number): Promise<void> {
     if (this.#plan.sides === 'subscribe') return;
-    const since = () => this.#clock.now() - Math.max(endedMs, this.#tally.lastReceivedMs);
+    const since = () => this.#clock.now() - Math.max(endedMs, this.#counters.lastReceivedMs);
     while (!this.#isComplete() && since() < this.#plan.drainMs && this.#clock.now() - endedMs < DRAIN_MS_MAX) {
-      if ((await this.#wait.pauseThoughStopped(DRAIN_LOOK_MS)) === 'failed') return;
+      if ((await this.#wait.pauseIgnoringStop(DRAIN_POLL_MS)) === 'failed') return;
     }
   }
 
   #isComplete(): boolean {
-    if (this.#publishers.some(({ link, underWay }) => underWay > 0 || link.pendingBytes > 0)) return false;
+    if (this.#publishers.some(({ connection, inFlight }) => inFlight > 0 || connection.pendingBytes > 0)) return false;
     return this.#plan.sides === 'publish' || this.#audit.unique >= this.#expected;
   }
 
   #sample(): Sample {
-    const { sent, received, acked } = this.#tally;
-    return { atMs: this.#clock.now(), sent, received, acked, cpu: readProcessorTime(this.#deps.brokerPids) };
+    const { sent, received, acked } = this.#counters;
+    return { atMs: this.#clock.now(), sent, received, acked, cpu: readCpuTime(this.#deps.brokerPids) };
   }
 
   #report(times: { from: Sample; to: Sample; drainedMs: number; residentBytes: number | undefined }): LoadReport {
     const { from, to, drainedMs, residentBytes } = times;
-    const tally = this.#tally;
+    const counters = this.#counters;
     const seconds = Math.max((to.atMs - from.atMs) / 1000, 1e-3);
-    const connectSeconds = this.#opening.tookMs / 1000;
+    const connectSeconds = this.#ramp.tookMs / 1000;
     return {
       kind: 'load',
       plan: this.#plan,
@@ -234,20 +234,20 @@ export class LoadRun {
       sentPerSecond: (to.sent - from.sent) / seconds,
       receivedPerSecond: (to.received - from.received) / seconds,
       ackedPerSecond: (to.acked - from.acked) / seconds,
-      sent: tally.sent,
-      acked: tally.acked,
-      refused: tally.refused,
-      received: tally.received,
+      sent: counters.sent,
+      acked: counters.acked,
+      refused: counters.refused,
+      received: counters.received,
       lost: this.#lost,
       duplicates: this.#audit.duplicates,
       // Members of a shared subscription receive messages concurrently, so their order is undefined.
       outOfOrder: this.#plan.topology === 'shared' ? 0 : this.#audit.outOfOrder,
-      foreign: tally.foreign,
-      stalls: tally.stalls,
-      disconnects: tally.disconnects,
-      errors: tally.errors,
-      latencyUs: latencyReport(tally.latency),
-      ackLatencyUs: latencyReport(tally.ackLatency),
+      foreign: counters.foreign,
+      stalls: counters.stalls,
+      disconnects: counters.disconnects,
+      errors: counters.errors,
+      latencyUs: latencyReport(counters.latency),
+      ackLatencyUs: latencyReport(counters.ackLatency),
       drainSeconds: (drainedMs - to.atMs) / 1000,
       cores: coresBetween(from.cpu, to.cpu, seconds),
       brokerResidentBytes: residentBytes,
@@ -256,7 +256,7 @@ export class LoadRun {
   }
 }
 
-function coresBetween(from: ProcessorTime, to: ProcessorTime, seconds: number): CoresReport {
+function coresBetween(from: CpuTime, to: CpuTime, seconds: number): CoresReport {
   const client = to.client - from.client;
   const broker = to.broker === undefined || from.broker === undefined ? undefined : to.broker - from.broker;
   const machine = to.machine === undefined || from.machine === undefined ? undefined : to.machine - from.machine;

@@ -7,7 +7,7 @@ import { parseCommandLine, type Request } from './command-line.js';
 import { BenchError } from './errors.js';
 import { IdleRun } from './idle-run.js';
 import { LoadRun, type RunDeps } from './load-run.js';
-import { LiveLine } from './progress-line.js';
+import { ProgressLine } from './progress-line.js';
 import { count, type Report, reportAsJson, reportAsTable } from './report.js';
 
 declare const __ROBUSTMQ_VERSION__: string; // injected by the bundler
@@ -15,33 +15,33 @@ declare const __ROBUSTMQ_VERSION__: string; // injected by the bundler
 await runMain(main, { program: 'robust-bench' });
 
 async function main(context: RunContext): Promise<undefined> {
-  const around = { version: __ROBUSTMQ_VERSION__, run: process.pid };
-  const request = await parseCommandLine(process.argv.slice(2), around);
+  const cli = { version: __ROBUSTMQ_VERSION__, run: process.pid };
+  const request = await parseCommandLine(process.argv.slice(2), cli);
   if (request === undefined) return;
   const report = await measure(request, context.stopSignal);
   const about = { scenario: request.scenario, target: request.target };
   const json = reportAsJson(report, about);
   if (request.json !== undefined && request.json !== '-') await writeFile(request.json, json);
   process.stdout.write(request.json === '-' ? json : `${request.scenario}\n${reportAsTable(report)}\n`);
-  judge(report, context.stopSignal);
+  throwIfFailed(report, context.stopSignal);
 }
 
 async function measure({ work, target, brokerPids }: Request, stopSignal: AbortSignal): Promise<Report> {
   const clock = systemClock;
-  const live = new LiveLine(process.stderr, clock);
+  const progressLine = new ProgressLine(process.stderr, clock);
   const [seconds, nanoseconds] = process.hrtime(); // the system-wide monotonic clock
   const originMs = seconds * 1e3 + nanoseconds / 1e6 - clock.now();
-  const onProgress = (progress: Parameters<RunDeps['onProgress']>[0]) => live.show(progress);
+  const onProgress = (progress: Parameters<RunDeps['onProgress']>[0]) => progressLine.show(progress);
   const deps: RunDeps = { target, clock, originMs, brokerPids, stopSignal, onProgress };
   try {
     return await (work.kind === 'load' ? new LoadRun(work.plan, deps).run() : new IdleRun(work.plan, deps).run());
   } finally {
-    live.clear();
+    progressLine.clear();
   }
 }
 
 /** Throws if the run failed or lost messages, so that the exit code is not 0. */
-function judge(report: Report, stopSignal: AbortSignal): void {
+function throwIfFailed(report: Report, stopSignal: AbortSignal): void {
   if (report.failure !== undefined) throw new BenchError('BROKER_GONE', `${report.failure}; the numbers end there`);
   if (report.kind === 'load' && report.lost > 0 && !stopSignal.aborted) {
     throw new BenchError(

@@ -27,7 +27,7 @@ import { type ByteStream, openByteStream } from './byte-stream.js';
 import type { Target } from './load-plan.js';
 
 /** The connection options of one client. */
-export interface Introduction {
+export interface ClientOptions {
   readonly clientId: string;
   readonly session: 'clean' | 'persistent';
   /** The subscription to make before the client is ready. */
@@ -40,7 +40,7 @@ export interface ConnectionReceiver {
   /** Called for each message. The payload is [reader.at, reader.end) of reader.buffer, valid only during the call. */
   onMessage(reader: PacketReader): void;
   /** Called when the broker has acknowledged (PUBACK or PUBCOMP) or rejected a PUBLISH. */
-  onAcked(packetId: number, outcome: 'taken' | 'refused'): void;
+  onAcked(packetId: number, outcome: 'accepted' | 'refused'): void;
   /** Called after all packets of a chunk have been handled. */
   onChunkEnd(): void;
   onDrain(): void;
@@ -68,12 +68,12 @@ let acks: Buffer = Buffer.allocUnsafeSlow(ACKS_BYTES);
 
 /** Reads PUBLISH packets in place, without allocating. Other packets are decoded normally. */
 class ConnectionDecoder extends ClientFrameDecoder {
-  readonly #link: MqttConnection;
+  readonly #connection: MqttConnection;
   readonly #version: 4 | 5;
 
-  constructor(link: MqttConnection, version: 4 | 5) {
-    super(link, version);
-    this.#link = link;
+  constructor(connection: MqttConnection, version: 4 | 5) {
+    super(connection, version);
+    this.#connection = connection;
     this.#version = version;
   }
 
@@ -90,12 +90,12 @@ class ConnectionDecoder extends ClientFrameDecoder {
       const propertyBytes = reader.variableByteInteger('the length of the properties');
       reader.at += propertyBytes;
     }
-    this.#link.receive(qos, packetId, reader);
+    this.#connection.receive(qos, packetId, reader);
   }
 }
 
 export class MqttConnection implements ClientPacketHandler {
-  readonly #introduction: Introduction;
+  readonly #options: ClientOptions;
   readonly #receiver: ConnectionReceiver;
   readonly #deps: ConnectionDeps;
   readonly #decoder: ConnectionDecoder;
@@ -111,8 +111,8 @@ export class MqttConnection implements ClientPacketHandler {
   /** The Server Keep Alive in seconds, or 0 if the broker imposes none. */
   keepAlive = 0;
 
-  constructor(introduction: Introduction, receiver: ConnectionReceiver, deps: ConnectionDeps) {
-    this.#introduction = introduction;
+  constructor(options: ClientOptions, receiver: ConnectionReceiver, deps: ConnectionDeps) {
+    this.#options = options;
     this.#receiver = receiver;
     this.#deps = deps;
     this.#decoder = new ConnectionDecoder(this, deps.target.version);
@@ -132,10 +132,10 @@ export class MqttConnection implements ClientPacketHandler {
   }
 
   /** If the result is 'buffered', the bytes must not be modified until onDrain. */
-  write(bytes: Buffer): 'taken' | 'held' {
+  write(bytes: Buffer): 'written' | 'buffered' {
     const outcome = this.#stream.write(bytes);
-    if (outcome === 'held' && this.#stream.pendingBytes > PENDING_BYTES_MAX) {
-      this.#giveUp(`the broker does not read: ${this.#stream.pendingBytes} bytes wait`);
+    if (outcome === 'buffered' && this.#stream.pendingBytes > PENDING_BYTES_MAX) {
+      this.#abort(`the broker does not read: ${this.#stream.pendingBytes} bytes wait`);
     }
     return outcome;
   }
@@ -152,8 +152,8 @@ export class MqttConnection implements ClientPacketHandler {
       return;
     }
     this.#state = 'leaving';
-    const goodbye = encodeDisconnect({ reasonCode: 0x00 }, PLAIN_PROFILE[this.#deps.target.version], 'client');
-    if (goodbye) this.#stream.write(goodbye);
+    const disconnect = encodeDisconnect({ reasonCode: 0x00 }, PLAIN_PROFILE[this.#deps.target.version], 'client');
+    if (disconnect) this.#stream.write(disconnect);
     this.#stream.end();
   }
 
@@ -171,12 +171,12 @@ export class MqttConnection implements ClientPacketHandler {
 
   onOpen(): void {
     const { target } = this.#deps;
-    const persistent = this.#introduction.session === 'persistent';
+    const persistent = this.#options.session === 'persistent';
     this.#state = 'introduced';
     this.write(
       encodeConnect({
         protocolVersion: target.version,
-        clientId: this.#introduction.clientId,
+        clientId: this.#options.clientId,
         cleanStart: !persistent,
         keepAlive: 0,
         will: undefined,
@@ -194,7 +194,7 @@ export class MqttConnection implements ClientPacketHandler {
       this.#decoder.push(chunk);
     } catch (error) {
       if (!(error instanceof MqttError)) throw error;
-      this.#giveUp(`the broker broke the protocol: ${error.message}`);
+      this.#abort(`the broker broke the protocol: ${error.message}`);
       return;
     }
     this.#flushAcks();
@@ -213,12 +213,12 @@ export class MqttConnection implements ClientPacketHandler {
 
   onConnack({ reasonCode, properties }: ConnackPacket): void {
     if (isFailure(reasonCode)) {
-      this.#giveUp(`the broker refused the connection with ${named(reasonCode)}`);
+      this.#abort(`the broker refused the connection with ${hex(reasonCode)}`);
       return;
     }
     this.receiveMaximum = properties?.receiveMaximum ?? this.receiveMaximum;
     this.keepAlive = properties?.serverKeepAlive ?? 0;
-    const { subscription } = this.#introduction;
+    const { subscription } = this.#options;
     if (subscription === undefined) {
       this.#becomeReady();
       return;
@@ -232,14 +232,14 @@ export class MqttConnection implements ClientPacketHandler {
   onSuback({ reasonCodes }: SubscriptionAckPacket): void {
     const [code] = reasonCodes;
     if (code === undefined || isFailure(code)) {
-      this.#giveUp(`the broker refused the subscription with ${named(code ?? 0x80)}`);
+      this.#abort(`the broker refused the subscription with ${hex(code ?? 0x80)}`);
     } else {
       this.#becomeReady();
     }
   }
 
   onPuback(packetId: number, reasonCode: ReasonCode): void {
-    this.#receiver.onAcked(packetId, isFailure(reasonCode) ? 'refused' : 'taken');
+    this.#receiver.onAcked(packetId, isFailure(reasonCode) ? 'refused' : 'accepted');
   }
 
   onPubrec(packetId: number, reasonCode: ReasonCode): void {
@@ -252,15 +252,15 @@ export class MqttConnection implements ClientPacketHandler {
   }
 
   onPubcomp(packetId: number, reasonCode: ReasonCode): void {
-    this.#receiver.onAcked(packetId, isFailure(reasonCode) ? 'refused' : 'taken');
+    this.#receiver.onAcked(packetId, isFailure(reasonCode) ? 'refused' : 'accepted');
   }
 
   onDisconnect({ reasonCode }: DisconnectPacket): void {
-    this.#reason = `the broker sent DISCONNECT with ${named(reasonCode)}`;
+    this.#reason = `the broker sent DISCONNECT with ${hex(reasonCode)}`;
   }
 
   onAuth(): void {
-    this.#giveUp('the broker asks for an authentication exchange, which robust-bench does not speak');
+    this.#abort('the broker asks for an authentication exchange, which robust-bench does not speak');
   }
 
   onPublish(): void {
@@ -281,7 +281,7 @@ export class MqttConnection implements ClientPacketHandler {
     if (this.#leaving === 'when ready') this.leave();
   }
 
-  #giveUp(reason: string): void {
+  #abort(reason: string): void {
     this.#reason ??= reason;
     this.#stream.destroy();
   }
@@ -294,11 +294,11 @@ export class MqttConnection implements ClientPacketHandler {
   #flushAcks(): void {
     if (this.#acksAt === 0) return;
     const outcome = this.write(acks.subarray(0, this.#acksAt));
-    if (outcome === 'held') acks = Buffer.allocUnsafeSlow(ACKS_BYTES);
+    if (outcome === 'buffered') acks = Buffer.allocUnsafeSlow(ACKS_BYTES);
     this.#acksAt = 0;
   }
 }
 
-function named(code: number): string {
+function hex(code: number): string {
   return `0x${code.toString(16).padStart(2, '0')}`;
 }

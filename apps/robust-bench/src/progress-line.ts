@@ -13,7 +13,7 @@ export interface Terminal {
   write(text: string): unknown;
 }
 
-export class LiveLine {
+export class ProgressLine {
   readonly #terminal: Terminal;
   readonly #clock: Clock;
   #shownMs = Number.NEGATIVE_INFINITY;
@@ -30,7 +30,7 @@ export class LiveLine {
     const nowMs = this.#clock.now();
     const seconds = (nowMs - this.#shownMs) / 1000;
     if (seconds * 1000 < EVERY_MS) return;
-    const { sent, received } = progress.tally;
+    const { sent, received } = progress.counters;
     const rates =
       sent + received === 0
         ? ''
@@ -38,9 +38,9 @@ export class LiveLine {
     this.#shownMs = nowMs;
     this.#sent = sent;
     this.#received = received;
-    const standing =
+    const status =
       sent + received === 0 ? `${count(progress.inFlight)} connected` : `in flight ${count(progress.inFlight)}`;
-    const line = `${progress.phase}${rates}  ${standing}  lost ${count(progress.lost)}`;
+    const line = `${progress.phase}${rates}  ${status}  lost ${count(progress.lost)}`;
     this.#terminal.write(`${ERASE_LINE}${line.slice(0, (this.#terminal.columns || 120) - 1)}`);
   }
 

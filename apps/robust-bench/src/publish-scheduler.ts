@@ -5,7 +5,7 @@
 // timers have only millisecond resolution, and latency is measured from the due time.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type { Moment, Publisher } from './publisher.js';
+import type { Publisher, Schedule } from './publisher.js';
 
 /** Spinning starts this long before a message is due. */
 const SPIN_MS = 2;
@@ -17,11 +17,11 @@ export interface Pace {
   readonly originMs: number;
 }
 
-export class Traffic {
+export class PublishScheduler {
   readonly #publishers: readonly Publisher[];
   readonly #clock: Clock;
   readonly #pace: Pace;
-  readonly #moment: { -readonly [K in keyof Moment]: Moment[K] };
+  readonly #schedule: { -readonly [K in keyof Schedule]: Schedule[K] };
   #state: 'stopped' | 'waiting' | 'scheduled' = 'stopped';
   #timer: Timer | undefined;
   readonly #pass = (): void => this.#sendAll();
@@ -31,11 +31,11 @@ export class Traffic {
     this.#clock = clock;
     this.#pace = pace;
     const { rate, originMs } = pace;
-    this.#moment = { nowMs: 0, startMs: 0, spacingMs: rate === 0 ? 0 : 1000 / rate, originMs };
+    this.#schedule = { nowMs: 0, startMs: 0, spacingMs: rate === 0 ? 0 : 1000 / rate, originMs };
   }
 
   start(): void {
-    this.#moment.startMs = this.#clock.now();
+    this.#schedule.startMs = this.#clock.now();
     this.#state = 'waiting';
     this.wake();
   }
@@ -55,11 +55,11 @@ export class Traffic {
   #sendAll(): void {
     if (this.#state === 'stopped') return;
     this.#state = 'waiting';
-    const moment = this.#moment;
-    moment.nowMs = this.#clock.now();
+    const schedule = this.#schedule;
+    schedule.nowMs = this.#clock.now();
     let more = false;
     for (const publisher of this.#publishers) {
-      if (publisher.send(moment) === 'more') more = true;
+      if (publisher.send(schedule) === 'more') more = true;
     }
     if (more) this.wake();
     else if (this.#pace.rate > 0) this.#waitForDue();
@@ -68,7 +68,7 @@ export class Traffic {
   #waitForDue(): void {
     let dueMs = Number.POSITIVE_INFINITY;
     for (const publisher of this.#publishers) {
-      if (!publisher.blocked) dueMs = Math.min(dueMs, publisher.nextDueMs(this.#moment));
+      if (!publisher.blocked) dueMs = Math.min(dueMs, publisher.nextDueMs(this.#schedule));
     }
     const leftMs = dueMs - this.#clock.now();
     if (leftMs <= SPIN_MS) this.wake();

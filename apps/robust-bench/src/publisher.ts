@@ -4,7 +4,7 @@
 // in one write. Sending k messages patches those fields in the first k copies and writes that part of the buffer.
 
 import { encodePublishFrame, type PacketReader } from '@robustmq/mqtt-broker/client';
-import type { Tally } from './counters.js';
+import type { Counters } from './counters.js';
 import { BATCH_BYTES, deliveriesPerMessage, type LoadPlan, type Target, topicNameOf } from './load-plan.js';
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 import { blankPayload, markOf, stampPayload } from './payload.js';
@@ -12,12 +12,12 @@ import { blankPayload, markOf, stampPayload } from './payload.js';
 export interface PublisherOwner {
   onReady(): void;
   /** Called when the publisher may be able to send again. */
-  onRoom(): void;
+  onCapacity(): void;
   onClosed(reason: string): void;
 }
 
 /** The current time and the send schedule. */
-export interface Moment {
+export interface Schedule {
   readonly nowMs: number;
   /**
    * Message n of publisher p is due at startMs + (n × publishers + p) × spacingMs. A spacing of 0 means immediately.
@@ -30,7 +30,7 @@ export interface Moment {
 
 export class Publisher implements ConnectionReceiver {
   readonly #plan: LoadPlan;
-  readonly #tally: Tally;
+  readonly #counters: Counters;
   readonly #owner: PublisherOwner;
   readonly #number: number;
   readonly #deliveries: number;
@@ -46,16 +46,16 @@ export class Publisher implements ConnectionReceiver {
   /** The send time for each packet id; NaN if the id is not in flight. */
   readonly #sentAtMs: Float64Array;
   #stream: 'free' | 'holding' = 'free';
-  readonly link: MqttConnection;
+  readonly connection: MqttConnection;
   readonly clientId: string;
   sequence = 0;
   /** The number of deliveries of its messages, incremented by subscribers. */
   delivered = 0;
 
-  constructor(number: number, deps: ConnectionDeps & { plan: LoadPlan; tally: Tally; owner: PublisherOwner }) {
+  constructor(number: number, deps: ConnectionDeps & { plan: LoadPlan; counters: Counters; owner: PublisherOwner }) {
     const { plan } = deps;
     this.#plan = plan;
-    this.#tally = deps.tally;
+    this.#counters = deps.counters;
     this.#owner = deps.owner;
     this.#number = number;
     this.#deliveries = deliveriesPerMessage(plan);
@@ -72,33 +72,37 @@ export class Publisher implements ConnectionReceiver {
     this.#allowed = plan.inflight;
     this.#sentAtMs = new Float64Array(plan.inflight + 1).fill(Number.NaN);
     this.clientId = `${plan.prefix}-${plan.run}-p${number}`;
-    this.link = new MqttConnection({ clientId: this.clientId, session: 'clean', subscription: undefined }, this, deps);
+    this.connection = new MqttConnection(
+      { clientId: this.clientId, session: 'clean', subscription: undefined },
+      this,
+      deps,
+    );
   }
 
   /** The number of unacknowledged messages; 0 at QoS 0. */
-  get underWay(): number {
+  get inFlight(): number {
     return this.#allowed - this.#freeCount;
   }
 
   /** Returns the due time of the next message, on the scale of clock.now(). */
-  nextDueMs(moment: Moment): number {
-    return moment.startMs + (this.sequence * this.#plan.publishers + this.#number) * moment.spacingMs;
+  nextDueMs(schedule: Schedule): number {
+    return schedule.startMs + (this.sequence * this.#plan.publishers + this.#number) * schedule.spacingMs;
   }
 
   get blocked(): boolean {
-    return this.#stream === 'holding' || !this.link.ready || this.#hasNoRoom();
+    return this.#stream === 'holding' || !this.connection.ready || this.#isWindowFull();
   }
 
   /** Sends the messages that are due, in one write. */
-  send(moment: Moment): 'more' | 'blocked' | 'not due' {
+  send(schedule: Schedule): 'more' | 'blocked' | 'not due' {
     if (this.blocked) return 'blocked'; // the stream may still reference `#batch`
-    const { nowMs, spacingMs, originMs } = moment;
+    const { nowMs, spacingMs, originMs } = schedule;
     const batch = this.#batch;
     let count = 0;
     let due = nowMs;
-    while (count < this.#copies && !this.#hasNoRoom()) {
+    while (count < this.#copies && !this.#isWindowFull()) {
       if (spacingMs > 0) {
-        due = this.nextDueMs(moment);
+        due = this.nextDueMs(schedule);
         if (due > nowMs) break;
       }
       const at = count * this.#frameBytes;
@@ -108,58 +112,58 @@ export class Publisher implements ConnectionReceiver {
       count++;
     }
     if (count === 0) return 'not due';
-    this.#tally.sent += count;
-    if (this.link.write(batch.subarray(0, count * this.#frameBytes)) === 'held') this.#stream = 'holding';
+    this.#counters.sent += count;
+    if (this.connection.write(batch.subarray(0, count * this.#frameBytes)) === 'buffered') this.#stream = 'holding';
     return this.blocked ? 'blocked' : spacingMs > 0 ? 'not due' : 'more';
   }
 
   /** Counts all outstanding messages as delivered, so that the closed loop resumes after a loss. */
-  forgive(): void {
+  resetWindow(): void {
     this.delivered = this.sequence * this.#deliveries;
   }
 
   onReady(): void {
-    this.#allowed = Math.min(this.#plan.inflight, this.link.receiveMaximum);
+    this.#allowed = Math.min(this.#plan.inflight, this.connection.receiveMaximum);
     this.#freeIds.copyWithin(0, this.#freeCount - this.#allowed, this.#freeCount);
     this.#freeCount = this.#allowed;
     this.#owner.onReady();
   }
 
-  onAcked(packetId: number, outcome: 'taken' | 'refused'): void {
+  onAcked(packetId: number, outcome: 'accepted' | 'refused'): void {
     const sentAt = this.#sentAtMs[packetId] ?? Number.NaN;
     if (Number.isNaN(sentAt)) {
-      this.#tally.errors++;
+      this.#counters.errors++;
       return;
     }
     this.#sentAtMs[packetId] = Number.NaN;
     this.#freeIds[this.#freeCount++] = packetId;
     if (outcome === 'refused') {
-      this.#tally.refused++;
+      this.#counters.refused++;
       this.delivered += this.#deliveries; // no subscriber will receive it
       return;
     }
-    this.#tally.acked++;
-    if (this.#tally.measuring) this.#tally.ackLatency.record((this.link.nowMs - sentAt) * 1000);
+    this.#counters.acked++;
+    if (this.#counters.measuring) this.#counters.ackLatency.record((this.connection.nowMs - sentAt) * 1000);
   }
 
   onMessage(_reader: PacketReader): void {
-    this.#tally.foreign++; // a publisher has no subscriptions
+    this.#counters.foreign++; // a publisher has no subscriptions
   }
 
   onChunkEnd(): void {
-    this.#owner.onRoom();
+    this.#owner.onCapacity();
   }
 
   onDrain(): void {
     this.#stream = 'free';
-    this.#owner.onRoom();
+    this.#owner.onCapacity();
   }
 
   onClosed(reason: string): void {
     this.#owner.onClosed(reason);
   }
 
-  #hasNoRoom(): boolean {
+  #isWindowFull(): boolean {
     if (this.#packetIdAt !== 0 && this.#freeCount === 0) return true;
     const { window } = this.#plan;
     return window !== 0 && this.sequence * this.#deliveries >= this.delivered + window * this.#deliveries;

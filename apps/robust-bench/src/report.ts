@@ -90,22 +90,22 @@ type Row = readonly [name: string, value: string];
 
 function loadRows(report: LoadReport): readonly Row[] {
   const { cores, plan } = report;
-  const isHeard = plan.sides !== 'publish';
+  const hasSubscribers = plan.sides !== 'publish';
   const perCore = cores.broker ? report.receivedPerSecond / cores.broker : undefined;
   const rows: (Row | false | undefined)[] = [
     ['measured', `${report.seconds.toFixed(2)} s`],
     ['sent', `${perSecond(report.sentPerSecond)} (${count(report.sent)} in all)`],
-    isHeard && ['received', `${perSecond(report.receivedPerSecond)} (${count(report.received)} in all)`],
+    hasSubscribers && ['received', `${perSecond(report.receivedPerSecond)} (${count(report.received)} in all)`],
     report.plan.qos > 0 && ['acknowledged', `${perSecond(report.ackedPerSecond)} (${count(report.acked)} in all)`],
     perCore !== undefined && ['received per broker core', perSecond(perCore)],
     // Without subscribers, "lost" counts unacknowledged messages, which is meaningful only at QoS 1 and 2.
-    (isHeard || plan.qos > 0) && ['lost', count(report.lost)],
-    isHeard && ['duplicates', count(report.duplicates)],
-    isHeard && plan.topology !== 'shared' && ['out of order', count(report.outOfOrder)],
+    (hasSubscribers || plan.qos > 0) && ['lost', count(report.lost)],
+    hasSubscribers && ['duplicates', count(report.duplicates)],
+    hasSubscribers && plan.topology !== 'shared' && ['out of order', count(report.outOfOrder)],
     report.latencyUs.count > 0 && ['latency', latency(report.latencyUs)],
     report.ackLatencyUs.count > 0 && ['time to acknowledge', latency(report.ackLatencyUs)],
     ['connected', `${perSecond(report.connectsPerSecond)}, all in ${report.connectSeconds.toFixed(3)} s`],
-    ['cores', coresInWords(cores)],
+    ['cores', formatCores(cores)],
     report.brokerResidentBytes !== undefined && ['broker memory', mebibytes(report.brokerResidentBytes)],
     report.stalls > 0 && ['stalls', `${count(report.stalls)}: nothing arrived for a second`],
     report.refused > 0 && ['refused', `${count(report.refused)} messages`],
@@ -131,7 +131,7 @@ function idleRows(report: IdleReport): readonly Row[] {
   return rows.filter((row): row is Row => Array.isArray(row));
 }
 
-function coresInWords({ client, broker, others }: CoresReport): string {
+function formatCores({ client, broker, others }: CoresReport): string {
   const known = broker === undefined ? [] : [`broker ${broker.toFixed(2)}`];
   const noise = others === undefined ? [] : [`others ${others.toFixed(2)}`];
   return [...known, `client ${client.toFixed(2)}`, ...noise].join(', ');

@@ -3,9 +3,9 @@
 // In-order messages need one number per stream. Skipped sequence numbers are tracked individually, up to
 // TRACKED_GAPS_MAX. A message that fills an untracked gap counts as a duplicate.
 
-const KEPT_GAPS_MAX = 500_000;
+const TRACKED_GAPS_MAX = 500_000;
 
-export type FirstMessage = 'is zero' | 'is whatever comes first';
+export type FirstMessage = 'zero' | 'any';
 
 export class SequenceAudit {
   /** The highest sequence number seen plus one, per stream. */
@@ -20,7 +20,7 @@ export class SequenceAudit {
   missing = 0;
 
   constructor(streams: number, first: FirstMessage) {
-    this.#next = new Float64Array(streams).fill(first === 'is zero' ? 0 : Number.NaN);
+    this.#next = new Float64Array(streams).fill(first === 'zero' ? 0 : Number.NaN);
   }
 
   /** Records a message, and returns whether it is new in its stream. */
@@ -31,10 +31,10 @@ export class SequenceAudit {
       this.unique++;
       return 'first';
     }
-    return this.#recordOddly(stream, { sequence, next });
+    return this.#recordOutOfSequence(stream, { sequence, next });
   }
 
-  #recordOddly(stream: number, { sequence, next }: { sequence: number; next: number }): 'first' | 'repeated' {
+  #recordOutOfSequence(stream: number, { sequence, next }: { sequence: number; next: number }): 'first' | 'repeated' {
     if (Number.isNaN(next) || sequence > next) {
       if (sequence > next) this.#skip(stream, { from: next, to: sequence });
       this.#next[stream] = sequence + 1;
@@ -54,12 +54,12 @@ export class SequenceAudit {
 
   #skip(stream: number, { from, to }: { from: number; to: number }): void {
     this.missing += to - from;
-    const kept = Math.min(to - from, KEPT_GAPS_MAX - this.#skippedCount);
-    if (kept <= 0) return;
+    const tracked = Math.min(to - from, TRACKED_GAPS_MAX - this.#skippedCount);
+    if (tracked <= 0) return;
     const skipped = this.#skipped.get(stream) ?? new Set();
     this.#skipped.set(stream, skipped);
     // track the newest, which may still arrive
-    for (let sequence = to - kept; sequence < to; sequence++) skipped.add(sequence);
-    this.#skippedCount += kept;
+    for (let sequence = to - tracked; sequence < to; sequence++) skipped.add(sequence);
+    this.#skippedCount += tracked;
   }
 }

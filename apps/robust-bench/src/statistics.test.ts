@@ -82,7 +82,7 @@ describe('SequenceAudit', () => {
     });
     fc.assert(
       fc.property(arrivals, (list) => {
-        const audit = new SequenceAudit(3, 'is zero');
+        const audit = new SequenceAudit(3, 'zero');
         const seen = [new Set<number>(), new Set<number>(), new Set<number>()];
         let duplicates = 0;
         let outOfOrder = 0;
@@ -105,13 +105,13 @@ describe('SequenceAudit', () => {
   });
 
   it('begins with whatever comes first where the publisher began before', () => {
-    const audit = new SequenceAudit(1, 'is whatever comes first');
+    const audit = new SequenceAudit(1, 'any');
     for (const sequence of [1000, 1001, 1003]) audit.record(0, sequence);
     expect(audit).toMatchObject({ unique: 3, missing: 1, duplicates: 0 });
   });
 
   it('keeps no more than half a million gaps, and the newest of those', () => {
-    const audit = new SequenceAudit(1, 'is zero');
+    const audit = new SequenceAudit(1, 'zero');
     audit.record(0, 2_000_000);
     expect(audit.missing).toBe(2_000_000);
     expect(audit.record(0, 1_999_999)).toBe('first');

@@ -1,5 +1,5 @@
 import type { PacketReader } from '@robustmq/mqtt-broker/client';
-import type { Tally } from './counters.js';
+import type { Counters } from './counters.js';
 import { type LoadPlan, topicFilterOf } from './load-plan.js';
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 import { dueMsOf, isMarked, markOf, publisherOf, sequenceOf } from './payload.js';
@@ -9,13 +9,13 @@ import type { SequenceAudit } from './sequence-audit.js';
 export interface SubscriberOwner {
   onReady(): void;
   /** Called after messages have arrived, because publishers may be able to send again. */
-  onRoom(): void;
+  onCapacity(): void;
   onClosed(reason: string): void;
 }
 
 interface SubscriberDeps extends ConnectionDeps {
   readonly plan: LoadPlan;
-  readonly tally: Tally;
+  readonly counters: Counters;
   readonly audit: SequenceAudit;
   readonly owner: SubscriberOwner;
   /** The publishers in this process, which are credited with deliveries. Empty if they run elsewhere. */
@@ -37,7 +37,7 @@ export class Subscriber implements ConnectionReceiver {
   readonly #mark: number;
   readonly #topology: LoadPlan['topology'];
   readonly #publisherCount: number;
-  readonly link: MqttConnection;
+  readonly connection: MqttConnection;
   readonly clientId: string;
 
   constructor(number: number, deps: SubscriberDeps) {
@@ -48,12 +48,12 @@ export class Subscriber implements ConnectionReceiver {
     this.#topology = plan.topology;
     this.#publisherCount = plan.publishers;
     this.clientId = `${plan.prefix}-${plan.run}-s${number}`;
-    const introduction = {
+    const options = {
       clientId: this.clientId,
       session: plan.session,
       subscription: { topicFilter: topicFilterOf(plan, number), qos: plan.qos },
     };
-    this.link = new MqttConnection(introduction, this, deps);
+    this.connection = new MqttConnection(options, this, deps);
   }
 
   onReady(): void {
@@ -61,27 +61,27 @@ export class Subscriber implements ConnectionReceiver {
   }
 
   onMessage(reader: PacketReader): void {
-    const { tally, audit, publishers, originMs } = this.#deps;
+    const { counters, audit, publishers, originMs } = this.#deps;
     const { buffer, at } = reader;
-    tally.received++;
+    counters.received++;
     const stream = isMarked(buffer, reader, this.#mark) ? this.#streamOf(publisherOf(buffer, at)) : -1;
     if (stream < 0) {
-      tally.foreign++;
+      counters.foreign++;
       return;
     }
     if (audit.record(stream, sequenceOf(buffer, at)) === 'repeated') return;
     const publisher = publishers[publisherOf(buffer, at)];
     if (publisher !== undefined) publisher.delivered++;
-    if (tally.measuring) tally.latency.record((this.link.nowMs + originMs - dueMsOf(buffer, at)) * 1000);
+    if (counters.measuring) counters.latency.record((this.connection.nowMs + originMs - dueMsOf(buffer, at)) * 1000);
   }
 
   onChunkEnd(): void {
-    this.#deps.tally.lastReceivedMs = this.link.nowMs;
-    this.#deps.owner.onRoom();
+    this.#deps.counters.lastReceivedMs = this.connection.nowMs;
+    this.#deps.owner.onCapacity();
   }
 
   onAcked(): void {
-    this.#deps.tally.errors++; // a subscriber never publishes
+    this.#deps.counters.errors++; // a subscriber never publishes
   }
 
   onDrain(): void {

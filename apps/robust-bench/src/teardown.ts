@@ -3,15 +3,15 @@
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 
 interface Client {
-  readonly link: MqttConnection;
+  readonly connection: MqttConnection;
   readonly clientId: string;
 }
 
 /** Connections that the broker has not closed within this time are destroyed. */
-const PATIENCE_MS = 1000;
-const LOOK_MS = 10;
+const TIMEOUT_MS = 1000;
+const POLL_MS = 10;
 
-export class Parting {
+export class Teardown {
   readonly #clients: readonly Client[];
   readonly #deps: ConnectionDeps;
 
@@ -21,12 +21,12 @@ export class Parting {
   }
 
   /** `persistent` lists the clients with persistent sessions, which are removed by connecting with a clean start. */
-  async run(remembered: readonly Client[]): Promise<void> {
-    await this.#leave(this.#clients.map(({ link }) => link));
-    await this.#leave(remembered.map(({ clientId }) => this.#forget(clientId)));
+  async run(persistent: readonly Client[]): Promise<void> {
+    await this.#leave(this.#clients.map(({ connection }) => connection));
+    await this.#leave(persistent.map(({ clientId }) => this.#removeSession(clientId)));
   }
 
-  #forget(clientId: string): MqttConnection {
+  #removeSession(clientId: string): MqttConnection {
     const receiver: ConnectionReceiver = {
       onReady: () => {},
       onMessage: () => {},
@@ -38,15 +38,15 @@ export class Parting {
     return new MqttConnection({ clientId, session: 'clean', subscription: undefined }, receiver, this.#deps);
   }
 
-  async #leave(links: readonly MqttConnection[]): Promise<void> {
+  async #leave(connections: readonly MqttConnection[]): Promise<void> {
     const { clock } = this.#deps;
-    const began = clock.now();
-    for (const link of links) link.leave();
-    while (links.some((link) => !link.closed) && clock.now() - began < PATIENCE_MS) {
+    const startMs = clock.now();
+    for (const connection of connections) connection.leave();
+    while (connections.some((connection) => !connection.closed) && clock.now() - startMs < TIMEOUT_MS) {
       await new Promise<void>((resolve) => {
-        clock.setTimer(LOOK_MS, resolve);
+        clock.setTimer(POLL_MS, resolve);
       });
     }
-    for (const link of links) link.destroy();
+    for (const connection of connections) connection.destroy();
   }
 }

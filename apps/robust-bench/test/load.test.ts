@@ -6,7 +6,7 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { IdleRun } from '../src/idle-run.js';
 import { IDLE_DEFAULTS, LOAD_DEFAULTS, type LoadPlan, type Target } from '../src/load-plan.js';
 import { LoadRun, type RunDeps } from '../src/load-run.js';
-import { LiveLine } from '../src/progress-line.js';
+import { ProgressLine } from '../src/progress-line.js';
 import { type LoadReport, reportAsJson, reportAsTable } from '../src/report.js';
 import { type Fault, UnfaithfulPeer } from './faulty-broker.js';
 
@@ -124,8 +124,8 @@ describe('a load on our broker', () => {
   it('that is stopped early waits for what is under way', async () => {
     await using broker = await startBroker();
     const stop = new AbortController();
-    const onProgress: RunDeps['onProgress'] = ({ phase, tally }) => {
-      if (phase === 'measuring' && tally.received > 0) stop.abort();
+    const onProgress: RunDeps['onProgress'] = ({ phase, counters }) => {
+      if (phase === 'measuring' && counters.received > 0) stop.abort();
     };
     const deps = { ...depsFor(broker.addresses[0]?.port ?? 0), stopSignal: stop.signal, onProgress };
     const report = await new LoadRun({ ...SHORT, qos: 1, durationMs: 60_000 }, deps).run();
@@ -194,8 +194,8 @@ describe('a broker that is wrong', () => {
   it('that hangs up in the middle ends the run with what was seen so far', async () => {
     await using peer = await UnfaithfulPeer.listen((publish) => [publish]);
     const deps = depsFor(peer.port);
-    const onProgress: RunDeps['onProgress'] = ({ phase, tally }) => {
-      if (phase === 'measuring' && tally.received > 0) peer.hangUp();
+    const onProgress: RunDeps['onProgress'] = ({ phase, counters }) => {
+      if (phase === 'measuring' && counters.received > 0) peer.hangUp();
     };
     const report = await new LoadRun({ ...ONE_PAIR, durationMs: 60_000 }, { ...deps, onProgress }).run();
     expect(report.failure).toMatch(/a connection was lost while measuring/);
@@ -226,8 +226,8 @@ describe('what is shown', () => {
     await using broker = await startBroker();
     const written: string[] = [];
     const write = (text: string) => written.push(text);
-    const live = new LiveLine({ isTTY: true, columns: 60, write }, systemClock);
-    const silent = new LiveLine({ write: () => expect(true).toBe(false) }, systemClock);
+    const live = new ProgressLine({ isTTY: true, columns: 60, write }, systemClock);
+    const silent = new ProgressLine({ write: () => expect(true).toBe(false) }, systemClock);
     const deps = depsFor(broker.addresses[0]?.port ?? 0);
     const onProgress: RunDeps['onProgress'] = (progress) => {
       live.show(progress);

@@ -5,7 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type BridgeNumbers, newBridgeNumbers } from './contract/bridge-stats.js';
+import { type BridgeStats, newBridgeStats } from './contract/bridge-stats.js';
 import { BridgeError } from './errors.js';
 import type { Resend, ResendCount } from './queue/resend-dead-letters.js';
 
@@ -14,7 +14,7 @@ export interface OpenSession {
   /** Resolves with the reason when the connection closes. */
   readonly ended: Promise<BridgeError>;
   /** Whether any message is still unacknowledged by the target. */
-  readonly isWaiting: boolean;
+  readonly hasPending: boolean;
   /** The reason why some messages are being retried, and the time of the next retry. */
   readonly stalled?: { readonly why: string; readonly untilMs: number } | undefined;
   retryNow?(): void;
@@ -38,32 +38,32 @@ export type BridgeState =
   /** `held`: waiting with a long delay, because of a local or remote configuration error. */
   | { readonly kind: 'waiting' | 'held'; readonly untilMs: number; readonly why: string };
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** An outdated session closes when nothing is in flight (to avoid duplicates), or after this many polls. */
 const BUSY_POLLS_MAX = 10;
-const WAIT_MS = { first: 1000, longest: 60_000 } as const;
+const BACKOFF_MS = { first: 1000, longest: 60_000 } as const;
 /** A connection that lasts this long counts as healthy and resets the backoff. */
-const GOOD_MS = 30_000;
-const HELD_MS = 600_000;
+const HEALTHY_MS = 30_000;
+const MISCONFIGURED_RETRY_MS = 600_000;
 /** This many takeovers within a minute indicate that another client is configured with the same client id. */
 const TAKEN_OVER = { times: 3, withinMs: 60_000 } as const;
 /** During an outage, each distinct reason is logged once per window, up to LOGGED_REASONS_MAX reasons. */
-const SAY_AGAIN_MS = 600_000;
-const REASONS_MAX = 3;
+const LOG_WINDOW_MS = 600_000;
+const LOGGED_REASONS_MAX = 3;
 
 export class Bridge {
   readonly name: string;
-  readonly numbers: BridgeNumbers = newBridgeNumbers();
+  readonly stats: BridgeStats = newBridgeStats();
   readonly #deps: BridgeDeps;
   readonly #ended = new AbortController();
   readonly #running: Promise<void>;
   #state: BridgeState = { kind: 'elsewhere' };
   #session: OpenSession | undefined;
   #retried = new AbortController();
-  #waitMs: number = WAIT_MS.first;
+  #backoffMs: number = BACKOFF_MS.first;
   #failedSinceMs: number | undefined;
   /** When each failure reason of the current outage was last logged. */
-  #saidMs: ReadonlyMap<string, number> = new Map();
+  #loggedMs: ReadonlyMap<string, number> = new Map();
   /** The times of recent takeovers of the client id. */
   #takenOverMs: readonly number[] = [];
 
@@ -102,7 +102,7 @@ export class Bridge {
       if (isOwner()) await this.#connect(signal);
       else {
         this.#state = { kind: 'elsewhere' };
-        await pause(clock, LOOK_MS, signal);
+        await pause(clock, POLL_MS, signal);
       }
     }
   }
@@ -119,12 +119,12 @@ export class Bridge {
       this.#state = { kind: 'connected' };
       if (this.#failedSinceMs === undefined) this.#deps.logger.info({ bridge: this.name }, 'a bridge is connected');
       end = await this.#untilEnd(session, sinceMs, signal);
-      if (clock.now() - sinceMs >= GOOD_MS) this.#waitMs = WAIT_MS.first;
+      if (clock.now() - sinceMs >= HEALTHY_MS) this.#backoffMs = BACKOFF_MS.first;
     } catch (error) {
       end = error;
     }
     this.#session = undefined;
-    if (end !== 'outdated' && !signal.aborted && this.#deps.isOwner()) await this.#wait(end, signal);
+    if (end !== 'outdated' && !signal.aborted && this.#deps.isOwner()) await this.#backOff(end, signal);
   }
 
   async #untilEnd(session: OpenSession, sinceMs: number, signal: AbortSignal): Promise<BridgeError | 'outdated'> {
@@ -135,10 +135,10 @@ export class Bridge {
     const either = AbortSignal.any([signal, isOver.signal, outdated.signal]);
     void this.#untilOutdated(session, outdated, either);
     while (!either.aborted && isOwner()) {
-      await pause(clock, LOOK_MS, either);
-      const { acknowledgedAtMs = Number.NEGATIVE_INFINITY } = this.numbers;
-      const isQuiet = clock.now() - sinceMs >= GOOD_MS && !session.isWaiting;
-      if (acknowledgedAtMs >= sinceMs || isQuiet) this.#onGood(sinceMs);
+      await pause(clock, POLL_MS, either);
+      const { acknowledgedAtMs = Number.NEGATIVE_INFINITY } = this.stats;
+      const isQuiet = clock.now() - sinceMs >= HEALTHY_MS && !session.hasPending;
+      if (acknowledgedAtMs >= sinceMs || isQuiet) this.#onHealthy(sinceMs);
     }
     if (isOver.signal.aborted) return ended;
     const isOutdated = outdated.signal.aborted;
@@ -151,29 +151,32 @@ export class Bridge {
   async #untilOutdated(session: OpenSession, outdated: AbortController, signal: AbortSignal): Promise<void> {
     const { clock, isOutdated } = this.#deps;
     for (let polls = 0; ; ) {
-      await pause(clock, LOOK_MS, signal);
+      await pause(clock, POLL_MS, signal);
       if (signal.aborted) return;
       if (!(await isOutdated().catch(() => false))) continue;
-      if (!session.isWaiting || ++polls === BUSY_POLLS_MAX) outdated.abort();
+      if (!session.hasPending || ++polls === BUSY_POLLS_MAX) outdated.abort();
     }
   }
 
-  async #wait(end: unknown, signal: AbortSignal): Promise<void> {
+  async #backOff(end: unknown, signal: AbortSignal): Promise<void> {
     const { clock, prng } = this.#deps;
-    const isContested = end instanceof BridgeError && end.code === 'TAKEN_OVER' && this.#isTakenAgain();
+    const isContested = end instanceof BridgeError && end.code === 'TAKEN_OVER' && this.#isRepeatedTakeover();
     const why = isContested
       ? `${errorMessage(end)}, again and again: give each of the two a client_id of its own`
       : errorMessage(end);
-    const isHeld = end instanceof BridgeError && (end.code === 'REFUSED' || end.code === 'INVALID_URL');
-    this.#waitMs = Math.min(WAIT_MS.longest, WAIT_MS.first + prng.next() * (3 * this.#waitMs - WAIT_MS.first));
-    const askedMs = isContested ? WAIT_MS.longest : (end instanceof BridgeError && end.afterMs) || 0;
-    const waitMs = isHeld ? HELD_MS : Math.max(this.#waitMs, askedMs);
-    this.#state = { kind: isHeld ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
+    const isMisconfigured = end instanceof BridgeError && (end.code === 'REFUSED' || end.code === 'INVALID_URL');
+    this.#backoffMs = Math.min(
+      BACKOFF_MS.longest,
+      BACKOFF_MS.first + prng.next() * (3 * this.#backoffMs - BACKOFF_MS.first),
+    );
+    const requestedMs = isContested ? BACKOFF_MS.longest : (end instanceof BridgeError && end.afterMs) || 0;
+    const waitMs = isMisconfigured ? MISCONFIGURED_RETRY_MS : Math.max(this.#backoffMs, requestedMs);
+    this.#state = { kind: isMisconfigured ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
     this.#onFailure(why, waitMs);
     await pause(clock, waitMs, AbortSignal.any([signal, this.#retried.signal]));
   }
 
-  #isTakenAgain(): boolean {
+  #isRepeatedTakeover(): boolean {
     const nowMs = this.#deps.clock.now();
     const recent = this.#takenOverMs.filter((atMs) => nowMs - atMs < TAKEN_OVER.withinMs);
     this.#takenOverMs = [...recent, nowMs];
@@ -181,11 +184,11 @@ export class Bridge {
   }
 
   /** Ends the outage once the connection has proved healthy. A connection that drops immediately does not count. */
-  #onGood(sinceMs: number): void {
+  #onHealthy(sinceMs: number): void {
     if (this.#failedSinceMs === undefined) return;
     const seconds = Math.round((sinceMs - this.#failedSinceMs) / 1000);
     this.#failedSinceMs = undefined;
-    this.#saidMs = new Map();
+    this.#loggedMs = new Map();
     this.#deps.logger.info({ bridge: this.name }, `a bridge is connected again, after ${seconds} s`);
   }
 
@@ -193,9 +196,9 @@ export class Bridge {
     const { clock, logger } = this.#deps;
     const nowMs = clock.now();
     this.#failedSinceMs ??= nowMs;
-    const recent = new Map([...this.#saidMs].filter(([, atMs]) => nowMs - atMs < SAY_AGAIN_MS));
-    if (recent.has(why) || recent.size === REASONS_MAX) return;
-    this.#saidMs = recent.set(why, nowMs);
+    const recent = new Map([...this.#loggedMs].filter(([, atMs]) => nowMs - atMs < LOG_WINDOW_MS));
+    if (recent.has(why) || recent.size === LOGGED_REASONS_MAX) return;
+    this.#loggedMs = recent.set(why, nowMs);
     const next = `next try in ${Math.ceil(waitMs / 1000)} s; what is for the other side waits here`;
     logger.warn({ bridge: this.name }, `a bridge is not connected: ${why}; ${next}`);
   }

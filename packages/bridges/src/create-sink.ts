@@ -8,7 +8,7 @@ import { Routes } from './contract/topic-routes.js';
 import { BridgeError } from './errors.js';
 import { KafkaSink } from './kafka/kafka-sink.js';
 import type { Address } from './kafka/requests.js';
-import { fixedNames, mayBeTopicName } from './kafka/topic-names.js';
+import { literalNames, mayBeTopicName } from './kafka/topic-names.js';
 import { dialSocket } from './mqtt/dial.js';
 import { Columns } from './postgres/column-mapping.js';
 import { PostgresSink } from './postgres/postgres-sink.js';
@@ -77,7 +77,7 @@ function checkKafka(urls: readonly string[], names: readonly string[]): void {
 const EXAMPLE = `time = "\${time}", celsius = "\${json.temperature}"`;
 
 /** Creates the sink for validated settings. `reader` identifies the bridge and the cluster whose log it reads. */
-export function sinkOf(
+export function createSink(
   settings: SinkSettings,
   { reader, clock }: { readonly reader: string; readonly clock: Clock },
 ): Sink {
@@ -101,7 +101,7 @@ export function sinkOf(
         addresses: settings.url.map(kafkaAddress),
         tls: first.startsWith('kafkas:') ? tls : undefined,
         user: username === undefined ? undefined : { name: username, password },
-        topics: fixedNames(Routes.of(settings.out).names),
+        topics: literalNames(Routes.of(settings.out).names),
       },
       { clock, dial: dialSocket },
     );

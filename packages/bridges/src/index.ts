@@ -1,5 +1,5 @@
 export { Bridge, type BridgeState } from './bridge.js';
-export type { BridgeNumbers } from './contract/bridge-stats.js';
+export type { BridgeStats } from './contract/bridge-stats.js';
 export type { QueueRecord, QueueRecords, RetainedRecord } from './contract/queue-records.js';
 export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink.js';
 export { type Routed, Routes } from './contract/topic-routes.js';
@@ -7,7 +7,7 @@ export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
 export { importMosquitto, includedBy, type MosquittoFile } from './import/mosquitto.js';
 export { registerBridgeMetrics } from './metrics.js';
 export { columnWarnings } from './postgres/column-mapping.js';
-export type { OwnBroker } from './queue/local-session.js';
+export type { LocalBroker } from './queue/local-session.js';
 export {
   type BridgeSettings,
   checkBridge,

@@ -20,22 +20,18 @@ export function registerBridgeMetrics(
     state.kind === 'connected' ? 1 : 0,
   );
   gauge('bridge_behind_seconds', 'The age of the oldest message that waits for the other side.', behindSecondsOf);
-  counter('bridge_sent_total', 'Messages that the other side has acknowledged.', ({ numbers }) => numbers.sent);
-  counter(
-    'bridge_repeated_total',
-    'Messages that were sent once more after a break.',
-    ({ numbers }) => numbers.repeated,
-  );
-  counter('bridge_received_total', 'Messages of the other side that are kept here.', ({ numbers }) => numbers.received);
+  counter('bridge_sent_total', 'Messages that the other side has acknowledged.', ({ stats }) => stats.sent);
+  counter('bridge_repeated_total', 'Messages that were sent once more after a break.', ({ stats }) => stats.repeated);
+  counter('bridge_received_total', 'Messages of the other side that are kept here.', ({ stats }) => stats.received);
   counter(
     'bridge_refused_total',
     'Messages that one side refused: they are below $refused/.',
-    ({ numbers }) => numbers.refused,
+    ({ stats }) => stats.refused,
   );
   metrics.counter({ name: 'bridge_dropped_total', help: 'Messages that were not passed on, by reason.' }, () =>
-    bridges.flatMap(({ name: bridge, numbers: { tooOld, circled } }) => [
+    bridges.flatMap(({ name: bridge, stats: { tooOld, looped } }) => [
       { labels: { bridge, reason: 'age' }, value: tooOld },
-      { labels: { bridge, reason: 'path' }, value: circled },
+      { labels: { bridge, reason: 'path' }, value: looped },
     ]),
   );
 }

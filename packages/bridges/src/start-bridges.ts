@@ -8,15 +8,15 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { Bridge } from './bridge.js';
-import { PRESETS, type Preset, whyNever } from './contract/cloud-presets.js';
+import { PRESETS, type Preset, presetViolation } from './contract/cloud-presets.js';
 import type { Sink } from './contract/sink.js';
 import { Routes, unshared } from './contract/topic-routes.js';
-import { checkSink, type SinkSettings, sinkOf } from './create-sink.js';
+import { checkSink, createSink, type SinkSettings } from './create-sink.js';
 import { BridgeError } from './errors.js';
-import { checkLine } from './mqtt/check-connection.js';
+import { checkConnection } from './mqtt/check-connection.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial.js';
 import { MqttSession } from './mqtt/mqtt-session.js';
-import { ClosingMessages } from './mqtt/poison-messages.js';
+import { PoisonDetector } from './mqtt/poison-messages.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
 import {
   closeQueue,
@@ -57,7 +57,7 @@ export interface StartBridgesDeps extends QueueDeps {
   /** Default: a network connection. */
   readonly dial?: Dial;
   /** Default: selected by the URL scheme. */
-  readonly sinkOf?: typeof sinkOf;
+  readonly createSink?: typeof createSink;
 }
 
 /** Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
@@ -68,8 +68,8 @@ export function checkBridge(settings: BridgeSettings): void {
   const all = Routes.of(settings.in).filters;
   // Filters that exceed the Event Grid limits must not prevent startup. The bridge reports them when it connects.
   const filters = settings.preset === 'azure-event-grid' ? [] : all;
-  const never = whyNever(PRESETS[settings.preset], { username: settings.username, filters });
-  if (never !== undefined) throw new BridgeError('REFUSED', `preset ${settings.preset}: ${never}`);
+  const violation = presetViolation(PRESETS[settings.preset], { username: settings.username, filters });
+  if (violation !== undefined) throw new BridgeError('REFUSED', `preset ${settings.preset}: ${violation}`);
   if (settings.url.map(isBrokerUrl).every(Boolean)) return; // map() validates every URL
   if (settings.in.length > 0) throw new BridgeError('INVALID_ROUTE', 'in is for brokers: nothing comes from elsewhere');
   checkSink(settings);
@@ -114,11 +114,11 @@ export async function prepareQueues(
   const prepare = async (options: QueueOptions) => {
     if (await isPrepared(options, deps)) return; // do not disconnect the owner
     const { target } = (await deps.records.get(options.name)) ?? {};
-    const heir = target === options.target ? undefined : all.find((other) => other.target === target);
-    if (heir !== undefined)
+    const successor = target === options.target ? undefined : all.find((other) => other.target === target);
+    if (successor !== undefined)
       logger.warn(
         { bridge: options.name },
-        `the former target of this bridge is now that of ${heir.name}: a queue belongs to its name, so what is queued goes to the new target of ${options.name}`,
+        `the former target of this bridge is now that of ${successor.name}: a queue belongs to its name, so what is queued goes to the new target of ${options.name}`,
       );
     const queue = await prepareQueue(options, deps);
     const unknown = filtersWithoutRoute(options.out, queue).join(', ');
@@ -153,8 +153,8 @@ export async function connectOnce(
   { clock, clusterId }: Pick<StartBridgesDeps, 'clock' | 'clusterId'>,
 ): Promise<string[]> {
   checkBridge(settings);
-  if (!settings.url.every(isBrokerUrl)) return await checkTarget(sinkOf(settings, { reader: name, clock }));
-  return await checkLine(optionsOf(name, settings, clusterId), { clock, dial });
+  if (!settings.url.every(isBrokerUrl)) return await checkTarget(createSink(settings, { reader: name, clock }));
+  return await checkConnection(optionsOf(name, settings, clusterId), { clock, dial });
 }
 
 async function checkTarget(sink: Sink): Promise<string[]> {
@@ -184,7 +184,7 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
     clusterId,
     preset,
     pathId: settings.path ? clusterId : undefined,
-    tellsPublishedAt: settings.published_at,
+    sendsPublishedAt: settings.published_at,
     maxAgeMs: maxAge === undefined ? undefined : milliseconds(maxAge as Duration), // validated by the schema
   };
 }
@@ -196,31 +196,35 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const retained: RetainedHistory = { record: undefined, failures: 0 };
   let history = { ...newHistory(), retained };
   const refused = new LimitedLog(clock, logger, { level: 'warn' });
-  const onRefused = (topic: string, why: string) =>
+  const onRejected = (topic: string, why: string) =>
     refused.say({ bridge: name, topic }, `a message is refused: ${why}`);
   const stalled = new LimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
   const onStalled = (why: string) => stalled.say({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
-  const session = { clock, onRefused, broker, records: deps.records };
-  const makeSink = deps.sinkOf ?? sinkOf;
+  const session = { clock, onRejected, broker, records: deps.records };
+  const newSink = deps.createSink ?? createSink;
   const resend = new Resend(name, options.out, deps);
   let current: Queue | undefined;
   return new Bridge(name, {
     ...{ clock, logger, prng: prng.fork(name), isOwner: () => isOwner(name) },
     resend,
     isOutdated: async () => resend.isRequested || (current !== undefined && (await isOutdated(name, current, deps))),
-    open: async ({ numbers }, signal) => {
-      if (resend.isRequested) await resend.begin();
+    open: async ({ stats }, signal) => {
+      if (resend.isRequested) await resend.enqueue();
       const queue = await nextQueue(queueOptionsOf(name, settings), deps);
       // The history is indexed by packet id, which is valid only within one session.
       if (queue.name !== current?.name) history = { ...newHistory(), retained };
       current = queue;
       const reading = { ...options, queue, out: routesOf(options.out, queue) };
       if (urls.every(isBrokerUrl))
-        return await MqttSession.open(reading, { ...session, numbers, history, dial: deps.dial ?? dial }, signal);
-      const sink = makeSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
-      return await SinkSession.open(reading, { ...session, numbers, sink, onStalled }, signal);
+        return await MqttSession.open(reading, { ...session, stats, history, dial: deps.dial ?? dial }, signal);
+      const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
+      return await SinkSession.open(reading, { ...session, stats, sink, onStalled }, signal);
     },
   });
 }
 
-const newHistory = () => ({ errors: new Map<number, number>(), closing: new ClosingMessages(), refusedInARow: 0 });
+const newHistory = () => ({
+  errors: new Map<number, number>(),
+  poison: new PoisonDetector(),
+  consecutiveRejections: 0,
+});

@@ -75,7 +75,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
 it('a message for a sink is a dead letter where its route makes no name of its topic', async () => {
   await using edge = await ChangingEdge.start('sink', { out: [`s/# -> \${1}`] });
   for (const topic of ['s', 's/a']) await edge.publish(topic, 1);
-  expect([await edge.drain(), edge.two.bridge.numbers.refused]).toEqual([['a 1'], 1]);
+  expect([await edge.drain(), edge.two.bridge.stats.refused]).toEqual([['a 1'], 1]);
 });
 
 it('an owner with the old routes follows a node that has started with a wider filter', async () => {

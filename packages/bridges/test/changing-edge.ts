@@ -79,7 +79,7 @@ export class ChangingEdge implements AsyncDisposable {
     const logger = { ...nullLogger, warn: (_: unknown, message?: string) => void two.logged.push(String(message)) };
     const deps = { ...two.queueDeps, logger, prng: createPrng(name) };
     await prepareQueues({ configured: { [name]: settings }, removed }, deps);
-    await two.startBridge({ name, ...settings }, { sinkOf: () => this.#sink() });
+    await two.startBridge({ name, ...settings }, { createSink: () => this.#sink() });
   }
 
   #sink(): Sink {

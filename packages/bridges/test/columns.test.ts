@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { Columns, columnWarnings, NoRow } from '../src/postgres/column-mapping.js';
+import { Columns, columnWarnings, RowConversionError } from '../src/postgres/column-mapping.js';
 import { sinkMessage } from './sink-message.js';
 
 const valueIn = (payload: string, path: string) =>
@@ -28,7 +28,7 @@ it.each([
 });
 
 it('a payload that is nested too deeply is no row', () => {
-  expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(NoRow);
+  expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(RowConversionError);
 });
 
 it.each(['$1', '$json.a', '{json.a}', '{{ topic }}', '$(time)', `\${json.a`, `\${json.a[-1]}`, `\${json.a[*].b}`])(

@@ -3,11 +3,11 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { skipAloud } from '../../storage-adapter/test/servers.js';
 import { checkSink } from '../src/create-sink.js';
-import { KafkaServer } from '../src/kafka/kafka-connection.js';
+import { KafkaConnection } from '../src/kafka/kafka-connection.js';
 import { KafkaSink } from '../src/kafka/kafka-sink.js';
 import { partitionOf } from '../src/kafka/partitioner.js';
-import { beginLogin } from '../src/kafka/requests.js';
-import { answerScram } from '../src/kafka/sasl.js';
+import { saslHandshakeRequest } from '../src/kafka/requests.js';
+import { scramFinalMessage } from '../src/kafka/sasl.js';
 import { dialSocket } from '../src/mqtt/dial.js';
 import { hasKafkaMock, KafkaMock } from './kafka-mock.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
@@ -197,8 +197,8 @@ describe('a server that a bridge takes for Kafka', () => {
       else socket.write(Buffer.from([0, 0, 0, 6, 0, 0, 0, 0, 0, 2]));
     };
     const { port } = server.address() as { port: number };
-    const kafka = new KafkaServer(await dialSocket({ host: '127.0.0.1', port }, undefined), clock);
-    const answers = await Promise.all(['a', 'b'].map((name) => kafka.ask(beginLogin(name))));
+    const kafka = new KafkaConnection(await dialSocket({ host: '127.0.0.1', port }, undefined), clock);
+    const answers = await Promise.all(['a', 'b'].map((name) => kafka.request(saslHandshakeRequest(name))));
     expect([requests, answers]).toEqual([
       ['a', 'b'],
       [{ errorCode: 1 }, { errorCode: 2 }],
@@ -250,7 +250,7 @@ it('proves a password as the example of RFC 7677 does', async () => {
   const nonce = 'rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0';
   const first = 'n=user,r=rOprNGfwEbeRWgbNEkqO';
   const challenge = `r=${nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`;
-  expect(await answerScram({ first, challenge, password: 'pencil' }, 'sha256')).toEqual({
+  expect(await scramFinalMessage({ first, challenge, password: 'pencil' }, 'sha256')).toEqual({
     answer: `c=biws,r=${nonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`,
     serverProof: '6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=',
   });

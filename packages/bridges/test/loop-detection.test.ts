@@ -48,7 +48,7 @@ it.each([
     await ring[0]?.broker.publish({ topicName: 'ring/x', payload: '1', qos: 1 });
     await idle();
     expect(readers.map((reader) => taken(reader).length)).toEqual([1, 1, 1]);
-    expect(bridges.reduce((sum, { numbers }) => sum + numbers.circled, 0)).toBe(1);
+    expect(bridges.reduce((sum, { stats }) => sum + stats.looped, 0)).toBe(1);
     await Promise.all(bridges.map((bridge) => bridge.close()));
     await Promise.all(ring.map((broker) => broker.close()));
   },

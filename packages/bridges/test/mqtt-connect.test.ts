@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { PRESETS } from '../src/contract/cloud-presets.js';
 import { Routes } from '../src/index.js';
-import { checkLine } from '../src/mqtt/check-connection.js';
+import { checkConnection } from '../src/mqtt/check-connection.js';
 import { isBrokerUrl } from '../src/mqtt/dial.js';
 import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers } from './two-brokers.js';
@@ -58,7 +58,9 @@ it('a check leaves no session at the other side', async () => {
   const login = { urls: ['mqtt://cloud'], clientId: 'a', username: undefined, password: undefined, tls: {} };
   const options = { ...login, keepAliveSeconds: 60, notify: true, clusterId: 'edge', preset: PRESETS.none };
   const deps = { clock: new ManualClock(), dial: async () => two.cloud.openStream() };
-  expect(await checkLine({ ...options, in: Routes.of(['x']) }, deps)).toContain('it allows the subscription to x');
+  expect(await checkConnection({ ...options, in: Routes.of(['x']) }, deps)).toContain(
+    'it allows the subscription to x',
+  );
   await two.idle();
   expect(two.cloud.broker.stats).toMatchObject({ sessions: 0, retainedMessages: 0 });
 });

@@ -20,10 +20,10 @@ describe('what comes in', () => {
     const release = two.edge.holdAppends();
     await two.cloud.broker.publish({ topicName: 'plant7/commands/a', payload: '1', qos: 1 });
     await two.idle();
-    const before = two.bridge.numbers.received;
+    const before = two.bridge.stats.received;
     release();
     await two.idle();
-    expect([before, two.bridge.numbers.received]).toEqual([0, 1]);
+    expect([before, two.bridge.stats.received]).toEqual([0, 1]);
     const again = await two.edge.connect({ clientId: 'd', cleanStart: false });
     await two.idle();
     expect(texts(again)).toEqual(['1']);
@@ -94,7 +94,7 @@ describe('what comes in', () => {
     await device.subscribe('$refused/#');
     await two.startBridge({ in: ['a/#'] });
     await two.advance(15_000);
-    expect([two.bridge.numbers.received, texts(device)]).toEqual([2000, ['b']]);
+    expect([two.bridge.stats.received, texts(device)]).toEqual([2000, ['b']]);
   });
 
   it('comes by a shared subscription', async () => {
@@ -131,7 +131,7 @@ describe('what comes in', () => {
     other.publish({ topicName: 'in/after', packetId: 2 });
     await two.idle();
     expect([texts(device), other.acknowledged.sort(), other.connects.length]).toEqual([['x'], [1, 2], 1]);
-    expect([two.bridge.numbers.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(why)]);
+    expect([two.bridge.stats.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(why)]);
   });
 
   it('for a removed filter is a dead letter, also if it arrives after a reconnect', async () => {

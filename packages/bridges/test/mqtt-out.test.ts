@@ -114,7 +114,7 @@ describe('what goes out', () => {
       ['$refused/cloud/x/large', ['reason', 'it is larger than the other side takes']],
       ['$refused/cloud/x/secret', ['reason', 'the other side does not allow it']],
     ]);
-    expect(two.bridge.numbers).toMatchObject({ sent: 1, refused: 2 });
+    expect(two.bridge.stats).toMatchObject({ sent: 1, refused: 2 });
   });
 
   it('is not refused because of the errors of an earlier message with the same packet id', async () => {
@@ -122,14 +122,14 @@ describe('what goes out', () => {
     const other = new ScriptedBroker();
     let errorsLeft = 0;
     other.puback = () => (errorsLeft-- > 0 ? ReasonCode.unspecifiedError : ReasonCode.success);
-    const { numbers } = await two.startBridge({ out: ['x'] }, { dial: other.dial });
+    const { stats } = await two.startBridge({ out: ['x'] }, { dial: other.dial });
     // Packet ids repeat after 16 messages, and the fifth error refuses a message.
     for (let count = 1; count <= 20; count++) {
       errorsLeft = count === 1 ? 4 : 1;
       await two.edge.broker.publish({ topicName: 'x', payload: '', qos: 1 });
-      while (numbers.sent + numbers.refused < count) await two.advance(10_000);
+      while (stats.sent + stats.refused < count) await two.advance(10_000);
     }
-    expect(numbers).toMatchObject({ sent: 20, refused: 0 });
+    expect(stats).toMatchObject({ sent: 20, refused: 0 });
   });
 
   it('keeps to the limits of a cloud service', async () => {
@@ -200,7 +200,7 @@ describe('what goes out', () => {
     await two.startBridge({ out: ['sensors/#'] }, { dial });
     await two.edge.broker.publish({ topicName: 'sensors/a', payload: '1', qos: 1 });
     for (let second = 0; second < 12; second++) await two.advance(1000);
-    expect(two.bridge.numbers.repeated).toBeGreaterThan(1);
+    expect(two.bridge.stats.repeated).toBeGreaterThan(1);
     expect(two.logged).toEqual(['a bridge is connected', expect.stringMatching(/^a bridge is not connected: /)]);
   });
 
@@ -223,7 +223,7 @@ describe('what goes out', () => {
     const all = Array.from({ length: count }, (_, n) => String(n));
     for (const payload of all) await two.edge.broker.publish({ topicName: 'sensors/a', payload, qos: 1, retain: true });
     for (let minute = 0; minute < 25; minute++) await two.advance(60_000);
-    expect([new Set(texts(reader)), two.bridge.numbers.refused]).toEqual([new Set(all), 0]);
+    expect([new Set(texts(reader)), two.bridge.stats.refused]).toEqual([new Set(all), 0]);
     expect(String(two.cloud.broker.insight.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
   });
 
@@ -232,7 +232,7 @@ describe('what goes out', () => {
     await two.startBridge({ out: [`bar/# -> \${1}`] });
     await two.edge.broker.publish({ topicName: 'bar', payload: 'x', qos: 1 });
     await two.idle();
-    expect([two.bridge.numbers.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(/no valid topic name/)]);
+    expect([two.bridge.stats.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(/no valid topic name/)]);
   });
 
   it('does not wait behind messages for which the other side closes the connection', async () => {

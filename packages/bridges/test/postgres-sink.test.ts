@@ -80,15 +80,15 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     ]);
     const sink = sinkTo();
     // the bridge cannot keep them
-    const keepRefused = () => Promise.reject(new BridgeError('REFUSED', 'all is refused'));
-    const work = { signal: new AbortController().signal, keepRefused };
+    const storeRejected = () => Promise.reject(new BridgeError('REFUSED', 'all is refused'));
+    const work = { signal: new AbortController().signal, storeRejected };
     await expect(sink.write(batch, work)).rejects.toMatchObject({ code: 'REFUSED' });
-    expect([await rows(), await sink.place('sensors/#')]).toEqual([[{ rows: 0 }], undefined]);
+    expect([await rows(), await sink.resumeOffset('sensors/#')]).toEqual([[{ rows: 0 }], undefined]);
     expect(await write(sink, batch)).toEqual(refused);
     expect(await write(sink, batch)).toEqual(new Map());
     expect(await rows()).toEqual([{ rows: 1000 }]);
-    expect(await sink.place('sensors/#')).toBe(1003);
-    expect(await sinkTo({ reader: 'another log' }).place('sensors/#')).toBeUndefined();
+    expect(await sink.resumeOffset('sensors/#')).toBe(1003);
+    expect(await sinkTo({ reader: 'another log' }).resumeOffset('sensors/#')).toBeUndefined();
   });
 
   it('keeps messages beside streams out where a unique key does', async () => {
@@ -129,7 +129,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
       sinkTo(),
       numbered(0, 4).map((message) => ({ ...message, ...differing })),
     );
-    expect([await rows(), await sinkTo().place('sensors/#')]).toEqual([[{ rows: 14 }], 4]);
+    expect([await rows(), await sinkTo().resumeOffset('sensors/#')]).toEqual([[{ rows: 14 }], 4]);
   });
 
   it('knows the backlog of a former stream when it comes again', async () => {
@@ -146,7 +146,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await rows()).toEqual([{ rows: 15 }]);
     await server.ask(`DELETE FROM robustmq_places WHERE reader <> 'edge/history'`);
     const ofEmptyStream = sinkTo();
-    expect(await ofEmptyStream.place('sensors/#', async function* () {})).toBeUndefined();
+    expect(await ofEmptyStream.resumeOffset('sensors/#', async function* () {})).toBeUndefined();
     await write(ofEmptyStream, numbered(0, 3));
     expect(await rows()).toEqual([{ rows: 18 }]);
   });
@@ -193,7 +193,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     await write(sink, numbered(5, 10));
     await server.ask('TRUNCATE readings, robustmq_places');
     await expect(write(sink, numbered(15, 1))).rejects.toThrow('as after a restore');
-    expect([await rows(), await sinkTo().place('sensors/#')]).toEqual([[{ rows: 0 }], 5]);
+    expect([await rows(), await sinkTo().resumeOffset('sensors/#')]).toEqual([[{ rows: 0 }], 5]);
   });
 
   it('gets what a restored backup lacks, each time and without a new message', async () => {
@@ -253,7 +253,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const sink = sinkTo();
     const why = expect.stringContaining(text);
     expect(await attempt(sink, numbered(0, 8))).toEqual({ refused: [], deferred: [[7, { why }]] });
-    expect(await sinkTo().place('sensors/#')).toBe(7);
+    expect(await sinkTo().resumeOffset('sensors/#')).toBe(7);
     expect(await write(sink, numbered(7, 2))).toEqual(new Map([[0, why]]));
     expect(await rows()).toEqual([{ rows: 8 }]);
   });

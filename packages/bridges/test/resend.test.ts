@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { REFUSED_HERE } from '../src/contract/dead-letter.js';
+import { INBOUND_REASON_PREFIX } from '../src/contract/dead-letter.js';
 import { prepareQueues, type Sink, type SinkMessage } from '../src/index.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
@@ -21,14 +21,14 @@ describe('dead letters of a sink', () => {
     const target = { accepted: [] as SinkMessage[], refuses: (payload: string): boolean => payload !== 'good' };
     const sink: Sink = {
       batchMax: 100,
-      write: async (batch, { keepRefused }) => {
+      write: async (batch, { storeRejected }) => {
         const isRefused = ({ payload }: SinkMessage) => target.refuses(String(payload));
-        await keepRefused(new Map(batch.flatMap((one, at) => (isRefused(one) ? [[at, 'no'] as const] : []))));
+        await storeRejected(new Map(batch.flatMap((one, at) => (isRefused(one) ? [[at, 'no'] as const] : []))));
         target.accepted.push(...batch.filter((one) => !isRefused(one)));
       },
       close: async () => {},
     };
-    await two.startBridge({ url: ['http://erp'], out: [`a/+ -> b/\${1}`] }, { sinkOf: () => sink });
+    await two.startBridge({ url: ['http://erp'], out: [`a/+ -> b/\${1}`] }, { createSink: () => sink });
     const publish = async (payload: string, properties = {}) => {
       await two.edge.broker.publish({ topicName: 'a/1', payload, qos: 1, properties });
       await two.idle();
@@ -38,7 +38,7 @@ describe('dead letters of a sink', () => {
       const settings = { url: ['http://erp'], out };
       const queues = { configured: { [name]: settings }, removed: name === 'cloud' ? [] : ['cloud'] };
       await prepareQueues(queues, { ...two.queueDeps, logger: nullLogger, prng: createPrng(1) });
-      await two.startBridge({ name, ...settings }, { sinkOf: () => sink });
+      await two.startBridge({ name, ...settings }, { createSink: () => sink });
     };
     return { two, target, publish, change };
   };
@@ -65,7 +65,7 @@ describe('dead letters of a sink', () => {
     await using _ = two;
     for (let n = 0; n < 30; n++) for (const payload of ['bad', 'good']) await publish(payload);
     expect(await resend(two)).toMatchObject({ letters: 30 });
-    expect([two.bridge.state.kind, two.bridge.numbers.refused]).toEqual(['connected', 60]);
+    expect([two.bridge.state.kind, two.bridge.stats.refused]).toEqual(['connected', 60]);
     target.refuses = () => false;
     expect(await resend(two)).toMatchObject({ letters: 30 });
     expect(target.accepted).toHaveLength(60);
@@ -119,7 +119,7 @@ it('dead letters are resent to a broker after a restart, except those that came 
   await two.startBridge({ out: [`x/+ -> y/\${1}`], path: false });
   await two.edge.broker.publish({ topicName: 'x/1', payload: 'out', qos: 1 });
   for (const [topic, why] of [
-    ['x/2', REFUSED_HERE],
+    ['x/2', INBOUND_REASON_PREFIX],
     ['former/1', 'no'],
   ] as const) {
     const properties = { userProperties: [['reason', why] as const] };

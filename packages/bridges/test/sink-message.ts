@@ -22,7 +22,7 @@ export async function attempt(
   signal: AbortSignal = new AbortController().signal,
 ) {
   const refused: [number, string][] = [];
-  const deferred = await sink.write(batch, { signal, keepRefused: async (some) => void refused.push(...some) });
+  const deferred = await sink.write(batch, { signal, storeRejected: async (some) => void refused.push(...some) });
   return { refused, deferred: [...(deferred ?? [])] };
 }
 

@@ -28,8 +28,8 @@ class MemorySink implements Sink {
 
 const refuse =
   (payloads: string[]) =>
-  (batch: readonly SinkMessage[], { keepRefused }: SinkWork) =>
-    keepRefused(
+  (batch: readonly SinkMessage[], { storeRejected }: SinkWork) =>
+    storeRejected(
       new Map(batch.flatMap((one, at): [number, string][] => (payloads.includes(text(one)) ? [[at, 'too hot']] : []))),
     );
 
@@ -39,7 +39,7 @@ describe('messages for a target that is no broker', () => {
     { out = ['alarms/#'], streams = [] }: { out?: string[]; streams?: string[] } = {},
   ) => {
     const two = await TwoBrokers.start({ edge: { engine: { streams } } });
-    await two.startBridge({ url: ['http://erp'], out }, { sinkOf: () => sink });
+    await two.startBridge({ url: ['http://erp'], out }, { createSink: () => sink });
     const device = await two.edge.connect();
     const publish = async (...payloads: string[]) => {
       for (const payload of payloads) device.publish({ topicName: 'alarms/a', payload, qos: 1 });
@@ -64,7 +64,7 @@ describe('messages for a target that is no broker', () => {
     expect(Math.max(...sink.batches.map(({ length }) => length))).toBe(3);
     expect(new Set(sink.ids).size).toBe(6);
     expect(sink.ids.length).toBeGreaterThan(6);
-    expect(two.bridge.numbers).toMatchObject({ sent: 6, refused: 0 });
+    expect(two.bridge.stats).toMatchObject({ sent: 6, refused: 0 });
     await two.bridge.close();
     expect(sink.closed).toBe(2);
     expect((await two.edge.broker.insight.client('$bridge/cloud'))?.waiting).toBe(0);
@@ -104,7 +104,7 @@ describe('messages for a target that is no broker', () => {
         ],
       ],
     ]);
-    expect(two.bridge.numbers).toMatchObject({ sent: 2, refused: 1 });
+    expect(two.bridge.stats).toMatchObject({ sent: 2, refused: 1 });
     expect(two.logged.at(-1)).toBe('a message is refused: too hot');
   });
 
@@ -138,7 +138,7 @@ describe('messages for a target that is no broker', () => {
     await using _ = two;
     await publish(...all);
     expect(two.bridge.state).toMatchObject({ kind: 'connected' });
-    expect(two.bridge.numbers).toMatchObject({ sent: 60, refused: 60 });
+    expect(two.bridge.stats).toMatchObject({ sent: 60, refused: 60 });
   });
 
   it('wait when the target refuses all of them', async () => {
@@ -152,7 +152,7 @@ describe('messages for a target that is no broker', () => {
       kind: 'held',
       why: 'the other side refuses all it is sent: too hot',
     });
-    const refused = two.bridge.numbers.refused;
+    const refused = two.bridge.stats.refused;
     expect(refused).toBeLessThan(20);
     sink.answer = async () => {};
     await two.advance(601_000);
@@ -226,7 +226,7 @@ describe('messages for a target that is no broker', () => {
     two.bridge.retryNow();
     await two.idle();
     expect(accepted).toEqual(['b1', 'b2', 'a1', 'a2']);
-    expect([two.bridge.state.kind, two.bridge.numbers.refused]).toEqual(['connected', 0]);
+    expect([two.bridge.state.kind, two.bridge.stats.refused]).toEqual(['connected', 0]);
   });
 
   it('pass more deferred messages than a client may have in flight', async () => {
@@ -243,7 +243,7 @@ describe('messages for a target that is no broker', () => {
     await publish('a1', 'a2', 'a3', 'a4');
     await pass(45);
     expect(accepted).toEqual(['a1', 'a3', 'a4']);
-    expect(two.bridge.numbers).toMatchObject({ sent: 3, refused: 1 });
+    expect(two.bridge.stats).toMatchObject({ sent: 3, refused: 1 });
   });
 
   it('have their numbers in a stream, and come once where filters overlap', async () => {
@@ -266,11 +266,11 @@ describe('messages for a target that is no broker', () => {
   });
 
   it('come from where the target is, whatever the session has had', async () => {
-    const sink = Object.assign(new MemorySink(), { place: async (): Promise<number | undefined> => undefined });
+    const sink = Object.assign(new MemorySink(), { resumeOffset: async (): Promise<number | undefined> => undefined });
     const { two, publish } = await start(sink, { streams: ['alarms alarms/#'] });
     await using _ = two;
     await publish('0', '1', '2', '3');
-    sink.place = async () => 2; // a backup was restored
+    sink.resumeOffset = async () => 2; // a backup was restored
     await two.edge.kill();
     await two.advance(5_000);
     expect(sink.batches.flat()).toEqual(['0', '1', '2', '3', '2', '3']);
@@ -278,7 +278,7 @@ describe('messages for a target that is no broker', () => {
 
   it('wait for a target that was never reached', async () => {
     const sink = Object.assign(new MemorySink(), {
-      place: (): Promise<number | undefined> => Promise.reject(new BridgeError('UNREACHED', 'no route to host')),
+      resumeOffset: (): Promise<number | undefined> => Promise.reject(new BridgeError('UNREACHED', 'no route to host')),
     });
     const { two, publish } = await start(sink, { streams: ['alarms alarms/#'] });
     await using _ = two;
@@ -290,7 +290,7 @@ describe('messages for a target that is no broker', () => {
     expect(await oldest()).toBe(begunMs);
     const offsets: unknown[] = [];
     sink.answer = async (batch) => void offsets.push(...batch.map(({ offset }) => offset));
-    sink.place = async () => undefined;
+    sink.resumeOffset = async () => undefined;
     await two.advance(5_000);
     expect([sink.batches.flat(), offsets]).toEqual([
       ['0', '1'],

@@ -19,7 +19,7 @@ describe('a web server as a target', () => {
   let server: Server;
   let url: string;
   const sinks: WebhookSink[] = [];
-  const sinkOf = (more = {}) => {
+  const createSink = (more = {}) => {
     const sink = new WebhookSink({ url, batch: 1, concurrency: 16, headers: {}, ...more }, clock);
     sinks.push(sink);
     return sink;
@@ -48,7 +48,7 @@ describe('a web server as a target', () => {
   });
 
   it('gets the payload as it is, and what else is known in headers', async () => {
-    const sink = sinkOf({ headers: { 'x-key': 'abc' } });
+    const sink = createSink({ headers: { 'x-key': 'abc' } });
     expect(await write(sink, [sinkMessage('{"a": 1}', { topic: 'küche/ alarm' })])).toEqual(new Map());
     await write(sink, [sinkMessage('it burns', { properties: { contentType: 'text/x-alarm' } })]);
     await write(sink, [sinkMessage(Buffer.from([0xff]))]);
@@ -73,7 +73,7 @@ describe('a web server as a target', () => {
 
   it('gets many messages as an array', async () => {
     const batch = ['{"n": 12345678901234567890}', 'text', Buffer.from([0xff])].map((payload) => sinkMessage(payload));
-    await write(sinkOf({ batch: 100 }), batch);
+    await write(createSink({ batch: 100 }), batch);
     const known = '"id":"history-7","topic":"sensors/hall/climate","time":"2026-01-02T03:04:05.678Z"';
     expect(String(heard[0]?.body)).toBe(
       `[{${known},"payload":{"n": 12345678901234567890}},\n{${known},"payload":"text"},\n{${known},"base64":"/w=="}]`,
@@ -88,7 +88,7 @@ describe('a web server as a target', () => {
       kept.push(...idsOf(one));
       return [200];
     };
-    expect(await write(sinkOf({ batch: 100 }), batch)).toEqual(new Map([[41, 'status 422: no such device']]));
+    expect(await write(createSink({ batch: 100 }), batch)).toEqual(new Map([[41, 'status 422: no such device']]));
     expect(kept).toEqual(batch.map(({ id }) => id).filter((id) => id !== '41'));
     expect(heard.length).toBeLessThan(16);
   });
@@ -103,14 +103,14 @@ describe('a web server as a target', () => {
     [302, { location: '/new' }, undefined, /sends to another address/],
   ])('is asked again after status %d with %j', async (status, headers, afterMs, why) => {
     answer = () => [status, headers, 'slowly'];
-    const writing = write(sinkOf(), [sinkMessage('x')]);
+    const writing = write(createSink(), [sinkMessage('x')]);
     await expect(writing).rejects.toMatchObject({ code: 'UNREACHED', message: expect.stringMatching(why), afterMs });
     expect(heard).toHaveLength(1);
   });
 
   it.each([408, 425, 500, 502, 503, 504])('defers a message after status %d', async (status) => {
     answer = () => [status];
-    expect(await attempt(sinkOf(), [sinkMessage('x')])).toEqual({
+    expect(await attempt(createSink(), [sinkMessage('x')])).toEqual({
       refused: [],
       deferred: [[0, { why: `status ${status}`, isSuspect: status === 500 }]],
     });
@@ -119,11 +119,11 @@ describe('a web server as a target', () => {
   it('accepts the messages of a batch that precede one for which it fails', async () => {
     answer = (one) => [idsOf(one).includes('5') ? 500 : 200];
     const batch = Array.from({ length: 8 }, (_, n) => sinkMessage('{}', { id: String(n) }));
-    expect((await attempt(sinkOf({ batch: 8 }), batch)).deferred.map(([index]) => index)).toEqual([5, 6, 7]);
+    expect((await attempt(createSink({ batch: 8 }), batch)).deferred.map(([index]) => index)).toEqual([5, 6, 7]);
   });
 
   it('refuses a message with status 409, unless an earlier request may be in progress', async () => {
-    const sink = sinkOf();
+    const sink = createSink();
     const order = [sinkMessage('order')];
     answer = () => [504];
     await attempt(sink, order);
@@ -153,7 +153,7 @@ describe('a web server as a target', () => {
 
   it('is asked again when it does not answer in time, and can tell the repetition', async () => {
     answer = () => undefined;
-    const sink = sinkOf();
+    const sink = createSink();
     const asked = new Promise((resolve) => server.once('request', resolve));
     const writing = write(sink, [sinkMessage('x')]);
     writing.catch(() => {});
@@ -167,7 +167,7 @@ describe('a web server as a target', () => {
   });
 
   it('hears a message once more at once when it has ended the idle connection', async () => {
-    const sink = sinkOf();
+    const sink = createSink();
     await write(sink, [sinkMessage('first')]);
     server.closeIdleConnections();
     await write(sink, [sinkMessage('second')]);
@@ -175,13 +175,13 @@ describe('a web server as a target', () => {
   });
 
   it('is looked at without a message', async () => {
-    expect(await sinkOf().check()).toEqual(['the service answers']);
+    expect(await createSink().check()).toEqual(['the service answers']);
     for (const status of [405, 501]) {
       answer = () => [status]; // it knows POST only
-      expect(await sinkOf().check()).toEqual([expect.stringContaining(`to HEAD with status ${status}`)]);
+      expect(await createSink().check()).toEqual([expect.stringContaining(`to HEAD with status ${status}`)]);
     }
     answer = () => [401];
-    await expect(sinkOf().check()).rejects.toThrow('check the login');
+    await expect(createSink().check()).rejects.toThrow('check the login');
     expect(heard.map(({ body }) => body.length)).toEqual([0, 0, 0, 0]);
   });
 
@@ -189,7 +189,7 @@ describe('a web server as a target', () => {
     answer = () => undefined;
     const stop = new AbortController();
     const asked = new Promise((resolve) => server.once('request', resolve));
-    const writing = write(sinkOf(), [sinkMessage('x')], stop.signal);
+    const writing = write(createSink(), [sinkMessage('x')], stop.signal);
     writing.catch(() => {});
     await asked;
     stop.abort();

@@ -1,9 +1,9 @@
 import type { Server, Socket } from 'node:net';
 
 export interface ConnectionLimit {
-  readonly most: number;
+  readonly max: number;
   /** Whether the connection has a request in progress. Such a connection is never evicted. */
-  readonly isServed: (socket: Socket) => boolean;
+  readonly isBusy: (socket: Socket) => boolean;
   /** Called when a connection is closed because the limit is reached. */
   readonly onFull: (closed: Socket) => void;
 }
@@ -13,11 +13,11 @@ export interface ConnectionLimit {
  * only part of a request, so that idle connections cannot lock out health probes. If every connection has a request in
  * progress, the new one is closed.
  */
-export function limitConnections(server: Server, { most, isServed, onFull }: ConnectionLimit): void {
+export function limitConnections(server: Server, { max, isBusy, onFull }: ConnectionLimit): void {
   const open = new Set<Socket>(); // oldest first
   server.on('connection', (socket: Socket) => {
-    if (open.size >= most) {
-      const closed = [...open].find((one) => !isServed(one)) ?? socket;
+    if (open.size >= max) {
+      const closed = [...open].find((one) => !isBusy(one)) ?? socket;
       onFull(closed);
       closed.destroy();
       open.delete(closed);

@@ -28,7 +28,7 @@ const IDENTITY_FILE = 'identity.json';
 const IDENTITY_BYTES_MAX = 64 * 1024;
 
 /** Files allowed in an uninitialized directory: the lock, a torn first write, and files created by file systems. */
-const HARMLESS = /^(LOCK(-.*)?|identity\.json\.tmp|lost\+found|\..*)$/;
+const IGNORED_FILES = /^(LOCK(-.*)?|identity\.json\.tmp|lost\+found|\..*)$/;
 
 const identitySchema = z.object({
   format: z.int().min(1),
@@ -74,13 +74,13 @@ export async function openDataDirectory(
 ): Promise<DataDirectory> {
   const { disk, log = nullLogger } = deps;
   const { path } = options;
-  const lock = await usable(path, async () => {
+  const lock = await withPathErrors(path, async () => {
     await disk.makeDirectory(path);
-    await refuseForeign(disk, path); // before anything is written there
+    await rejectForeignFiles(disk, path); // before anything is written there
     return takeLock(disk, path);
   });
   try {
-    const { identity, state } = await usable(path, () => loadOrCreate(options, deps)); // under the lock
+    const { identity, state } = await withPathErrors(path, () => loadOrCreate(options, deps)); // under the lock
     log.debug({ path, id: identity.id }, `data directory opened (${state})`);
     const close = () => lock.release();
     return {
@@ -102,10 +102,10 @@ export async function openDataDirectory(
  */
 export async function checkDataDirectory(options: DataDirectoryOptions, disk: Disk): Promise<void> {
   const { path } = options;
-  await usable(path, async () => {
-    await refuseForeign(disk, path);
+  await withPathErrors(path, async () => {
+    await rejectForeignFiles(disk, path);
     const text = await readText(disk, join(path, IDENTITY_FILE));
-    if (text !== undefined) refuseMismatch(parseIdentity(text, path), options);
+    if (text !== undefined) rejectMismatch(parseIdentity(text, path), options);
     let nearest = path;
     while (!(await disk.exists(nearest)) && dirname(nearest) !== nearest) nearest = dirname(nearest);
     await disk.list(nearest); // fails for a regular file
@@ -114,7 +114,7 @@ export async function checkDataDirectory(options: DataDirectoryOptions, disk: Di
 }
 
 /** Converts file system errors to DATA_PATH_UNUSABLE. */
-async function usable<Result>(path: string, work: () => Promise<Result>): Promise<Result> {
+async function withPathErrors<Result>(path: string, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();
   } catch (error) {
@@ -134,9 +134,9 @@ function adviceFor(why: string): string {
   return 'Set';
 }
 
-async function refuseForeign(disk: Disk, path: string): Promise<void> {
+async function rejectForeignFiles(disk: Disk, path: string): Promise<void> {
   const names = await disk.list(path);
-  const foreign = names.filter((name) => !HARMLESS.test(name));
+  const foreign = names.filter((name) => !IGNORED_FILES.test(name));
   if (foreign.length === 0 || names.includes(IDENTITY_FILE)) return;
   throw new RuntimeError(
     'DATA_PATH_UNUSABLE',
@@ -162,43 +162,43 @@ async function loadOrCreate(options: DataDirectoryOptions, deps: DataDirectoryDe
   const text = await readText(deps.disk, join(options.path, IDENTITY_FILE));
   if (text === undefined) return { identity: await createIdentity(options, deps), state: 'new' };
   const identity = parseIdentity(text, options.path);
-  refuseMismatch(identity, options);
+  rejectMismatch(identity, options);
   return { identity, state: 'existing' };
 }
 
 function parseIdentity(text: string, path: string): Identity {
   const file = join(path, IDENTITY_FILE);
-  const todo = 'Repair the directory, or move it away and start with an empty one';
+  const advice = 'Repair the directory, or move it away and start with an empty one';
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new RuntimeError('DATA_PATH_CORRUPT', `${file} is damaged: not JSON. ${todo}`, { cause: error });
+    throw new RuntimeError('DATA_PATH_CORRUPT', `${file} is damaged: not JSON. ${advice}`, { cause: error });
   }
   // Check the format first, because another version may have different fields.
   const format = (value as { format?: unknown } | null)?.format; // may be any JSON value
-  if (typeof format === 'number' && format !== DATA_FORMAT) throw otherFormat(path, format);
+  if (typeof format === 'number' && format !== DATA_FORMAT) throw formatMismatch(path, format);
   const parsed = identitySchema.safeParse(value);
   if (parsed.success) return parsed.data;
   const where = parsed.error.issues.map((issue) => issue.path.join('.') || 'the object').join(', ');
-  throw new RuntimeError('DATA_PATH_CORRUPT', `${file} is damaged (${where}). ${todo}`);
+  throw new RuntimeError('DATA_PATH_CORRUPT', `${file} is damaged (${where}). ${advice}`);
 }
 
 /** The directory is intact but does not match the settings or the software version. It must not be repaired. */
 export class NotDamaged extends RuntimeError {}
 
-function otherFormat(path: string, format: number): NotDamaged {
-  const todo =
+function formatMismatch(path: string, format: number): NotDamaged {
+  const advice =
     format > DATA_FORMAT
       ? 'Start the newer version of the program that wrote it'
       : 'Start the version that wrote it, or begin with an empty directory';
   return new NotDamaged(
     'DATA_PATH_MISMATCH',
-    `${path} has format version ${format}, and this program reads ${DATA_FORMAT}. ${todo}`,
+    `${path} has format version ${format}, and this program reads ${DATA_FORMAT}. ${advice}`,
   );
 }
 
-function refuseMismatch(identity: Identity, options: DataDirectoryOptions): void {
+function rejectMismatch(identity: Identity, options: DataDirectoryOptions): void {
   const { path, clusterName, nodeId, metadata = 'embedded' } = options;
   const differences: string[] = [];
   if (identity.cluster_name !== clusterName) {

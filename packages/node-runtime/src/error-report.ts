@@ -17,7 +17,7 @@ export interface ErrorReport {
 
 export function reportError(thrown: unknown, options: { readonly debug: boolean }): ErrorReport {
   const { first, later } = unsuppress(thrown);
-  const error = recognize(first);
+  const error = translateKnownError(first);
   const lines: string[] = [errorMessage(error) || String(error)];
   // The message of a coded error is self-contained, so its causes are printed only in debug mode.
   const causes = error instanceof CodedError && !options.debug ? [] : causesOf(error);
@@ -55,12 +55,12 @@ export function exitCodeOf(thrown: unknown): ExitCode {
     return RUNTIME_ERRORS[thrown.code].exitCode;
   }
   if (thrown instanceof AssertionFailure) return EXIT_CODES.internal;
-  if (thrown instanceof CodedError) return EXIT_CODE_OF_OTHERS[thrown.code] ?? EXIT_CODES.runtime;
+  if (thrown instanceof CodedError) return FOREIGN_EXIT_CODES[thrown.code] ?? EXIT_CODES.runtime;
   return isSystemError(thrown) ? EXIT_CODES.runtime : EXIT_CODES.internal;
 }
 
 /** Exit codes for errors from other packages, whose error catalogues do not define any. */
-const EXIT_CODE_OF_OTHERS: Readonly<Record<string, ExitCode>> = {
+const FOREIGN_EXIT_CODES: Readonly<Record<string, ExitCode>> = {
   UNAVAILABLE: EXIT_CODES.unavailable,
   DEADLINE: EXIT_CODES.unavailable,
   OVERLOADED: EXIT_CODES.unavailable,
@@ -83,7 +83,7 @@ const EXIT_CODE_OF_OTHERS: Readonly<Record<string, ExitCode>> = {
 };
 
 /** Replaces known third-party errors with an actionable RuntimeError. */
-export function recognize(thrown: unknown): unknown {
+export function translateKnownError(thrown: unknown): unknown {
   for (const error of [thrown, ...causesOf(thrown)]) {
     const message = errorMessage(error);
     const isDlopen = error instanceof Error && 'code' in error && error.code === 'ERR_DLOPEN_FAILED';

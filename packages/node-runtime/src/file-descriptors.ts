@@ -8,7 +8,7 @@ import { RuntimeError } from './errors.js';
 const RESERVED = 896;
 
 /** Headroom for the busiest listener process, because the kernel distributes connections randomly. */
-const UNEVEN = 1.25;
+const IMBALANCE_FACTOR = 1.25;
 
 /** The minimum limit that a node needs, regardless of the number of connections. */
 const LIMIT_MIN = 1024;
@@ -37,20 +37,22 @@ export function checkFileDescriptors(need: FileDescriptorNeed): FileDescriptorVe
   const needed =
     listenerProcesses === 0
       ? maxConnections + RESERVED
-      : Math.max(LIMIT_MIN, Math.ceil((UNEVEN * maxConnections) / listenerProcesses) + BESIDE_SOCKETS);
+      : Math.max(LIMIT_MIN, Math.ceil((IMBALANCE_FACTOR * maxConnections) / listenerProcesses) + BESIDE_SOCKETS);
   if (limit >= needed) return { kind: 'enough', maxConnections };
-  const todo = `Raise it (ulimit -n ${needed}, LimitNOFILE= in systemd, --ulimit nofile= in docker)`;
+  const advice = `Raise it (ulimit -n ${needed}, LimitNOFILE= in systemd, --ulimit nofile= in docker)`;
   if (isExplicit || limit < LIMIT_MIN) {
     throw new RuntimeError(
       'TOO_FEW_FILE_DESCRIPTORS',
-      `too few file descriptors: the limit is ${limit} and ${maxConnections} connections need ${needed}. ${todo} or lower mqtt.limits.max_connections`,
+      `too few file descriptors: the limit is ${limit} and ${maxConnections} connections need ${needed}. ${advice} or lower mqtt.limits.max_connections`,
     );
   }
   const possible =
-    listenerProcesses === 0 ? limit - RESERVED : Math.floor((listenerProcesses * socketsWithin(limit)) / UNEVEN);
+    listenerProcesses === 0
+      ? limit - RESERVED
+      : Math.floor((listenerProcesses * socketsWithin(limit)) / IMBALANCE_FACTOR);
   return {
     kind: 'lowered',
     maxConnections: possible,
-    warning: `the limit of ${limit} open files leaves room for ${possible} connections. ${todo} for more`,
+    warning: `the limit of ${limit} open files leaves room for ${possible} connections. ${advice} for more`,
   };
 }

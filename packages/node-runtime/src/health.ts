@@ -54,8 +54,8 @@ export class Health {
   readonly #starting: () => string | undefined;
   #checks = new Map<string, Check | undefined>();
   #phase: Phase = { kind: 'running' };
-  #standsBy: string | undefined;
-  #sparings: readonly { readonly names: readonly string[]; readonly isSpared: () => boolean }[] = [];
+  #standbyReason: string | undefined;
+  #exemptions: readonly { readonly names: readonly string[]; readonly isSpared: () => boolean }[] = [];
 
   constructor({ checks, clock = systemClock, starting = () => undefined }: HealthOptions) {
     this.#clock = clock;
@@ -71,16 +71,16 @@ export class Health {
   /** Returns a function that restores the current set of checks, for use after later components have stopped. */
   mark(): () => void {
     const checks = new Map(this.#checks);
-    const sparings = this.#sparings;
+    const exemptions = this.#exemptions;
     return () => {
       this.#checks = new Map(checks);
-      this.#sparings = sparings;
+      this.#exemptions = exemptions;
     };
   }
 
   /** Records why this healthy node is on standby. Pass undefined when it becomes active. */
   standBy(why: string | undefined): void {
-    this.#standsBy = why;
+    this.#standbyReason = why;
   }
 
   /**
@@ -88,17 +88,17 @@ export class Health {
    * too, and a failure is reported as degraded. Otherwise no node would be ready and clients could not connect at all.
    */
   spare(names: readonly string[], isSpared: () => boolean): void {
-    this.#sparings = [...this.#sparings, { names, isSpared }];
+    this.#exemptions = [...this.#exemptions, { names, isSpared }];
   }
 
   /** Whether any of these checks fails, even if it is exempt. Unbound checks are ignored. */
   async fails(names: readonly string[]): Promise<boolean> {
-    const results = await Promise.all(names.map((name) => this.#ask(this.#checks.get(name))));
+    const results = await Promise.all(names.map((name) => this.#runCheck(this.#checks.get(name))));
     return results.some((result) => !result.ok && result !== NOT_STARTED);
   }
 
   get standsBy(): string | undefined {
-    return this.#standsBy;
+    return this.#standbyReason;
   }
 
   /** Marks the node as not ready, because graceful shutdown has started. */
@@ -117,12 +117,12 @@ export class Health {
 
   async report(): Promise<HealthReport> {
     const names = [...this.#checks.keys()];
-    const results = await Promise.all(names.map((name) => this.#ask(this.#checks.get(name))));
+    const results = await Promise.all(names.map((name) => this.#runCheck(this.#checks.get(name))));
     const checks: Record<string, CheckResult> = {};
-    for (const [at, name] of names.entries()) checks[name] = this.#spared(name, results[at] ?? NOT_STARTED);
+    for (const [at, name] of names.entries()) checks[name] = this.#applyExemptions(name, results[at] ?? NOT_STARTED);
     if (this.#phase.kind === 'stopping') checks['process'] = { ok: false, reason: 'it is stopping' };
     if (this.#phase.kind === 'failed') checks['process'] = { ok: false, reason: this.#phase.why };
-    const waitsFor = this.#standsBy;
+    const waitsFor = this.#standbyReason;
     // On a standby node, components that start only on activation are not reported as missing.
     const started = Object.entries(checks).filter(([, check]) => check !== NOT_STARTED);
     if (waitsFor !== undefined && started.every(([, { ok }]) => ok))
@@ -132,21 +132,21 @@ export class Health {
     return { status: 'not ready', ...(starting === undefined ? {} : { waitsFor: starting }), checks };
   }
 
-  #spared(name: string, result: CheckResult): CheckResult {
-    if (result.ok || !this.#sparings.some(({ names, isSpared }) => names.includes(name) && isSpared())) return result;
+  #applyExemptions(name: string, result: CheckResult): CheckResult {
+    if (result.ok || !this.#exemptions.some(({ names, isSpared }) => names.includes(name) && isSpared())) return result;
     return { ok: true, degraded: true, detail: result.reason };
   }
 
-  async #ask(check: Check | undefined): Promise<CheckResult> {
+  async #runCheck(check: Check | undefined): Promise<CheckResult> {
     if (!check) return NOT_STARTED;
     let timer: { cancel(): void } | undefined;
-    const late = new Promise<CheckResult>((resolve) => {
+    const timeout = new Promise<CheckResult>((resolve) => {
       timer = this.#clock.setTimer(CHECK_MS_MAX, () =>
         resolve({ ok: false, reason: `no answer within ${CHECK_MS_MAX} ms`, serves: 'unknown' }),
       );
     });
     try {
-      return await Promise.race([check(), late]);
+      return await Promise.race([check(), timeout]);
     } catch (error) {
       return { ok: false, reason: errorMessage(error) };
     } finally {

@@ -10,7 +10,7 @@ import { originForm } from '@robustmq/stdx/origin-form';
 import { type Address, formatAddress } from './config/address.js';
 import { limitConnections } from './connection-limit.js';
 import type { Health } from './health.js';
-import { createHttpServer, type DoubleServer, type HttpPem } from './http-tls.js';
+import { createHttpServer, type DualProtocolServer, type HttpPem } from './http-tls.js';
 import { listenError } from './listen-error.js';
 import type { PrometheusMetrics } from './metrics.js';
 
@@ -58,32 +58,32 @@ const HEADER_BYTES_MAX = 256 * 1024;
 /** A client that takes longer to send its request is disconnected. */
 const REQUEST_MS_MAX = 5000;
 /** The interval at which Node.js checks that timeout. */
-const LOOK_MS = 1000;
+const TIMEOUT_CHECK_MS = 1000;
 /** The limit on queued requests per connection. Few clients pipeline requests, and those send only a few. */
-const WAITING_MAX = 256;
+const PIPELINED_MAX = 256;
 /** A client that does not read its response for this long is disconnected. */
-const SILENCE_MS_MAX = 30_000;
+const IDLE_MS_MAX = 30_000;
 /** The grace period for in-flight responses when the server closes. */
 const CLOSE_MS_MAX = 1000;
 
-interface Answer {
+interface RouteResponse {
   readonly code: number;
   readonly type: string;
   readonly body: string;
 }
 
-type Route = (query: URLSearchParams) => Promise<Answer> | Answer;
+type Route = (query: URLSearchParams) => Promise<RouteResponse> | RouteResponse;
 
 /** Resolves when the server is listening. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
 export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: HttpServerDeps): Promise<HttpServer> {
   const { log = nullLogger, clock = systemClock } = deps;
   const routes = routesOf(deps, clock);
   const waiting = new Map<string, Exchange[]>();
-  const both = createHttpServer(
+  const dual = createHttpServer(
     {
       requestTimeout: REQUEST_MS_MAX,
       headersTimeout: REQUEST_MS_MAX,
-      connectionsCheckingInterval: LOOK_MS,
+      connectionsCheckingInterval: TIMEOUT_CHECK_MS,
       maxHeaderSize: HEADER_BYTES_MAX,
     },
     (request, response) => {
@@ -95,24 +95,24 @@ export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: Ht
       if (others === undefined) {
         const own = [exchange];
         waiting.set(peer, own);
-        void answerAll(own, clock).finally(() => waiting.delete(peer));
-      } else if (others.length < WAITING_MAX) others.push(exchange);
+        void respondInOrder(own, clock).finally(() => waiting.delete(peer));
+      } else if (others.length < PIPELINED_MAX) others.push(exchange);
       else if (!socket.destroyed) {
         log.warn(
           { address: socket.remoteAddress },
-          `more than ${WAITING_MAX} HTTP requests wait on one connection: closed`,
+          `more than ${PIPELINED_MAX} HTTP requests wait on one connection: closed`,
         );
         socket.destroy();
       }
     },
     tls,
   );
-  const { server, useCertificate } = both;
-  server.timeout = SILENCE_MS_MAX;
+  const { server, useCertificate } = dual;
+  server.timeout = IDLE_MS_MAX;
   const full = new LimitedLog(clock, log, { level: 'warn', linesMax: 1 });
   limitConnections(server, {
-    most: CONNECTIONS_MAX,
-    isServed: (socket) => waiting.has(peerOf(socket)),
+    max: CONNECTIONS_MAX,
+    isBusy: (socket) => waiting.has(peerOf(socket)),
     onFull: ({ remoteAddress: address }) =>
       full.say({ address }, `${CONNECTIONS_MAX} HTTP connections are open: one was closed for the next`),
   });
@@ -124,7 +124,7 @@ export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: Ht
 
   let closing: Promise<void> | undefined;
   const close = () => {
-    closing ??= closeWithin(both, clock);
+    closing ??= closeWithin(dual, clock);
     return closing;
   };
   return { address, useCertificate, close, [Symbol.asyncDispose]: close };
@@ -160,22 +160,22 @@ function routesOf(
     ...(brokers ? [['/brokers', async () => json(200, await brokers())] as const] : []),
     ['/metrics', async () => ({ code: 200, type: metrics.contentType, body: await metrics.expose() })],
   ];
-  const routes = new Map(known.map(([path, route]) => [path, shared(route, clock)]));
+  const routes = new Map(known.map(([path, route]) => [path, coalesced(route, clock)]));
   if (clients) routes.set('/clients', async (query) => json(200, await clients(query.get('matching') ?? '')));
   return routes;
 }
 
 /** Coalesces concurrent requests for a route, so that they share one computed response. */
-function shared(route: Route, clock: Clock): Route {
-  let beingMade: Promise<Answer> | undefined;
+function coalesced(route: Route, clock: Clock): Route {
+  let pending: Promise<RouteResponse> | undefined;
   return (query) => {
     // Defer to the next event-loop iteration, so that the other requests of this iteration share the response.
-    beingMade ??= new Promise<void>((resolve) => clock.setImmediate(resolve))
+    pending ??= new Promise<void>((resolve) => clock.setImmediate(resolve))
       .then(() => route(query))
       .finally(() => {
-        beingMade = undefined;
+        pending = undefined;
       });
-    return beingMade;
+    return pending;
   };
 }
 
@@ -194,7 +194,7 @@ interface Exchange {
  * Handles the requests of one connection in order, yielding to the event loop between them. Stops when the connection
  * closes.
  */
-async function answerAll(exchanges: Exchange[], clock: Clock): Promise<void> {
+async function respondInOrder(exchanges: Exchange[], clock: Clock): Promise<void> {
   for (let next = exchanges[0]; next !== undefined && !next.socket.destroyed; next = exchanges[0]) {
     await respond(next);
     await new Promise<void>((resolve) => clock.setImmediate(resolve));
@@ -207,25 +207,25 @@ async function respond({ socket, request, response, routes, others, refuses, log
   const isDone = await (routes.has(pathOf(request)) ? refuses : others)?.(request, response);
   if (isDone) return;
   const hasBody = (request.headers['content-length'] ?? '0') !== '0' || 'transfer-encoding' in request.headers;
-  const answer = await answerTo(request, routes).catch((error: unknown) => {
+  const result = await routeRequest(request, routes).catch((error: unknown) => {
     log.error({ err: error, path: request.url }, 'an HTTP request failed');
     return json(500, { error: errorMessage(error) });
   });
-  response.writeHead(answer.code, {
-    'content-type': answer.type,
-    'content-length': Buffer.byteLength(answer.body),
+  response.writeHead(result.code, {
+    'content-type': result.type,
+    'content-length': Buffer.byteLength(result.body),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
-    ...(answer.code === 405 ? { allow: 'GET, HEAD' } : {}),
+    ...(result.code === 405 ? { allow: 'GET, HEAD' } : {}),
     ...(hasBody ? { connection: 'close' } : {}), // the body is never read
   });
   if (socket.destroyed) return;
   await new Promise<void>((resolve) => {
-    response.once('close', resolve).end(request.method === 'HEAD' ? undefined : answer.body);
+    response.once('close', resolve).end(request.method === 'HEAD' ? undefined : result.body);
   });
 }
 
-async function answerTo(request: IncomingMessage, routes: ReadonlyMap<string, Route>): Promise<Answer> {
+async function routeRequest(request: IncomingMessage, routes: ReadonlyMap<string, Route>): Promise<RouteResponse> {
   const { method, url = '/' } = request;
   if (method !== 'GET' && method !== 'HEAD') return json(405, { error: 'only GET and HEAD are known here' });
   const route = routes.get(pathOf(request));
@@ -238,7 +238,7 @@ function pathOf({ url = '/' }: IncomingMessage): string {
   return url.split('?')[0] ?? '/';
 }
 
-function json(code: number, value: object): Answer {
+function json(code: number, value: object): RouteResponse {
   return { code, type: 'application/json; charset=utf-8', body: `${JSON.stringify(value)}\n` };
 }
 
@@ -258,7 +258,7 @@ function listen(server: Server, bind: Address): Promise<void> {
 /** Identifies a connection by its remote address, which a TLS socket shares with the underlying TCP socket. */
 const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
-function closeWithin({ server, ...connections }: DoubleServer, clock: Clock): Promise<void> {
+function closeWithin({ server, ...connections }: DualProtocolServer, clock: Clock): Promise<void> {
   return new Promise((resolve) => {
     const timer = clock.setTimer(CLOSE_MS_MAX, () => connections.closeAllConnections());
     server.close(() => {

@@ -25,7 +25,7 @@ export async function loadHttpTls(files: HttpTlsFiles): Promise<HttpPem | undefi
 /** The first byte of a TLS handshake record (RFC 8446, 5.1). No HTTP request starts with it. */
 const HANDSHAKE = 0x16;
 
-export interface DoubleServer {
+export interface DualProtocolServer {
   readonly server: Server;
   /** Replaces the certificate for new connections. */
   readonly useCertificate: (pem: HttpPem) => void;
@@ -34,8 +34,8 @@ export interface DoubleServer {
 }
 
 /** Creates a server for plain HTTP that also serves HTTPS if it has a certificate. */
-export function createHttpServer(options: ServerOptions, answer: RequestListener, pem?: HttpPem): DoubleServer {
-  const server = createPlainServer(options, answer);
+export function createHttpServer(options: ServerOptions, handler: RequestListener, pem?: HttpPem): DualProtocolServer {
+  const server = createPlainServer(options, handler);
   if (pem === undefined)
     return {
       server,
@@ -44,21 +44,21 @@ export function createHttpServer(options: ServerOptions, answer: RequestListener
       closeIdleConnections: () => server.closeIdleConnections(),
     };
   const { headersTimeout: handshakeTimeout } = options;
-  const secure = createServer({ ...options, ...pem, ...(handshakeTimeout && { handshakeTimeout }) }, answer);
+  const secure = createServer({ ...options, ...pem, ...(handshakeTimeout && { handshakeTimeout }) }, handler);
   secure.emit('listening'); // starts the request timeout checks; this server never listens itself
-  const [answerPlain] = server.listeners('connection') as ((socket: Socket) => void)[]; // the listener of node:http
+  const [handlePlain] = server.listeners('connection') as ((socket: Socket) => void)[]; // the listener of node:http
   server.removeAllListeners('connection');
   server.on('connection', (socket: Socket) => {
     socket.once('error', () => socket.destroy()); // no other error handler is attached yet
-    const late = () => socket.destroy();
-    socket.setTimeout(options.headersTimeout ?? 0, late);
+    const onTimeout = () => socket.destroy();
+    socket.setTimeout(options.headersTimeout ?? 0, onTimeout);
     socket.once('readable', () => {
-      socket.setTimeout(0).off('timeout', late); // the HTTP server sets its own timeout
+      socket.setTimeout(0).off('timeout', onTimeout); // the HTTP server sets its own timeout
       const first: Buffer | null = socket.read(1);
       if (first === null) return void socket.destroy(); // closed without sending data
       socket.unshift(first);
       if (first[0] === HANDSHAKE) secure.emit('connection', socket);
-      else answerPlain?.call(server, socket);
+      else handlePlain?.call(server, socket);
     });
   });
   server.once('close', () => secure.close());

@@ -25,13 +25,17 @@ export function listenError(thrown: unknown, { what, address, setting }: ListenF
   const because = { cause: thrown };
   if (text.includes('EADDRINUSE')) {
     const other = { host: address.host, port: (address.port % PORT_MAX) + 1 };
-    const todo = `Stop the other program (ss -ltnp shows it), or choose another port: ${bindFlag(setting, other)}`;
-    return new RuntimeError('PORT_IN_USE', `${what} cannot listen on ${at}: the port is in use. ${todo}`, because);
+    const advice = `Stop the other program (ss -ltnp shows it), or choose another port: ${bindFlag(setting, other)}`;
+    return new RuntimeError('PORT_IN_USE', `${what} cannot listen on ${at}: the port is in use. ${advice}`, because);
   }
   if (text.includes('EACCES')) {
-    const todo = `Set ${setting} to a port above 1023, or allow this user to listen there`;
-    return new RuntimeError('ADDRESS_UNUSABLE', `${what} may not listen on ${at}: permission denied. ${todo}`, because);
+    const advice = `Set ${setting} to a port above 1023, or allow this user to listen there`;
+    return new RuntimeError(
+      'ADDRESS_UNUSABLE',
+      `${what} may not listen on ${at}: permission denied. ${advice}`,
+      because,
+    );
   }
-  const todo = `Set ${setting} to an address of this machine`;
-  return new RuntimeError('ADDRESS_UNUSABLE', `${what} cannot listen on ${at}: ${text}. ${todo}`, because);
+  const advice = `Set ${setting} to an address of this machine`;
+  return new RuntimeError('ADDRESS_UNUSABLE', `${what} cannot listen on ${at}: ${text}. ${advice}`, because);
 }

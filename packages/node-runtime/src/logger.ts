@@ -12,7 +12,7 @@ import pretty from 'pino-pretty';
 import type { Config } from './config/load-config.js';
 import { flattenError } from './error-report.js';
 import { withVisibleMarks } from './escape-control-characters.js';
-import { type LogDestination, StandardOutput } from './stdout-log-writer.js';
+import { type LogDestination, StdoutLogWriter } from './stdout-log-writer.js';
 
 /** The maximum length of a string field, in characters. */
 const TEXT_MAX = 1000;
@@ -50,7 +50,7 @@ export interface NodeLogger extends Required<RuntimeLogger> {
 }
 
 export function createLogger(options: LoggerOptions): NodeLogger {
-  const destination = options.destination ?? new StandardOutput();
+  const destination = options.destination ?? new StdoutLogWriter();
   const { level, format } = options.log;
   const isPretty = format === 'pretty' || (format === 'auto' && destination.isTerminal);
   const stream = isPretty
@@ -66,17 +66,17 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: {
         level: (label) => ({ level: label }),
-        log: (fields) => withShortTexts(besides(options.fields, fields)),
+        log: (fields) => withTruncatedStrings(withoutDuplicateKeys(options.fields, fields)),
       },
       serializers: {
-        err: (value) => withShortTexts(flattenError(value)),
-        error: (value) => (value instanceof Error ? withShortTexts(flattenError(value)) : value),
+        err: (value) => withTruncatedStrings(flattenError(value)),
+        error: (value) => (value instanceof Error ? withTruncatedStrings(flattenError(value)) : value),
       },
       hooks: {
         logMethod(given, method) {
           const [fields, message] = given;
-          if (typeof fields === 'string') method.apply(this, [shortened(fields, MESSAGE_MAX)]);
-          else method.apply(this, [fields, typeof message === 'string' ? shortened(message, MESSAGE_MAX) : message]);
+          if (typeof fields === 'string') method.apply(this, [truncated(fields, MESSAGE_MAX)]);
+          else method.apply(this, [fields, typeof message === 'string' ? truncated(message, MESSAGE_MAX) : message]);
         },
       },
     },
@@ -107,7 +107,7 @@ function prettyStream(destination: LogDestination, colours: 'coloured' | 'plain'
   });
   return {
     write: (line: string) => {
-      const text = format(escapeForPeople(withVisibleMarks(line)));
+      const text = format(escapeForPrettyPrinter(withVisibleMarks(line)));
       if (text) destination.write(text);
     },
   };
@@ -117,25 +117,25 @@ function prettyStream(destination: LogDestination, colours: 'coloured' | 'plain'
  * Avoids duplicate keys, which strict JSON parsers reject. A conflicting `node` field, for example, becomes
  * `otherNode`.
  */
-function besides(ofEveryLine: LoggerOptions['fields'] = {}, fields: object): object {
+function withoutDuplicateKeys(baseFields: LoggerOptions['fields'] = {}, fields: object): object {
   const own: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    if (!(name in ofEveryLine)) own[name] = value;
-    else if (value !== ofEveryLine[name]) own[`other${name.charAt(0).toUpperCase()}${name.slice(1)}`] = value;
+    if (!(name in baseFields)) own[name] = value;
+    else if (value !== baseFields[name]) own[`other${name.charAt(0).toUpperCase()}${name.slice(1)}`] = value;
   }
   return own;
 }
 
-function withShortTexts(fields: object): Record<string, unknown> {
+function withTruncatedStrings(fields: object): Record<string, unknown> {
   const short: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    const shorten = (one: unknown): unknown => (typeof one === 'string' ? shortened(one, TEXT_MAX) : one);
+    const shorten = (one: unknown): unknown => (typeof one === 'string' ? truncated(one, TEXT_MAX) : one);
     short[name] = Array.isArray(value) ? value.map(shorten) : shorten(value);
   }
   return short;
 }
 
-const shortened = (text: string, charactersMax: number): string =>
+const truncated = (text: string, charactersMax: number): string =>
   text.length <= charactersMax
     ? maskUrlsIn(text)
     : `${maskUrlsIn(text.slice(0, 2 * charactersMax)).slice(0, charactersMax)}… (${text.length} characters)`;
@@ -144,7 +144,7 @@ const shortened = (text: string, charactersMax: number): string =>
  * Doubles the backslash of escaped control characters, so that the pretty printer, which decodes the JSON, prints `\n`
  * instead of a newline. Other escapes are unchanged.
  */
-function escapeForPeople(line: string): string {
+function escapeForPrettyPrinter(line: string): string {
   return line.replace(/\\(u[0-9a-fA-F]{4}|.)/g, (sequence, kind: string) => {
     const isControl =
       /^[bfnrt]$/.test(kind) ||

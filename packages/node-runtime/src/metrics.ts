@@ -30,12 +30,12 @@ export interface NodeMetrics extends PrometheusMetrics {
 export function createMetrics(labels: Readonly<Record<string, string>> = {}, clock: Clock = systemClock): NodeMetrics {
   const registry = new ProcessRegistry();
   registry.setDefaultLabels(labels);
-  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NOT_BY_ITSELF_MS });
-  const metrics = registering(registry, () => {});
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: SAMPLING_DISABLED_MS });
+  const metrics = wrapRegistry(registry, () => {});
   for (const [name, { help, read }] of openHandles(clock)) {
     registry.removeSingleMetric(name);
     // the registry uses only a metric's name and get()
-    registry.registerMetric(new ReadMetric('gauge', { name, help }, read) as unknown as Metric);
+    registry.registerMetric(new CallbackMetric('gauge', { name, help }, read) as unknown as Metric);
   }
   for (const [reading, [help, read]] of Object.entries(EVENT_LOOP_DELAY)) {
     const name = `nodejs_eventloop_lag_${reading}_seconds`;
@@ -48,7 +48,7 @@ export function createMetrics(labels: Readonly<Record<string, string>> = {}, clo
 /** The default resolution of prom-client. Measured delays include it, so changing it would shift all values. */
 const RESOLUTION_MS = 10;
 /** The longest timer that Node.js supports, which effectively disables prom-client's own sampling. */
-const NOT_BY_ITSELF_MS = 2 ** 31 - 1;
+const SAMPLING_DISABLED_MS = 2 ** 31 - 1;
 
 const EVENT_LOOP_DELAY: Readonly<Record<string, readonly [help: string, read: (delay: IntervalHistogram) => number]>> =
   {
@@ -79,8 +79,8 @@ class ProcessRegistry extends Registry {
   }
 }
 
-function registering(registry: Registry, onName: (name: string) => void): NodeMetrics {
-  const register = (metric: ReadMetric | CountedHistogram): void => {
+function wrapRegistry(registry: Registry, onName: (name: string) => void): NodeMetrics {
+  const register = (metric: CallbackMetric | UnlabeledHistogram): void => {
     // Values are read at scrape time instead of being stored in prom-client. The registry uses only name and get().
     registry.registerMetric(metric as unknown as Metric);
     onName(metric.name);
@@ -88,10 +88,10 @@ function registering(registry: Registry, onName: (name: string) => void): NodeMe
   return {
     contentType: registry.contentType,
     expose: () => registry.metrics(),
-    counter: (description, read) => register(new ReadMetric('counter', description, read)),
-    gauge: (description, read) => register(new ReadMetric('gauge', description, read)),
+    counter: (description, read) => register(new CallbackMetric('counter', description, read)),
+    gauge: (description, read) => register(new CallbackMetric('gauge', description, read)),
     histogram: (description) => {
-      const histogram = new CountedHistogram(description);
+      const histogram = new UnlabeledHistogram(description);
       register(histogram);
       return histogram;
     },
@@ -106,7 +106,7 @@ function registering(registry: Registry, onName: (name: string) => void): NodeMe
         if (state === 'open') names.push(name);
         else registry.removeSingleMetric(name); // an abandoned startup may still register metrics
       };
-      return { ...registering(registry, onName), end };
+      return { ...wrapRegistry(registry, onName), end };
     },
   };
 }
@@ -114,7 +114,7 @@ function registering(registry: Registry, onName: (name: string) => void): NodeMe
 type ReadSamples = () => number | readonly MetricSample[] | Promise<number>;
 
 /** A metric whose value is read from a callback at every scrape. */
-class ReadMetric {
+class CallbackMetric {
   readonly name: string;
   readonly #help: string;
   readonly #type: 'counter' | 'gauge';
@@ -135,7 +135,7 @@ class ReadMetric {
 }
 
 /** A histogram without labels. Label handling dominates the cost of an observation in prom-client's histogram. */
-class CountedHistogram implements Histogram {
+class UnlabeledHistogram implements Histogram {
   readonly name: string;
   readonly #help: string;
   readonly #bounds: readonly number[];

@@ -25,7 +25,7 @@ export interface NodeClaimDeps {
 
 export interface ClaimOptions {
   /** How long to wait for the lease of another holder to expire, in milliseconds. */
-  readonly patienceMs: number;
+  readonly waitMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -50,16 +50,16 @@ export class NodeClaim {
    * Writes the record under a new lease. Returns the lease and the time at which it was requested. Throws
    * NODE_ID_TAKEN, MetaError, or the signal's reason.
    */
-  async acquire({ patienceMs, signal }: ClaimOptions): Promise<{ readonly lease: LeaseId; readonly sent: Moment }> {
+  async acquire({ waitMs, signal }: ClaimOptions): Promise<{ readonly lease: LeaseId; readonly sent: Moment }> {
     const { meta, clock } = this.#deps;
-    const untilMs = clock.now() + patienceMs;
+    const untilMs = clock.now() + waitMs;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const { kvs, revision } = await meta.range({ key: this.#key }, withSignal(signal));
       const [held] = kvs;
       const holder = held && decodeNodeRecord(held.value);
       if (held && !this.#isOurs(holder)) {
         const leftMs = untilMs - clock.now();
-        if (leftMs <= 0) throw this.#taken(holder);
+        if (leftMs <= 0) throw this.#takenError(holder);
         await this.#waitUntilGone(held, { fromRevision: revision + 1, leftMs, signal });
         continue;
       }
@@ -68,7 +68,7 @@ export class NodeClaim {
       if (await this.#write({ over: held, lease, signal })) return { lease, sent };
       await meta.revokeLease(lease, withSignal(signal)); // lost a race; retry
     }
-    throw this.#taken(undefined);
+    throw this.#takenError(undefined);
   }
 
   /**
@@ -81,7 +81,7 @@ export class NodeClaim {
       const held = await this.#deps.meta.get(this.#key);
       if (!held) return;
       const holder = decodeNodeRecord(held.value);
-      if (!this.#isOurs(holder)) throw this.#taken(holder);
+      if (!this.#isOurs(holder)) throw this.#takenError(holder);
       try {
         if (await this.#write({ over: held, lease, signal: undefined })) return;
       } catch (error) {
@@ -89,7 +89,7 @@ export class NodeClaim {
         throw error;
       }
     }
-    throw this.#taken(undefined);
+    throw this.#takenError(undefined);
   }
 
   /** Whether this process may overwrite the key. */
@@ -132,7 +132,7 @@ export class NodeClaim {
     }
   }
 
-  #taken(holder: NodeRecord | undefined): RuntimeError {
+  #takenError(holder: NodeRecord | undefined): RuntimeError {
     const who = describeHolder(holder);
     return new RuntimeError(
       'NODE_ID_TAKEN',

@@ -8,15 +8,15 @@ import type { MetricSample } from '@robustmq/stdx/metrics';
 type Kinds = ReadonlyMap<string, number>;
 
 /** A count is cached for this multiple of the time it took, which limits counting to 0.1% of the time. */
-const KEPT_TIMES = 1000;
+const CACHE_FACTOR = 1000;
 const DESCRIPTORS = '/proc/self/fd';
 
 /** A count by kind that is cached briefly. */
-class KeptCount {
+class CachedCount {
   readonly #clock: Clock;
   readonly #kinds: () => readonly string[];
   #counted: Kinds = new Map();
-  #keptUntilMs = Number.NEGATIVE_INFINITY;
+  #cachedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, kinds: () => readonly string[]) {
     this.#clock = clock;
@@ -33,27 +33,27 @@ class KeptCount {
 
   #read(): Kinds {
     const fromMs = this.#clock.now();
-    if (fromMs < this.#keptUntilMs) return this.#counted;
+    if (fromMs < this.#cachedUntilMs) return this.#counted;
     const counted = new Map<string, number>();
     for (const kind of this.#kinds()) counted.set(kind, (counted.get(kind) ?? 0) + 1);
     const untilMs = this.#clock.now();
-    this.#keptUntilMs = untilMs + (untilMs - fromMs) * KEPT_TIMES;
+    this.#cachedUntilMs = untilMs + (untilMs - fromMs) * CACHE_FACTOR;
     this.#counted = counted;
     return counted;
   }
 }
 
-interface Reading {
+interface Collector {
   readonly help: string;
   readonly read: () => number | readonly MetricSample[] | Promise<number>;
 }
 
 /** Returns the collectors, by metric name. */
-export function openHandles(clock: Clock): ReadonlyMap<string, Reading> {
-  const handles = new KeptCount(clock, () => activeHandles().map((one) => one?.constructor?.name ?? 'Object'));
-  const resources = new KeptCount(clock, () => process.getActiveResourcesInfo());
+export function openHandles(clock: Clock): ReadonlyMap<string, Collector> {
+  const handles = new CachedCount(clock, () => activeHandles().map((one) => one?.constructor?.name ?? 'Object'));
+  const resources = new CachedCount(clock, () => process.getActiveResourcesInfo());
   const byType = 'Every handle type is C++ class name.';
-  return new Map<string, Reading>([
+  return new Map<string, Collector>([
     [
       'nodejs_active_handles',
       { help: `Number of active libuv handles grouped by handle type. ${byType}`, read: () => handles.byKind() },

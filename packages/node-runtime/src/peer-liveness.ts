@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { stillListens, type Taken } from '@robustmq/stdx/still-listening';
 import { parseAddress } from './config/address.js';
 import { HealthClient } from './gen/grpc/health/v1/health.js';
-import { copyName, type Newcomer, newcomerName } from './rpc-health.js';
+import { directoryProbeName, introductionName, type Newcomer } from './rpc-health.js';
 
 /**
  * `gone`: the process responded earlier, and now its port is closed or belongs to another process. `silent`: unknown.
@@ -13,7 +13,7 @@ import { copyName, type Newcomer, newcomerName } from './rpc-health.js';
 export type PeerState = 'answers' | 'silent' | 'gone';
 
 /** The default timeout of a probe. */
-const ANSWER_MS_MAX = 1_000;
+const PROBE_TIMEOUT_MS = 1_000;
 /** The timeout of an introduction. It can be long, because the process has to wait or exit anyway. */
 const INTRODUCTION_MS_MAX = 10_000;
 
@@ -23,7 +23,7 @@ export class PeerLiveness {
   readonly #clock: Clock;
   #open: { readonly address: string; readonly client: HealthClient } | undefined;
   /** The process that last responded, and its address. */
-  #answered: { readonly process: string; readonly at: Taken | undefined } | undefined;
+  #lastResponder: { readonly process: string; readonly at: Taken | undefined } | undefined;
 
   constructor({
     credentials: given,
@@ -35,14 +35,14 @@ export class PeerLiveness {
 
   ask(
     { grpc: address, process }: { readonly grpc: string; readonly process: string },
-    answerMsMax = ANSWER_MS_MAX,
+    timeoutMs = PROBE_TIMEOUT_MS,
   ): Promise<PeerState> {
     const client = this.#clientOf(address);
-    const deadline = this.#clock.wallTime() + answerMsMax;
+    const deadline = this.#clock.wallTime() + timeoutMs;
     return new Promise((resolve) => {
       const call = client.check({ service: process }, new Metadata(), { deadline }, (error) => {
         if (error) return resolve(this.#stateAfter(error, process));
-        this.#answered = { process, at: takenOf(call.getPeer()) };
+        this.#lastResponder = { process, at: resolvedAddressOf(call.getPeer()) };
         resolve('answers');
       });
     });
@@ -53,12 +53,12 @@ export class PeerLiveness {
     grpc: string,
     { directoryId, askedBy }: { readonly directoryId: string; readonly askedBy: string },
   ): Promise<boolean> {
-    return (await this.ask({ grpc, process: copyName(directoryId, askedBy) })) === 'answers';
+    return (await this.ask({ grpc, process: directoryProbeName(directoryId, askedBy) })) === 'answers';
   }
 
   /** Introduces this process to a node, which logs a warning if their cluster names or node ids conflict. */
   async introduce(grpc: string, newcomer: Newcomer): Promise<void> {
-    await this.ask({ grpc, process: newcomerName(newcomer) }, INTRODUCTION_MS_MAX);
+    await this.ask({ grpc, process: introductionName(newcomer) }, INTRODUCTION_MS_MAX);
   }
 
   close(): void {
@@ -71,9 +71,9 @@ export class PeerLiveness {
    * wrong machine, or a firewall may be refusing the connection.
    */
   async #stateAfter({ code }: ServiceError, process: string): Promise<PeerState> {
-    if (this.#answered?.process !== process) return 'silent';
+    if (this.#lastResponder?.process !== process) return 'silent';
     if (code === status.NOT_FOUND) return 'gone';
-    const { at } = this.#answered;
+    const { at } = this.#lastResponder;
     return at !== undefined && (await stillListens(at, this.#clock)) === 'no' ? 'gone' : 'silent';
   }
 
@@ -87,7 +87,7 @@ export class PeerLiveness {
 }
 
 /** Returns the resolved address of a connection, or undefined if gRPC does not report an IP address. */
-function takenOf(peer: string): Taken | undefined {
+function resolvedAddressOf(peer: string): Taken | undefined {
   const { host, port } = parseAddress(peer) ?? {};
   return host !== undefined && port !== undefined && isIP(host) ? { ip: host, port } : undefined;
 }

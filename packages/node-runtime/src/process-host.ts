@@ -17,7 +17,7 @@ export interface ProcessHost extends SignalSource {
 }
 
 export function thisProcess(): ProcessHost {
-  for (const stream of printed()) stream.on('error', onWriteError);
+  for (const stream of outputStreams()) stream.on('error', onWriteError);
   return {
     variables: undefined, // readEnvironment() defaults to process.env
     on: (signal, listener) => process.on(signal, listener),
@@ -32,12 +32,12 @@ export function thisProcess(): ProcessHost {
     },
     exit: (code, when = 'now') => {
       if (when === 'now') exitProcess(code);
-      else whenRead(() => exitProcess(code));
+      else whenFlushed(() => exitProcess(code));
     },
   };
 }
 
-const printed = () => [process.stdout, process.stderr] as const;
+const outputStreams = () => [process.stdout, process.stderr] as const;
 
 /** Ignores EPIPE, because a reader such as `head` may close early. Other errors must affect the exit code. */
 function onWriteError(error: Error): void {
@@ -48,10 +48,10 @@ function onWriteError(error: Error): void {
  * Calls back when all output has been flushed. Node.js buffers writes to a full pipe or socket, and discards them if
  * the process exits first.
  */
-function whenRead(then: () => void, [next, ...others]: readonly NodeJS.WriteStream[] = printed()): void {
+function whenFlushed(then: () => void, [next, ...others]: readonly NodeJS.WriteStream[] = outputStreams()): void {
   if (next === undefined) then();
-  else if (next.writableLength === 0) whenRead(then, others);
-  else next.write('', () => whenRead(then, others)); // runs after all earlier writes, or on EPIPE
+  else if (next.writableLength === 0) whenFlushed(then, others);
+  else next.write('', () => whenFlushed(then, others)); // runs after all earlier writes, or on EPIPE
 }
 
 /**

@@ -1,5 +1,5 @@
-// Registers this node in the metadata: a claim on its node id (node-id-claim.ts), kept alive by heartbeats. If the lease
-// expires, the node registers again. If another process has taken the node id, this process must stop.
+// Registers this node in the metadata: a claim on its node id (node-id-claim.ts), kept alive by heartbeats.
+// If the lease expires, the node registers again. If another process has taken the node id, it must stop.
 
 import { randomUUID } from 'node:crypto';
 import { type LeaseId, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
@@ -55,12 +55,12 @@ const LEASE_TTL_MS = 10_000;
 /** With three heartbeats per TTL, two may be lost. */
 const HEARTBEATS_PER_TTL = 3;
 /** The timeout for revoking the lease. It is short, because the lease expires anyway. */
-const LEAVE_MS_MAX = 1_000;
+const REVOKE_MS_MAX = 1_000;
 
 /** Resolves when this node is registered. Throws NODE_ID_TAKEN, MetaError, or the signal's reason. */
 export async function registerNode(options: RegisterNodeOptions, deps: RegisterNodeDeps): Promise<NodeRegistration> {
   const registration = new Registration(options, deps);
-  await registration.begin(options.signal);
+  await registration.start(options.signal);
   return registration;
 }
 
@@ -78,7 +78,7 @@ class Registration implements NodeRegistration {
   readonly #beforeLeaving: () => Promise<void>;
   readonly #note: (waitingFor: string) => void;
   readonly #ttlMs: number;
-  readonly #beatMs: number;
+  readonly #heartbeatMs: number;
   readonly #claim: NodeClaim;
   readonly #renewer: LeaseRenewer;
   readonly #closing = new AbortController();
@@ -98,11 +98,11 @@ class Registration implements NodeRegistration {
     this.#onReplaced = onReplaced;
     this.#note = note;
     this.#ttlMs = leaseTtlMs;
-    this.#beatMs = leaseTtlMs / HEARTBEATS_PER_TTL;
+    this.#heartbeatMs = leaseTtlMs / HEARTBEATS_PER_TTL;
     const record = { ...node, incarnation: randomUUID(), startedAt: new Date(clock.wallTime()).toISOString() };
     this.#claim = new NodeClaim(record, leaseTtlMs, { meta, clock, log, note });
     this.#renewer = new LeaseRenewer(
-      { ttlMs: leaseTtlMs, renewEveryMs: this.#beatMs, renewalTimeoutMs: this.#beatMs },
+      { ttlMs: leaseTtlMs, renewEveryMs: this.#heartbeatMs, renewalTimeoutMs: this.#heartbeatMs },
       {
         meta,
         clock,
@@ -128,11 +128,11 @@ class Registration implements NodeRegistration {
     return this.#state.kind === 'registered' ? this.#state.confirmedMs + this.#ttlMs : 0;
   }
 
-  async begin(signal: AbortSignal | undefined): Promise<void> {
+  async start(signal: AbortSignal | undefined): Promise<void> {
     const backoff = new Backoff({ firstMs: 100, longestMs: 2000 }, createPrng(this.record.incarnation));
     for (;;) {
       try {
-        await this.#register({ patienceMs: this.#ttlMs + this.#beatMs, signal });
+        await this.#register({ waitMs: this.#ttlMs + this.#heartbeatMs, signal });
         return;
       } catch (error) {
         // Retrying is safe, because a record left by an unknown outcome has this process's incarnation.
@@ -183,7 +183,7 @@ class Registration implements NodeRegistration {
     this.#closing.abort();
     await this.#reregistering;
     if (!wasRegistered) return;
-    const limit = limitedSignal({ afterMs: Math.min(LEAVE_MS_MAX, this.#beatMs), clock: this.#clock });
+    const limit = limitedSignal({ afterMs: Math.min(REVOKE_MS_MAX, this.#heartbeatMs), clock: this.#clock });
     try {
       await this.#renewer.revoke({ signal: limit.signal });
     } catch (error) {
@@ -198,7 +198,7 @@ class Registration implements NodeRegistration {
     return this.close();
   }
 
-  async #register(options: { readonly patienceMs: number; readonly signal: AbortSignal | undefined }): Promise<void> {
+  async #register(options: { readonly waitMs: number; readonly signal: AbortSignal | undefined }): Promise<void> {
     const { lease, sent } = await this.#claim.acquire(options);
     this.#lease = lease;
     this.#renewer.adopt(lease, later(sent, this.#ttlMs));
@@ -214,13 +214,13 @@ class Registration implements NodeRegistration {
 
   /** Retries at the heartbeat interval. Never rejects; failures are logged and reported by check(). */
   async #reregister(): Promise<void> {
-    const limit = limitedSignal({ afterMs: this.#beatMs, clock: this.#clock, signal: this.#closing.signal });
+    const limit = limitedSignal({ afterMs: this.#heartbeatMs, clock: this.#clock, signal: this.#closing.signal });
     try {
-      await this.#register({ patienceMs: 0, signal: limit.signal });
+      await this.#register({ waitMs: 0, signal: limit.signal });
     } catch (error) {
       this.#heartbeatFailed(error);
       if (this.#state.kind !== 'registered') return;
-      this.#timer = this.#clock.setTimer(this.#beatMs, () => {
+      this.#timer = this.#clock.setTimer(this.#heartbeatMs, () => {
         this.#reregistering = this.#reregister();
       });
     } finally {

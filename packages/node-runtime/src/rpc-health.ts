@@ -36,12 +36,13 @@ export interface Newcomer {
 const DIRECTORY = 'data-directory/';
 
 /** The service name that asks whether a process other than `askedBy` uses a data directory with this id. */
-export const copyName = (directoryId: string, askedBy: string): string => `${DIRECTORY}${directoryId}/${askedBy}`;
+export const directoryProbeName = (directoryId: string, callerId: string): string =>
+  `${DIRECTORY}${directoryId}/${callerId}`;
 
 const NEWCOMER = 'newcomer/';
 
 /** The service name with which a starting process introduces itself. The response is ignored. */
-export const newcomerName = ({ clusterName, nodeId, processId }: Newcomer): string =>
+export const introductionName = ({ clusterName, nodeId, processId }: Newcomer): string =>
   `${NEWCOMER}${clusterName}/${nodeId}/${processId}`;
 
 function newcomerOf(service: string): Newcomer {
@@ -54,22 +55,22 @@ export function grpcHealth(options: GrpcHealthOptions) {
   const { health, clock, processId, directoryId, onCopy = () => {}, onNewcomer = () => {} } = options;
   const isOfCopy = (service: string): boolean => {
     if (directoryId === undefined || !service.startsWith(`${DIRECTORY}${directoryId}/`)) return false;
-    return service !== copyName(directoryId, processId ?? '');
+    return service !== directoryProbeName(directoryId, processId ?? '');
   };
   const watchers = new Set<Watcher>();
   const service: HealthServer = {
-    check: (call, answer) => {
-      if (call.request.service === processId) return answer(null, { status: ServingStatus.SERVING });
+    check: (call, callback) => {
+      if (call.request.service === processId) return callback(null, { status: ServingStatus.SERVING });
       if (isOfCopy(call.request.service)) {
         onCopy(call.getPeer());
-        return answer(null, { status: ServingStatus.SERVING });
+        return callback(null, { status: ServingStatus.SERVING });
       }
       if (call.request.service.startsWith(NEWCOMER)) {
         onNewcomer(newcomerOf(call.request.service), call.getPeer());
-        return answer(null, { status: ServingStatus.SERVING });
+        return callback(null, { status: ServingStatus.SERVING });
       }
-      if (call.request.service !== '') return answer({ code: status.NOT_FOUND, details: ONLY_WHOLE });
-      servingStatus(health).then((state) => answer(null, { status: state }), answer);
+      if (call.request.service !== '') return callback({ code: status.NOT_FOUND, details: UNKNOWN_SERVICE });
+      servingStatus(health).then((state) => callback(null, { status: state }), callback);
     },
     watch: (call) => {
       if (watchers.size >= WATCHERS_MAX) {
@@ -85,7 +86,7 @@ export function grpcHealth(options: GrpcHealthOptions) {
         watcher.stop();
         watchers.delete(watcher);
       });
-      watcher.look();
+      watcher.poll();
     },
   };
   return {
@@ -97,14 +98,14 @@ export function grpcHealth(options: GrpcHealthOptions) {
   };
 }
 
-const ONLY_WHOLE = 'only the health of the whole server is known: ask with an empty service name';
+const UNKNOWN_SERVICE = 'only the health of the whole server is known: ask with an empty service name';
 
 class Watcher {
   readonly #call: ServerWritableStream<HealthCheckRequest, HealthCheckResponse>;
   readonly #state: () => Promise<ServingStatus>;
   readonly #clock: Clock;
   #timer: Timer | undefined;
-  #told: ServingStatus | undefined;
+  #lastSent: ServingStatus | undefined;
   #phase: 'watching' | 'stopped' = 'watching';
 
   constructor(
@@ -117,12 +118,12 @@ class Watcher {
   }
 
   /** Sends the state if it has changed, and schedules the next poll. */
-  look(): void {
+  poll(): void {
     void this.#state().then((state) => {
       if (this.#phase === 'stopped') return;
-      if (state !== this.#told) this.#call.write({ status: state });
-      this.#told = state;
-      this.#timer = this.#clock.setTimer(WATCH_EVERY_MS, () => this.look());
+      if (state !== this.#lastSent) this.#call.write({ status: state });
+      this.#lastSent = state;
+      this.#timer = this.#clock.setTimer(WATCH_EVERY_MS, () => this.poll());
     });
   }
 
@@ -133,7 +134,7 @@ class Watcher {
 
   end(): void {
     this.stop();
-    if (this.#told !== ServingStatus.SERVICE_UNKNOWN) this.#call.write({ status: ServingStatus.NOT_SERVING });
+    if (this.#lastSent !== ServingStatus.SERVICE_UNKNOWN) this.#call.write({ status: ServingStatus.NOT_SERVING });
     this.#call.end();
   }
 }

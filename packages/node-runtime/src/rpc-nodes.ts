@@ -42,7 +42,7 @@ export interface NodeAnswers {
 }
 
 /** The gRPC metadata key for the id of the intended node. Earlier versions do not send it. */
-const TO = 'robustmq-to';
+const TARGET_NODE_KEY = 'robustmq-to';
 
 /** Creates the service. Calls intended for an id other than `node` fail, because an address may be misconfigured. */
 export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?: number): NodeServiceServer {
@@ -51,8 +51,8 @@ export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?
     answer: sendUnaryData<Answer>,
     work: () => Promise<Answer>,
   ) => {
-    const to = metadata.get(TO)[0]?.toString();
-    if (node === undefined || to === undefined || Number(to) === node) answerWith(answer, work);
+    const to = metadata.get(TARGET_NODE_KEY)[0]?.toString();
+    if (node === undefined || to === undefined || Number(to) === node) respondWith(answer, work);
     else answer({ code: status.UNAVAILABLE, details: `this is node ${node}, not node ${to}` });
   };
   return {
@@ -77,7 +77,7 @@ export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?
   };
 }
 
-function answerWith<Answer>(answer: sendUnaryData<Answer>, work: () => Promise<Answer>): void {
+function respondWith<Answer>(answer: sendUnaryData<Answer>, work: () => Promise<Answer>): void {
   work().then(
     (given) => answer(null, given),
     (error: unknown) => answer({ code: status.FAILED_PRECONDITION, details: errorMessage(error) }),
@@ -98,7 +98,7 @@ function orderOf({ change, count }: { readonly change: BrokerChange; readonly co
 }
 
 /** The call timeout. A healthy node responds within milliseconds. */
-const ANSWER_MS_MAX = 2_000;
+const CALL_TIMEOUT_MS = 2_000;
 
 export interface NodeCallOptions {
   readonly secret: string | undefined;
@@ -118,11 +118,11 @@ export class NodeCalls {
   }
 
   broker(address: string, to?: number): Promise<BrokerSummary> {
-    return this.#ask({ address, to }, (client, ...rest) => client.getBroker({}, ...rest));
+    return this.#call({ address, to }, (client, ...rest) => client.getBroker({}, ...rest));
   }
 
   clients(address: string, matching: string, to?: number): Promise<ConnectedClients> {
-    return this.#ask({ address, to }, (client, ...rest) => client.listClients({ matching }, ...rest));
+    return this.#call({ address, to }, (client, ...rest) => client.listClients({ matching }, ...rest));
   }
 
   async change(address: string, order: BrokerOrder, to?: number): Promise<void> {
@@ -130,7 +130,7 @@ export class NodeCalls {
       order.kind
     ];
     const request = { change, count: order.kind === 'send away' ? order.count : 0 };
-    await this.#ask({ address, to }, (client, ...rest) => client.changeBroker(request, ...rest));
+    await this.#call({ address, to }, (client, ...rest) => client.changeBroker(request, ...rest));
   }
 
   /** The response is not validated. */
@@ -140,11 +140,13 @@ export class NodeCalls {
     to: number,
   ): Promise<object> {
     const request = { question, input: JSON.stringify(input) };
-    const { answer } = await this.#ask<AskResponse>({ address, to }, (client, ...rest) => client.ask(request, ...rest));
+    const { answer } = await this.#call<AskResponse>({ address, to }, (client, ...rest) =>
+      client.ask(request, ...rest),
+    );
     return JSON.parse(answer);
   }
 
-  #ask<Answer>(
+  #call<Answer>(
     { address, to }: { readonly address: string; readonly to: number | undefined },
     call: (
       client: NodeServiceClient,
@@ -155,10 +157,10 @@ export class NodeCalls {
   ): Promise<Answer> {
     const headers = new Metadata();
     if (this.#secret !== undefined) headers.set('authorization', `Bearer ${this.#secret}`);
-    if (to !== undefined) headers.set(TO, String(to));
+    if (to !== undefined) headers.set(TARGET_NODE_KEY, String(to));
     const client = new NodeServiceClient(address, this.#credentials, CHANNEL_OPTIONS);
     const asked = new Promise<Answer>((resolve, reject) => {
-      const deadline = systemClock.wallTime() + ANSWER_MS_MAX;
+      const deadline = systemClock.wallTime() + CALL_TIMEOUT_MS;
       call(client, headers, { deadline }, (error, answer) => (error ? reject(errorOf(error)) : resolve(answer)));
     });
     return asked.finally(() => client.close());
@@ -169,6 +171,6 @@ function errorOf(failure: ServiceError): RuntimeError {
   const { code, details } = failure;
   if (code === status.FAILED_PRECONDITION) return new RuntimeError('USAGE', details);
   if (code === status.UNIMPLEMENTED) return new RuntimeError('NO_ANSWER', 'its version cannot say it');
-  const isLate = code === status.DEADLINE_EXCEEDED;
-  return new RuntimeError('NO_ANSWER', isLate ? `no answer within ${ANSWER_MS_MAX} ms` : reasonOf(failure));
+  const isTimeout = code === status.DEADLINE_EXCEEDED;
+  return new RuntimeError('NO_ANSWER', isTimeout ? `no answer within ${CALL_TIMEOUT_MS} ms` : reasonOf(failure));
 }

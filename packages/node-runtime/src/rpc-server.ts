@@ -83,11 +83,12 @@ const MESSAGE_BYTES_MAX = 72 * MiB;
  * for a second in garbage collection, and Node.js runs due timers before it reads a pending response.
  */
 const KEEPALIVE_EVERY_MS = 10_000;
-const KEEPALIVE_ANSWER_MS = 5000;
+const KEEPALIVE_TIMEOUT_MS = 5000;
 
-const STRANGER =
+const WRONG_CLUSTER =
   'a node of another cluster looked for others of its own here, and was turned away: correct its cluster_name or its meta.peers';
-const TWIN = 'another process was started with the node_id of this node: give it one of its own, or stop one of them';
+const DUPLICATE_NODE_ID =
+  'another process was started with the node_id of this node: give it one of its own, or stop one of them';
 
 /** The rate-limit window for rejection warnings. A node with a wrong secret calls several times per second. */
 const REFUSALS_MS = 60_000;
@@ -129,7 +130,7 @@ class MountableServer implements RpcServer {
       'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
       'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
       'grpc.keepalive_time_ms': KEEPALIVE_EVERY_MS,
-      'grpc.keepalive_timeout_ms': KEEPALIVE_ANSWER_MS,
+      'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
       'grpc.keepalive_permit_without_calls': 1,
       interceptors: options.secret === undefined ? [] : [requireSecret(options.secret, openPaths, onRefused)],
     });
@@ -141,8 +142,8 @@ class MountableServer implements RpcServer {
     const newcomers = new LimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
     const onNewcomer = (newcomer: Newcomer, caller: string) => {
       if (options.node === undefined || newcomer.processId === processId) return;
-      if (newcomer.clusterName !== options.node.clusterName) newcomers.say({ caller }, STRANGER);
-      else if (newcomer.nodeId === options.node.nodeId) newcomers.say({ caller }, TWIN);
+      if (newcomer.clusterName !== options.node.clusterName) newcomers.say({ caller }, WRONG_CLUSTER);
+      else if (newcomer.nodeId === options.node.nodeId) newcomers.say({ caller }, DUPLICATE_NODE_ID);
     };
     this.#health = grpcHealth({ health, clock, processId, directoryId, onCopy, onNewcomer });
     this.#server.addService(HealthService, this.#health.service);
@@ -208,14 +209,14 @@ class MountableServer implements RpcServer {
   }
 
   #forwarder({ path, responseStream }: MethodDefinition<unknown, unknown>): UntypedHandleCall {
-    const forward = (call: RefusableCall, answer: (refusal: Refusal) => void) => {
+    const forward = (call: RefusableCall, callback: (refusal: Refusal) => void) => {
       // all four handler types accept these two arguments
-      const handler = this.#handlers.get(path) as ((call: unknown, answer: unknown) => void) | undefined;
-      if (handler) return handler(call, answer);
+      const handler = this.#handlers.get(path) as ((call: unknown, callback: unknown) => void) | undefined;
+      if (handler) return handler(call, callback);
       // Clients treat UNIMPLEMENTED as permanent and would not retry.
       const refusal = { code: status.UNAVAILABLE, details: this.#activity() ?? 'starting' };
       if (responseStream) call.emit('error', refusal);
-      else answer(refusal);
+      else callback(refusal);
     };
     return forward as unknown as UntypedHandleCall; // matches all four handler types of grpc-js
   }

@@ -11,7 +11,7 @@ import { RuntimeError } from './errors.js';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
 import type { RuntimeLogger } from './logger.js';
 import { type ProcessHost, thisProcess } from './process-host.js';
-import { exitCodeOfSignal, type StopReason, StopRequest } from './shutdown-signals.js';
+import { exitCodeOfSignal, ShutdownRequest, type StopReason } from './shutdown-signals.js';
 
 /** The shutdown deadline before the configuration is loaded, when there is almost nothing to close. */
 const DEADLINE_MS_BEFORE_CONFIG = 10_000;
@@ -55,7 +55,7 @@ export interface RunMainOptions {
 /** Runs `main` to completion and exits the process. */
 export async function runMain(main: Main, options: RunMainOptions): Promise<void> {
   const run = new Run(options);
-  await run.toTheEnd(main);
+  await run.execute(main);
 }
 
 class Run {
@@ -63,7 +63,7 @@ class Run {
   readonly #host: ProcessHost;
   readonly #clock: Clock;
   readonly #environment: Environment;
-  readonly #stop: StopRequest;
+  readonly #stop: ShutdownRequest;
   #parts: RunningParts = {};
   #onHangUp: (() => void) | undefined;
 
@@ -72,21 +72,21 @@ class Run {
     this.#host = host;
     this.#clock = clock;
     this.#environment = readEnvironment(host.variables);
-    this.#stop = new StopRequest(host, clock);
+    this.#stop = new ShutdownRequest(host, clock);
   }
 
-  async toTheEnd(main: Main): Promise<void> {
+  async execute(main: Main): Promise<void> {
     const release = this.#host.stayAlive();
     // Without listeners, SIGUSR1 opens the Node.js inspector to all local users, and SIGUSR2 kills the process.
-    for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) this.#host.on(signal, () => this.#explain(signal));
-    this.#host.onFault((fault) => this.#endWithFault(fault));
-    this.#stop.listen((signal) => this.#end(exitCodeOfSignal[signal], [`${signal} again: ended at once`]));
-    this.#stop.signal.addEventListener('abort', () => this.#watchTheStop(), { once: true });
+    for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) this.#host.on(signal, () => this.#logIgnoredSignal(signal));
+    this.#host.onFault((fault) => this.#exitOnUncaught(fault));
+    this.#stop.listen((signal) => this.#exit(exitCodeOfSignal[signal], [`${signal} again: ended at once`]));
+    this.#stop.signal.addEventListener('abort', () => this.#enforceShutdownDeadline(), { once: true });
     try {
       const code = (await main(this.#context())) as ExitCode | undefined; // void is undefined
-      this.#endAfter(code ?? EXIT_CODES.ok);
+      this.#exitAfterMain(code ?? EXIT_CODES.ok);
     } catch (error) {
-      this.#endWithError(error);
+      this.#exitWithError(error);
     } finally {
       this.#stop.unlisten();
       release();
@@ -110,44 +110,44 @@ class Run {
   }
 
   /** Logs that the signal is ignored. Other servers use these signals to reopen logs or to save data. */
-  #explain(signal: 'SIGUSR1' | 'SIGUSR2'): void {
+  #logIgnoredSignal(signal: 'SIGUSR1' | 'SIGUSR2'): void {
     this.#parts.log?.info(
       `${signal} does nothing here: the log goes to standard output, and what was acknowledged is on disk. SIGHUP reads the configuration again`,
     );
   }
 
   /** Exits after main() has returned, either normally or because a component failed. */
-  #endAfter(code: number): void {
+  #exitAfterMain(code: number): void {
     const reason = this.#stop.reason;
-    if (reason?.kind === 'failure') this.#endWithError(reason.error);
-    else this.#end(code, [], 'read');
+    if (reason?.kind === 'failure') this.#exitWithError(reason.error);
+    else this.#exit(code, [], 'read');
   }
 
-  #endWithError(error: unknown): void {
+  #exitWithError(error: unknown): void {
     const { exitCode, lines } = this.#report(error);
     const reason = this.#stop.reason;
     const wasInterrupted = error instanceof RuntimeError && error.code === 'INTERRUPTED';
-    if (wasInterrupted && reason?.kind === 'signal') this.#end(exitCodeOfSignal[reason.signal], lines, 'read');
-    else if (wasInterrupted && reason?.kind === 'failure') this.#endWithError(reason.error);
-    else this.#end(exitCode, lines, 'read');
+    if (wasInterrupted && reason?.kind === 'signal') this.#exit(exitCodeOfSignal[reason.signal], lines, 'read');
+    else if (wasInterrupted && reason?.kind === 'failure') this.#exitWithError(reason.error);
+    else this.#exit(exitCode, lines, 'read');
   }
 
   /**
    * Exits after an uncaught exception or unhandled rejection, because the process state is unknown. All acknowledged
    * data is on disk, and the next startup recovers it.
    */
-  #endWithFault(fault: unknown): void {
+  #exitOnUncaught(fault: unknown): void {
     const { lines } = this.#report(fault);
     this.#parts.log?.error({ err: fault }, 'nobody handled this failure');
-    this.#end(EXIT_CODES.internal, [`ended by a failure that nobody handled: ${lines[0]}`, ...lines.slice(1)]);
+    this.#exit(EXIT_CODES.internal, [`ended by a failure that nobody handled: ${lines[0]}`, ...lines.slice(1)]);
   }
 
   /** Enforces the shutdown deadline, and reports the component that is still closing. */
-  #watchTheStop(): void {
+  #enforceShutdownDeadline(): void {
     const deadlineMs = this.#parts.shutdownDeadlineMs ?? DEADLINE_MS_BEFORE_CONFIG;
     this.#clock.setTimer(deadlineMs, () => {
       const hangs = this.#parts.activity?.() ?? 'the work in progress';
-      this.#end(EXIT_CODES.runtime, [
+      this.#exit(EXIT_CODES.runtime, [
         `not stopped within ${deadlineMs} ms (still ${hangs}): ended. The next start recovers; raise shutdown.deadline_ms if it needs longer`,
       ]);
     });
@@ -161,7 +161,7 @@ class Run {
     }
   }
 
-  #end(code: number, lines: readonly string[], when: 'now' | 'read' = 'now'): void {
+  #exit(code: number, lines: readonly string[], when: 'now' | 'read' = 'now'): void {
     this.#parts.log?.flush();
     const [first, ...more] = lines;
     if (first !== undefined) this.#host.writeError(`${[`${this.#program}: ${first}`, ...more].join('\n')}\n`);

@@ -27,14 +27,14 @@ export const exitCodeOfSignal: Readonly<Record<StopSignal, number>> = {
  * A second signal within this time is treated as a duplicate. One Ctrl-C can arrive twice, because the terminal signals
  * the whole process group and a launcher such as npm also forwards the signal.
  */
-const SAME_WISH_MS = 400;
+const DUPLICATE_SIGNAL_MS = 400;
 
 /** The cause of a shutdown: a signal or a fatal component failure. */
 export type StopReason =
   | { readonly kind: 'signal'; readonly signal: StopSignal }
   | { readonly kind: 'failure'; readonly error: unknown };
 
-export class StopRequest {
+export class ShutdownRequest {
   readonly #abort = new AbortController();
   readonly #source: SignalSource;
   readonly #listeners = new Map<StopSignal, () => void>();
@@ -61,7 +61,7 @@ export class StopRequest {
       const listener = () => {
         this.#firstSignalMs ??= this.#clock.now();
         if (!this.#reason) this.request({ kind: 'signal', signal });
-        else if (this.#clock.now() - this.#firstSignalMs > SAME_WISH_MS) onSecondSignal(signal);
+        else if (this.#clock.now() - this.#firstSignalMs > DUPLICATE_SIGNAL_MS) onSecondSignal(signal);
       };
       this.#listeners.set(signal, listener);
       this.#source.on(signal, listener);

@@ -12,11 +12,11 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
-import { recognize } from './error-report.js';
+import { translateKnownError } from './error-report.js';
 import { RuntimeError } from './errors.js';
 
 /** How long closing waits for abandoned steps. */
-const GIVEN_UP_MS_MAX = 10_000;
+const ABANDONED_WAIT_MS_MAX = 10_000;
 /** The interval between progress log lines. The first line appears earlier if the step deadline is shorter. */
 const PROGRESS_MS = 10_000;
 
@@ -56,14 +56,14 @@ export class StartSteps implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #opened: Opened[] = [];
   /** The names of unfinished steps, including abandoned ones, by their promise. */
-  readonly #works = new Map<Promise<void>, string>();
+  readonly #unfinished = new Map<Promise<void>, string>();
   readonly #startedAtMs: number;
   #closing: Promise<void> = Promise.resolve();
   #activity: string | undefined;
   #waitingFor: string | undefined;
   /** The last progress report of the running step. */
   #progress: { readonly text: string | undefined; readonly atMs: number } | undefined;
-  #begun: { readonly label: string; readonly atMs: number; sayAfterMs: number } | undefined;
+  #current: { readonly label: string; readonly atMs: number; logAfterMs: number } | undefined;
 
   constructor(options: StartStepsOptions) {
     this.#options = options;
@@ -79,8 +79,8 @@ export class StartSteps implements AsyncDisposable {
 
   /** The progress of the running step and what it is waiting for; undefined if it has reported neither. */
   get waitingFor(): string | undefined {
-    const said = [this.#progress?.text, this.#waitingFor].filter((text) => text !== undefined);
-    return said.length === 0 ? undefined : said.join('; ');
+    const reports = [this.#progress?.text, this.#waitingFor].filter((text) => text !== undefined);
+    return reports.length === 0 ? undefined : reports.join('; ');
   }
 
   /** The activity and what it is waiting for; undefined if nothing is starting or closing. */
@@ -96,14 +96,14 @@ export class StartSteps implements AsyncDisposable {
 
   /** Records progress of the running step and resets its deadline. Pass undefined to clear the progress text. */
   readonly progress = (text: string | undefined): void => {
-    const begun = this.#begun;
-    if (begun === undefined) return; // the step was abandoned
+    const current = this.#current;
+    if (current === undefined) return; // the step was abandoned
     const atMs = this.#clock.now();
     this.#progress = { text, atMs };
-    const tookMs = Math.round(atMs - begun.atMs);
-    if (text === undefined || tookMs < begun.sayAfterMs) return;
-    begun.sayAfterMs = tookMs + PROGRESS_MS;
-    this.#log.warn({ tookMs }, `${begun.label} goes on: ${text}`); // a terminal hides info lines during startup
+    const tookMs = Math.round(atMs - current.atMs);
+    if (text === undefined || tookMs < current.logAfterMs) return;
+    current.logAfterMs = tookMs + PROGRESS_MS;
+    this.#log.warn({ tookMs }, `${current.label} goes on: ${text}`); // a terminal hides info lines during startup
   };
 
   /** Milliseconds since this object was created. */
@@ -117,20 +117,20 @@ export class StartSteps implements AsyncDisposable {
    */
   async step<Result>(title: StepTitle, options: StepOptions, work: StepWork<Result>): Promise<Result> {
     const label = `step ${title.number} (${title.name})`;
-    const beganMs = this.#clock.now();
+    const startMs = this.#clock.now();
     this.#activity = `starting ${title.name}`;
-    this.#begun = { label, atMs: beganMs, sayAfterMs: Math.min(PROGRESS_MS, this.#options.deadlineMs) };
+    this.#current = { label, atMs: startMs, logAfterMs: Math.min(PROGRESS_MS, this.#options.deadlineMs) };
     try {
       const result = await this.#withDeadline(title, options, work);
-      this.#keep(title.name, result);
-      const tookMs = Math.round(this.#clock.now() - beganMs);
+      this.#track(title.name, result);
+      const tookMs = Math.round(this.#clock.now() - startMs);
       this.#done({ step: title.number, tookMs }, `${label} done in ${tookMs} ms`);
       return result;
     } finally {
       this.#activity = undefined;
       this.#waitingFor = undefined;
       this.#progress = undefined;
-      this.#begun = undefined;
+      this.#current = undefined;
     }
   }
 
@@ -168,17 +168,17 @@ export class StartSteps implements AsyncDisposable {
     while (this.#opened.length > length) {
       const opened = this.#opened.pop();
       assert(opened !== undefined, 'a list that is longer than another one has an element');
-      const beganMs = this.#clock.now();
+      const startMs = this.#clock.now();
       this.#activity = `closing ${opened.name}`;
       try {
         await opened.close();
-        this.#done({ tookMs: Math.round(this.#clock.now() - beganMs) }, `closed ${opened.name}`);
+        this.#done({ tookMs: Math.round(this.#clock.now() - startMs) }, `closed ${opened.name}`);
       } catch (error) {
         failures.push({ name: opened.name, error });
         this.#log.error({ err: error }, `closing ${opened.name} failed`);
       }
     }
-    await this.#endOfWorks();
+    await this.#awaitAbandoned();
     this.#activity = undefined;
     if (failures.length === 0) return;
     const text = failures.map(({ name, error }) => `${name}: ${errorMessage(error)}`).join('; ');
@@ -188,12 +188,12 @@ export class StartSteps implements AsyncDisposable {
   }
 
   /** Waits for abandoned steps. A step that ignores its signal also fails soon, because its dependencies are closed. */
-  async #endOfWorks(): Promise<void> {
-    if (this.#works.size === 0) return;
-    const names = [...this.#works.values()].join(', ');
+  async #awaitAbandoned(): Promise<void> {
+    if (this.#unfinished.size === 0) return;
+    const names = [...this.#unfinished.values()].join(', ');
     this.#activity = `waiting for the end of ${names}`;
-    if ((await waitAtMost(this.#clock, GIVEN_UP_MS_MAX, Promise.all(this.#works.keys()))) === 'late')
-      this.#log.warn(`${names}: given up, and not over after ${GIVEN_UP_MS_MAX} ms`);
+    if ((await waitAtMost(this.#clock, ABANDONED_WAIT_MS_MAX, Promise.all(this.#unfinished.keys()))) === 'late')
+      this.#log.warn(`${names}: given up, and not over after ${ABANDONED_WAIT_MS_MAX} ms`);
   }
 
   #withDeadline<Result>(title: StepTitle, options: StepOptions, work: StepWork<Result>): Promise<Result> {
@@ -201,31 +201,31 @@ export class StartSteps implements AsyncDisposable {
     const deadlineMs = options.deadlineMs ?? this.#options.deadlineMs;
     const abort = new AbortController();
     return new Promise<Result>((resolve, reject) => {
-      let isOver = false;
-      const giveUp = (error: RuntimeError) => {
-        if (isOver) return;
+      let isSettled = false;
+      const abandon = (error: RuntimeError) => {
+        if (isSettled) return;
         end();
         abort.abort(error);
         reject(error);
       };
       const hint = options.hint ? `. ${options.hint}` : '';
-      const late = () => {
+      const onDeadline = () => {
         const progress = this.#progress;
         const leftMs = progress === undefined ? 0 : progress.atMs + deadlineMs - this.#clock.now();
         if (leftMs > 0) {
-          timer = this.#clock.setTimer(leftMs, late);
+          timer = this.#clock.setTimer(leftMs, onDeadline);
           return;
         }
         const noted = this.waitingFor === undefined ? '' : ` (${this.waitingFor})`;
         const why = progress?.text === undefined ? ` within ${deadlineMs} ms` : `: no progress for ${deadlineMs} ms`;
-        giveUp(new RuntimeError('START_DEADLINE', `${notDone}${why}${noted}${hint}`));
+        abandon(new RuntimeError('START_DEADLINE', `${notDone}${why}${noted}${hint}`));
       };
-      const stopped = () => giveUp(new RuntimeError('INTERRUPTED', `${notDone}: a stop was asked for`));
-      const cut = () => giveUp(new RuntimeError('INTERRUPTED', `${notDone}: ${errorMessage(options.signal?.reason)}`));
-      let timer = this.#clock.setTimer(deadlineMs, late);
+      const stopped = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: a stop was asked for`));
+      const cut = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: ${errorMessage(options.signal?.reason)}`));
+      let timer = this.#clock.setTimer(deadlineMs, onDeadline);
       const { signal } = this.#options;
       const end = () => {
-        isOver = true;
+        isSettled = true;
         timer.cancel();
         signal?.removeEventListener('abort', stopped);
         options.signal?.removeEventListener('abort', cut);
@@ -236,7 +236,7 @@ export class StartSteps implements AsyncDisposable {
       if (options.signal?.aborted) return cut();
       const working = runWork(() => work(abort.signal, this.note)).then(
         async (result) => {
-          if (isOver) {
+          if (isSettled) {
             await this.#closeLate(name, result);
             return;
           }
@@ -244,17 +244,17 @@ export class StartSteps implements AsyncDisposable {
           resolve(result);
         },
         (error: unknown) => {
-          if (isOver) return;
+          if (isSettled) return;
           end();
           reject(startFailed(notDone, error, hint));
         },
       );
-      this.#works.set(working, name);
-      void working.then(() => this.#works.delete(working));
+      this.#unfinished.set(working, name);
+      void working.then(() => this.#unfinished.delete(working));
     });
   }
 
-  #keep(name: string, result: unknown): void {
+  #track(name: string, result: unknown): void {
     const close = closeOf(result);
     if (close) this.#opened.push({ name, close });
   }
@@ -282,7 +282,7 @@ async function runWork<Result>(work: () => Result | Promise<Result>): Promise<Re
 }
 
 function startFailed(notDone: string, thrown: unknown, hint: string): RuntimeError {
-  const cause = recognize(thrown);
+  const cause = translateKnownError(thrown);
   // The hint is about timeouts. A permanent error includes its own advice.
   const advice = cause instanceof CodedError && cause.next === 'never' ? '' : hint;
   return new RuntimeError('START_FAILED', `${notDone}: ${errorMessage(cause)}${advice}`, { cause });

@@ -15,17 +15,17 @@ export function limitedSignal(options: {
 }): LimitedSignal {
   const { afterMs, clock, signal } = options;
   const abort = new AbortController();
-  const late = () =>
+  const onTimeout = () =>
     abort.abort(new RuntimeError('META_SILENT', `the metadata did not answer within ${Math.round(afterMs)} ms`));
-  const timer = clock.setTimer(afterMs, late);
-  const passOn = () => abort.abort(signal?.reason);
-  if (signal?.aborted) passOn();
-  else signal?.addEventListener('abort', passOn, { once: true });
+  const timer = clock.setTimer(afterMs, onTimeout);
+  const forwardAbort = () => abort.abort(signal?.reason);
+  if (signal?.aborted) forwardAbort();
+  else signal?.addEventListener('abort', forwardAbort, { once: true });
   return {
     signal: abort.signal,
     end: () => {
       timer.cancel();
-      signal?.removeEventListener('abort', passOn);
+      signal?.removeEventListener('abort', forwardAbort);
     },
   };
 }

@@ -9,8 +9,8 @@ export const BRIDGE_PLANTED_FAULTS = [
     file: RELAY,
     changes: [
       [
-        'else this.#underWay.set(packet.packetId, packet);',
-        'else { this.#underWay.set(packet.packetId, packet); this.#done(packet); }',
+        'else this.#inFlight.set(packet.packetId, packet);',
+        'else { this.#inFlight.set(packet.packetId, packet); this.#done(packet); }',
       ],
     ],
   },
@@ -24,8 +24,8 @@ export const BRIDGE_PLANTED_FAULTS = [
         'const packetId = qos === 0 ? 0 : (packet.packetId % 3) + 1;',
       ],
       [
-        'const packet = this.#underWay.get(packetId);',
-        'const packet = [...this.#underWay.values()].reverse().find((one) => (one.packetId % 3) + 1 === packetId);\n    if (packet !== undefined) packetId = packet.packetId;',
+        'const packet = this.#inFlight.get(packetId);',
+        'const packet = [...this.#inFlight.values()].reverse().find((one) => (one.packetId % 3) + 1 === packetId);\n    if (packet !== undefined) packetId = packet.packetId;',
       ],
     ],
   },
@@ -33,7 +33,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     name: 'new-before-repeated',
     what: 'after a break new messages leave before those that are sent again',
     file: RELAY,
-    changes: [['if (this.#held.length === 0 && this.#mayForward(packet))', 'if (!packet.dup)']],
+    changes: [['if (this.#blocked.length === 0 && this.#mayForward(packet))', 'if (!packet.dup)']],
   },
   {
     name: 'error-is-refusal',
@@ -43,7 +43,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     changes: [
       [
         "if (!ERRORS.has(reasonCode)) return 'failed';",
-        "if (!ERRORS.has(reasonCode)) return { refusal: 'it failed' };",
+        "if (!ERRORS.has(reasonCode)) return { rejection: 'it failed' };",
       ],
       ["return count < ERRORS_MAX ? 'failed' :", "return count < 0 ? 'failed' :"],
     ],
@@ -54,8 +54,8 @@ export const BRIDGE_PLANTED_FAULTS = [
     file: 'packages/bridges/src/queue/reconcile-subscriptions.ts',
     changes: [
       [
-        'await subscribeHere(link, { topicFilter, qos: 0, isIdentified: true })',
-        'await link.unsubscribe([topicFilter])',
+        'await subscribeLocal(link, { topicFilter, qos: 0, isIdentified: true })',
+        'await local.unsubscribe([topicFilter])',
       ],
     ],
   },
@@ -65,8 +65,8 @@ export const BRIDGE_PLANTED_FAULTS = [
     file: RELAY,
     changes: [
       [
-        'if (routed === undefined) this.#leaveOut(packet);\n    else if (this.#hasCircled',
-        'if (routed === undefined || (packet.retain && packet.payload.length === 0)) this.#done(packet);\n    else if (this.#hasCircled',
+        'if (routed === undefined) this.#handleUnrouted(packet);\n    else if (this.#hasLooped',
+        'if (routed === undefined || (packet.retain && packet.payload.length === 0)) this.#done(packet);\n    else if (this.#hasLooped',
       ],
     ],
   },

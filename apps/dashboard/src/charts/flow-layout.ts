@@ -1,16 +1,16 @@
 // Lays out the flow diagram: publishers on the left, topics in the middle, subscribers on the right. The width of a
 // band is proportional to its message rate.
 
-import { grouped } from '../group-by.js';
+import { groupBy } from '../group-by.js';
 
-export type Fate = 'arrives' | 'waits' | 'lost' | 'nobody';
+export type FlowOutcome = 'arrives' | 'waits' | 'lost' | 'nobody';
 
 export interface FlowItem {
   /** Unique in its column. */
   readonly id: string;
   /** The text next to the name, such as a rate. */
   readonly note: string;
-  readonly fate?: Fate;
+  readonly outcome?: FlowOutcome;
   readonly href?: string;
 }
 
@@ -19,7 +19,7 @@ export interface FlowBand {
   readonly to: string;
   /** Messages per second. */
   readonly rate: number;
-  readonly fate: Fate;
+  readonly outcome: FlowOutcome;
 }
 
 export interface Flow {
@@ -47,21 +47,21 @@ export interface PlacedBand extends FlowBand {
 export interface FlowLayout {
   readonly height: number;
   /** Whether the diagram is too narrow for names at the sides, so that they are drawn above their bars. */
-  readonly isThin: boolean;
+  readonly isNarrow: boolean;
   /** The x position of each column. */
   readonly x: readonly [number, number, number];
   readonly items: readonly PlacedItem[];
   readonly bands: readonly PlacedBand[];
 }
 
-const THIN_BELOW = 540;
+const NARROW_BELOW = 540;
 const BAR_WIDTH = 4;
 /** The height reserved for a name above its bar. */
 export const NAME_HEIGHT = 20;
 export const NOTE_HEIGHT = 16;
 
 /** Whether the note is text, which goes on a second line so that it does not shorten the name. */
-export const hasTwoLines = ({ fate = 'arrives' }: FlowItem): boolean => fate !== 'arrives';
+export const hasTwoLines = ({ outcome = 'arrives' }: FlowItem): boolean => outcome !== 'arrives';
 
 interface Slot {
   readonly item: FlowItem;
@@ -73,45 +73,45 @@ interface Slot {
 }
 
 export function layOut(flow: Flow, width: number): FlowLayout {
-  const isThin = width < THIN_BELOW;
-  const x = columnsIn(width, isThin);
-  const widthOf = bandWidths(flow, width, isThin);
+  const isNarrow = width < NARROW_BELOW;
+  const x = columnsIn(width, isNarrow);
+  const widthOf = bandWidths(flow, width, isNarrow);
   const columns = flow.columns.map((items, column) =>
     items.map((item): Slot => {
       const height = Math.max(3, ...sidesOf(flow, column, item.id).map((side) => total(side.map(widthOf))));
       const note = hasTwoLines(item) ? NOTE_HEIGHT : 0;
-      const above = column === 1 || isThin ? NAME_HEIGHT + note : 0;
-      const least = note + (column === 1 ? 44 : isThin ? 38 : 28);
+      const above = column === 1 || isNarrow ? NAME_HEIGHT + note : 0;
+      const least = note + (column === 1 ? 44 : isNarrow ? 38 : 28);
       return { item, height, above, room: Math.max(height + above + (column === 1 ? 12 : 10), least) };
     }),
   );
   // Only topics have names above their bars. The other columns start lower, so that bands do not cross those names.
-  const tops = [0, 1, 2].map((column) => (column === 1 || isThin ? 0 : NAME_HEIGHT / 2));
+  const tops = [0, 1, 2].map((column) => (column === 1 || isNarrow ? 0 : NAME_HEIGHT / 2));
   const height = Math.max(...columns.map((slots, column) => (tops[column] ?? 0) + total(slots.map(roomOf))), 1);
   const items = columns.flatMap((slots, column) =>
     placeColumn(slots, column, x[column] ?? 0, { top: tops[column] ?? 0, height }),
   );
   const bands = ([0, 1] as const).flatMap((gap) => placeBands(flow, gap, { items, x, widthOf }));
-  return { height, isThin, x, items, bands };
+  return { height, isNarrow, x, items, bands };
 }
 
-function columnsIn(width: number, isThin: boolean): [number, number, number] {
-  if (isThin) return [0, width * 0.47, width - 4];
+function columnsIn(width: number, isNarrow: boolean): [number, number, number] {
+  if (isNarrow) return [0, width * 0.47, width - 4];
   const left = clamp(width * 0.17, 140, 190);
   const right = clamp(width * 0.19, 172, 200);
   return [left + 10, left + 10 + (width - left - right - 20) * 0.46, width - right - 14];
 }
 
 /** Returns one scale for all bands, such that both the busiest column and the busiest band fit. */
-function bandWidths(flow: Flow, width: number, isThin: boolean): (band: FlowBand) => number {
+function bandWidths(flow: Flow, width: number, isNarrow: boolean): (band: FlowBand) => number {
   const rates = flow.bands.map((bands) => total(bands.map((band) => band.rate)));
   const busiest = Math.max(...flow.bands.flat().map((band) => band.rate), 1e-9);
-  const room = isThin ? 120 : clamp(width * 0.17, 190, 300);
+  const room = isNarrow ? 120 : clamp(width * 0.17, 190, 300);
   const widest = flow.columns[1].length > 1 ? 78 : 11;
   const scale = Math.min(room / Math.max(...rates, 1e-9), widest / busiest);
-  return ({ fate, rate }) => {
-    if (fate === 'nobody') return 1.5;
-    return Math.max(fate === 'arrives' ? 1.6 : 3, rate * scale);
+  return ({ outcome, rate }) => {
+    if (outcome === 'nobody') return 1.5;
+    return Math.max(outcome === 'arrives' ? 1.6 : 3, rate * scale);
   };
 }
 
@@ -122,20 +122,20 @@ function sidesOf(flow: Flow, column: number, id: string): FlowBand[][] {
   return [coming, leaving];
 }
 
-interface Room {
+interface Bounds {
   readonly top: number;
   /** The height of the whole diagram. */
   readonly height: number;
 }
 
 /** Distributes the items of a column over the full height. */
-function placeColumn(slots: readonly Slot[], column: number, x: number, room: Room): PlacedItem[] {
+function placeColumn(slots: readonly Slot[], column: number, x: number, room: Bounds): PlacedItem[] {
   const left = room.height - room.top - total(slots.map(roomOf));
-  const air = slots.length > 1 ? (left / (slots.length - 1)) * 0.8 : 0;
-  let top = room.top + (left - air * (slots.length - 1)) / 2;
+  const spacing = slots.length > 1 ? (left / (slots.length - 1)) * 0.8 : 0;
+  let top = room.top + (left - spacing * (slots.length - 1)) / 2;
   return slots.map(({ item, height, above, room: own }) => {
     const y = top + above + (own - above - height) / 2;
-    top += own + air;
+    top += own + spacing;
     return { ...item, column, x, y, height };
   });
 }
@@ -160,7 +160,7 @@ function placeBands(flow: Flow, gap: 0 | 1, { items, x, widthOf }: Placed): Plac
   return bands.map((band) => {
     const y0 = leaves.get(band) ?? 0;
     const y1 = comes.get(band) ?? 0;
-    const end = stop - (band.fate === 'lost' ? 22 : band.fate === 'waits' ? 26 : 0);
+    const end = stop - (band.outcome === 'lost' ? 22 : band.outcome === 'waits' ? 26 : 0);
     const middle = (start + stop) / 2;
     const at = (y: number, offset: number): string => (y + offset).toFixed(1);
     return {
@@ -180,7 +180,7 @@ function stack(
   by: { item: (band: FlowBand) => PlacedItem | undefined; sortBy: (band: FlowBand) => number | undefined },
 ): Map<FlowBand, number> {
   const middles = new Map<FlowBand, number>();
-  for (const [item, mine] of grouped(bands, by.item)) {
+  for (const [item, mine] of groupBy(bands, by.item)) {
     if (!item) continue;
     const sorted = mine.toSorted((one, other) => (by.sortBy(one) ?? 0) - (by.sortBy(other) ?? 0));
     let y = item.y + (item.height - total(mine.map(widthOf))) / 2;

@@ -8,14 +8,14 @@ export interface LineBox {
   /**
    * The minimum range of the scale as a fraction of the largest value, so that noise looks flat but an outage does not.
    */
-  readonly leastSpan: number;
+  readonly minSpan: number;
 }
 
 /** Returns the SVG path for the values. A missing value (`null`) leaves a gap. */
 export function linePath(values: readonly (number | null)[], box: LineBox): string {
   const known = values.filter((value) => value !== null);
   if (known.length < 2) return '';
-  const { low, high } = scaleOf(known, box.leastSpan);
+  const { low, high } = scaleOf(known, box.minSpan);
   const x = (index: number): number => (index * box.width) / (values.length - 1);
   const y = (value: number): number => box.margin + (box.height - 2 * box.margin) * (1 - (value - low) / (high - low));
   let path = '';
@@ -27,10 +27,10 @@ export function linePath(values: readonly (number | null)[], box: LineBox): stri
   return path;
 }
 
-function scaleOf(values: readonly number[], leastSpan: number): { low: number; high: number } {
+function scaleOf(values: readonly number[], minSpan: number): { low: number; high: number } {
   const low = Math.min(...values);
   const high = Math.max(...values);
-  const least = Math.max(Math.abs(high) * leastSpan, 1e-9);
+  const least = Math.max(Math.abs(high) * minSpan, 1e-9);
   if (high - low >= least) return { low, high };
   const middle = (low + high) / 2;
   return { low: middle - least / 2, high: middle + least / 2 };

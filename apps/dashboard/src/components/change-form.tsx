@@ -14,16 +14,16 @@ interface ChangeFormProps {
 
 /** An inline form that submits a change, and resets its fields on success. */
 export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Element {
-  const [said, say] = useResult<{ readonly text: string; readonly isError: boolean }>();
+  const [result, setResult] = useResult<{ readonly text: string; readonly isError: boolean }>();
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = event.currentTarget;
     try {
       const text = await act(new FormData(form));
-      say(text === undefined ? undefined : { text, isError: false });
+      setResult(text === undefined ? undefined : { text, isError: false });
       if (text !== undefined) form.reset();
     } catch (error) {
-      say({ text: (error as Error).message /* act() rejects with errors */, isError: true });
+      setResult({ text: (error as Error).message /* act() rejects with errors */, isError: true });
     }
   };
   return (
@@ -32,13 +32,13 @@ export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Elemen
         {children}
         <button type="submit">{verb}</button>
       </div>
-      <p class={said?.isError ? 'lost-t' : ''} role="status">
-        {said?.text}
+      <p class={result?.isError ? 'lost-t' : ''} role="status">
+        {result?.text}
       </p>
     </form>
   );
 }
 
 /** Returns the trimmed value of a form field, or undefined if it is empty. */
-export const typed = (form: FormData, name: string): string | undefined =>
+export const fieldValue = (form: FormData, name: string): string | undefined =>
   String(form.get(name) ?? '').trim() || undefined;

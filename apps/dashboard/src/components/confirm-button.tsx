@@ -13,7 +13,7 @@ interface ConfirmProps {
   readonly act: (form: FormData) => Promise<string>;
   /** Content below the description. Its form fields are passed to `act`. */
   readonly more?: JSX.Element;
-  readonly isGrave?: boolean;
+  readonly isDestructive?: boolean;
   /** Renders a borderless button, for table rows. */
   readonly isPlain?: boolean;
 }
@@ -25,11 +25,11 @@ export function Confirm({
   more,
   verb,
   act,
-  isGrave = false,
+  isDestructive = false,
   isPlain = false,
 }: ConfirmProps): JSX.Element {
   const [state, setState] = useState<'closed' | 'asked' | 'busy'>('closed');
-  const [said, say] = useResult<{ text: string; isError: boolean }>();
+  const [result, setResult] = useResult<{ text: string; isError: boolean }>();
   const cancel = useRef<HTMLButtonElement>(null);
   useEffect(() => {
     if (state === 'asked')
@@ -39,7 +39,7 @@ export function Confirm({
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     setState('busy');
-    say(await act(form).then(sentence, (error: Error) => ({ text: error.message, isError: true })));
+    setResult(await act(form).then(sentence, (error: Error) => ({ text: error.message, isError: true })));
     setState('closed');
   };
   if (state === 'closed') {
@@ -48,9 +48,9 @@ export function Confirm({
         <button type="button" class={isPlain ? 'plain' : ''} onClick={() => setState('asked')}>
           {label}
         </button>
-        {said && (
-          <p class={`said${said.isError ? ' lost-t' : ''}`} role="status">
-            {said.text}
+        {result && (
+          <p class={`said${result.isError ? ' lost-t' : ''}`} role="status">
+            {result.text}
           </p>
         )}
       </>
@@ -66,7 +66,7 @@ export function Confirm({
       <p>{question}</p>
       {more}
       <div class="row">
-        <button type="submit" class={isGrave ? 'grave' : 'main'} disabled={state === 'busy'}>
+        <button type="submit" class={isDestructive ? 'grave' : 'main'} disabled={state === 'busy'}>
           {verb}
         </button>
         <button type="button" ref={cancel} onClick={() => setState('closed')}>

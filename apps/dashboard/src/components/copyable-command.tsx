@@ -12,14 +12,14 @@ export function Command({ text }: { text: string }): JSX.Element {
 }
 
 export function CopyButton({ text, label }: { text: () => string; label: string }): JSX.Element {
-  const [said, say] = useState('');
+  const [status, setStatus] = useState('');
   const copy = async (): Promise<void> => {
-    say((await copied(text())) ? 'Copied' : 'Not copied: the browser forbids it');
-    setTimeout(() => say(''), 1500);
+    setStatus((await copied(text())) ? 'Copied' : 'Not copied: the browser forbids it');
+    setTimeout(() => setStatus(''), 1500);
   };
   return (
     <button type="button" class="plain" onClick={copy}>
-      {said || label}
+      {status || label}
     </button>
   );
 }

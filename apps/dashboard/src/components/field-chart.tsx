@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { search } from '../data/api-client.js';
+import { queryString } from '../data/api-client.js';
 import type { TopicHistory } from '../data/api-types.js';
-import { isKept, KEPT_MAX, type KeptChart, keep, keptCharts, removeKept } from '../data/pinned-charts.js';
-import { useAnswer } from '../data/use-polling.js';
+import { isPinned, PINNED_MAX, type PinnedChart, pin, pinnedCharts, unpin } from '../data/pinned-charts.js';
+import { usePolling } from '../data/use-polling.js';
 import { clockTime } from '../format.js';
 import { Chart, type Point } from './chart.js';
 import { nowMs } from './current-time.js';
-import { Picks } from './segmented-control.js';
+import { SegmentedControl } from './segmented-control.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -21,17 +21,17 @@ const SPANS: readonly (readonly [Span, string])[] = [
 ];
 const LENGTH_MS = { live: 3 * MINUTE_MS, hour: HOUR_MS, day: 24 * HOUR_MS, week: 168 * HOUR_MS } as const;
 
-interface SpanPicksProps {
+interface TimeRangeControlProps {
   readonly span: Span;
   readonly onPick: (span: Span) => void;
 }
 
-export const SpanPicks = ({ span, onPick }: SpanPicksProps): JSX.Element => (
-  <Picks label="Time" choices={SPANS} chosen={span} onPick={onPick} />
+export const TimeRangeControl = ({ span, onPick }: TimeRangeControlProps): JSX.Element => (
+  <SegmentedControl label="Time" choices={SPANS} chosen={span} onPick={onPick} />
 );
 
-interface NumberChartProps {
-  readonly chart: KeptChart;
+interface FieldChartProps {
+  readonly chart: PinnedChart;
   /** The points received since the topic was opened. */
   readonly live: readonly Point[];
   /** Samples from the tree, for the time before the nodes started to record every message. */
@@ -39,33 +39,33 @@ interface NumberChartProps {
 }
 
 /** The chart of a numeric field of the selected topic, with a button to pin it. */
-export function NumberChart({ chart, live, earlier }: NumberChartProps): JSX.Element {
+export function FieldChart({ chart, live, earlier }: FieldChartProps): JSX.Element {
   const [span, setSpan] = useState<Span>('live');
   return (
     <section>
       <div class="title">
-        <SpanPicks span={span} onPick={setSpan} />
-        <KeepButton chart={chart} />
+        <TimeRangeControl span={span} onPick={setSpan} />
+        <PinButton chart={chart} />
       </div>
       <TimeChart chart={chart} span={span} live={live} earlier={earlier} />
     </section>
   );
 }
 
-function KeepButton({ chart }: { chart: KeptChart }): JSX.Element {
-  const isOn = isKept(chart);
-  if (!isOn && keptCharts.value.length >= KEPT_MAX) {
-    return <span class="dim push">{KEPT_MAX} charts are kept: remove one to keep this</span>;
+function PinButton({ chart }: { chart: PinnedChart }): JSX.Element {
+  const isOn = isPinned(chart);
+  if (!isOn && pinnedCharts.value.length >= PINNED_MAX) {
+    return <span class="dim push">{PINNED_MAX} charts are kept: remove one to keep this</span>;
   }
   return (
-    <button type="button" class="plain push" aria-pressed={isOn} onClick={() => (isOn ? removeKept : keep)(chart)}>
+    <button type="button" class="plain push" aria-pressed={isOn} onClick={() => (isOn ? unpin : pin)(chart)}>
       {isOn ? 'Kept on this page' : 'Keep this chart'}
     </button>
   );
 }
 
 interface TimeChartProps {
-  readonly chart: KeptChart;
+  readonly chart: PinnedChart;
   readonly span: Span;
   /** Points from the live stream. Without them, the chart polls more often. */
   readonly live?: readonly Point[];
@@ -77,15 +77,15 @@ export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartPro
   const lengthMs = LENGTH_MS[span];
   const sinceMs = Math.floor(nowMs.value / MINUTE_MS) * MINUTE_MS - lengthMs; // changes once per minute
   const everyMs = span === 'live' && live.length === 0 ? 5000 : MINUTE_MS;
-  const { answer, error } = useAnswer<TopicHistory>(`/history${search({ ...chart, since: sinceMs })}`, everyMs);
+  const { data, error } = usePolling<TopicHistory>(`/history${queryString({ ...chart, since: sinceMs })}`, everyMs);
   const toMs = Math.max(nowMs.value, live.at(-1)?.timeMs ?? 0);
-  const stored = answer?.points.map(({ atMs, ...point }) => ({ ...point, timeMs: atMs })) ?? [];
+  const stored = data?.points.map(({ atMs, ...point }) => ({ ...point, timeMs: atMs })) ?? [];
   const points = joined(earlier, joined(stored, live)).filter(({ timeMs }) => timeMs > toMs - lengthMs);
-  const rememberedMs = span === 'live' ? 0 : (answer?.sinceMs ?? 0);
+  const rememberedMs = span === 'live' ? 0 : (data?.sinceMs ?? 0);
   return (
     <>
       <Chart label={chart.field.at(-1) ?? 'Value'} points={points} fromMs={points[0]?.timeMs ?? sinceMs} toMs={toMs}>
-        {error ?? (answer && 'The chart begins with the next two numbers.')}
+        {error ?? (data && 'The chart begins with the next two numbers.')}
       </Chart>
       {rememberedMs > sinceMs + MINUTE_MS && (
         <p class="dim">
@@ -93,8 +93,8 @@ export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartPro
           more.
         </p>
       )}
-      {answer?.isSampled && <p class="dim">The nodes read only a part of these messages: peaks may be missing.</p>}
-      {answer?.untilMs !== undefined && <p class="dim">Only the first part is shown: there are too many messages.</p>}
+      {data?.isSampled && <p class="dim">The nodes read only a part of these messages: peaks may be missing.</p>}
+      {data?.untilMs !== undefined && <p class="dim">Only the first part is shown: there are too many messages.</p>}
     </>
   );
 }

@@ -10,14 +10,14 @@ import {
   type PlacedBand,
   type PlacedItem,
 } from '../charts/flow-layout.js';
-import { short, shortened } from '../format.js';
+import { formatCompact, truncateMiddle } from '../format.js';
 import { useSize } from './use-size.js';
 
-const FATES = { arrives: 'arrives', waits: 'waits', lost: 'is lost', nobody: 'nobody receives it' };
+const OUTCOME_LABELS = { arrives: 'arrives', waits: 'waits', lost: 'is lost', nobody: 'nobody receives it' };
 /** CSS class names. */
 const CLASSES = { arrives: '', waits: 'wait', lost: 'lost', nobody: 'ghost' };
 
-export function FlowKey(): JSX.Element {
+export function FlowLegend(): JSX.Element {
   return (
     <p class="key">
       <span>arrives</span>
@@ -28,14 +28,14 @@ export function FlowKey(): JSX.Element {
 }
 
 /** Shows publishers, topics and subscribers as a diagram, with an equivalent table below it. */
-export function FlowPicture({ flow, label }: { flow: Flow; label: string }): JSX.Element {
+export function FlowDiagram({ flow, label }: { flow: Flow; label: string }): JSX.Element {
   const [ref, { width }] = useSize<HTMLDivElement>();
   const layout = useMemo(() => (width > 0 ? layOut(flow, width) : undefined), [flow, width]);
-  const [looked, look] = useState<PlacedItem>();
+  const [highlighted, highlight] = useState<PlacedItem>();
   return (
     <>
       <div
-        class={`flow${layout?.isThin ? ' thin' : ''}${looked ? ' look' : ''}`}
+        class={`flow${layout?.isNarrow ? ' thin' : ''}${highlighted ? ' look' : ''}`}
         ref={ref}
         style={{ height: `${layout?.height ?? 190}px` }}
       >
@@ -43,7 +43,12 @@ export function FlowPicture({ flow, label }: { flow: Flow; label: string }): JSX
           <>
             <svg aria-hidden="true">
               {layout.bands.map((band, index) => (
-                <Band key={`${band.from}\n${band.to}`} band={band} index={index} isLookedAt={touches(band, looked)} />
+                <Band
+                  key={`${band.from}\n${band.to}`}
+                  band={band}
+                  index={index}
+                  isHighlighted={touches(band, highlighted)}
+                />
               ))}
               {layout.items.map((item) => (
                 <rect
@@ -57,7 +62,13 @@ export function FlowPicture({ flow, label }: { flow: Flow; label: string }): JSX
               ))}
             </svg>
             {layout.items.map((item) => (
-              <ItemName key={`${item.column}${item.id}`} item={item} layout={layout} width={width} onLook={look} />
+              <ItemName
+                key={`${item.column}${item.id}`}
+                item={item}
+                layout={layout}
+                width={width}
+                onHighlight={highlight}
+              />
             ))}
           </>
         )}
@@ -70,15 +81,27 @@ export function FlowPicture({ flow, label }: { flow: Flow; label: string }): JSX
 const touches = (band: PlacedBand, item: PlacedItem | undefined): boolean =>
   item !== undefined && (band.from === item.id || band.to === item.id);
 
-function Band({ band, index, isLookedAt }: { band: PlacedBand; index: number; isLookedAt: boolean }): JSX.Element {
-  const kind = CLASSES[band.fate];
+function Band({
+  band,
+  index,
+  isHighlighted,
+}: {
+  band: PlacedBand;
+  index: number;
+  isHighlighted: boolean;
+}): JSX.Element {
+  const kind = CLASSES[band.outcome];
   const { x, y } = band.end;
   return (
     <>
-      <path class={`band ${kind}${isLookedAt ? ' hit' : ''}`} d={band.path(0)} stroke-width={band.width.toFixed(1)} />
-      {band.fate !== 'nobody' && <Dots band={band} index={index} isLookedAt={isLookedAt} />}
-      {band.fate === 'lost' && <path class="lost" stroke-width="2" d={`M${x - 17} ${y - 4}l8 8m0-8l-8 8`} />}
-      {band.fate === 'waits' &&
+      <path
+        class={`band ${kind}${isHighlighted ? ' hit' : ''}`}
+        d={band.path(0)}
+        stroke-width={band.width.toFixed(1)}
+      />
+      {band.outcome !== 'nobody' && <Dots band={band} index={index} isHighlighted={isHighlighted} />}
+      {band.outcome === 'lost' && <path class="lost" stroke-width="2" d={`M${x - 17} ${y - 4}l8 8m0-8l-8 8`} />}
+      {band.outcome === 'waits' &&
         [0, 1, 2, 3, 4].map((bar) => (
           <rect class="pile" key={bar} x={x - 23 + bar * 4} y={y - 5} width="2.4" height="10" />
         ))}
@@ -87,7 +110,15 @@ function Band({ band, index, isLookedAt }: { band: PlacedBand; index: number; is
 }
 
 /** Animated dots along a band. Their density grows with the rate, and their speed is constant. */
-function Dots({ band, index, isLookedAt }: { band: PlacedBand; index: number; isLookedAt: boolean }): JSX.Element {
+function Dots({
+  band,
+  index,
+  isHighlighted,
+}: {
+  band: PlacedBand;
+  index: number;
+  isHighlighted: boolean;
+}): JSX.Element {
   const lanes = Math.max(1, Math.min(5, Math.round(band.width / 9)));
   const gap = Math.max(26, Math.min(90, 150 / Math.sqrt(band.rate + 1)));
   return (
@@ -99,7 +130,7 @@ function Dots({ band, index, isLookedAt }: { band: PlacedBand; index: number; is
         const style = { '--to': `${from - length}px`, animationDuration: `${(length / 40).toFixed(2)}s` };
         return (
           <path
-            class={`dots ${CLASSES[band.fate]}${isLookedAt ? ' hit' : ''}`}
+            class={`dots ${CLASSES[band.outcome]}${isHighlighted ? ' hit' : ''}`}
             key={lane}
             d={band.path(((lane - (lanes - 1) / 2) * band.width) / lanes)}
             stroke-dasharray={gaps.map((part) => `0 ${part}`).join(' ')}
@@ -123,21 +154,21 @@ interface ItemNameProps {
   readonly item: PlacedItem;
   readonly layout: FlowLayout;
   readonly width: number;
-  readonly onLook: (item: PlacedItem | undefined) => void;
+  readonly onHighlight: (item: PlacedItem | undefined) => void;
 }
 
 /** Slightly above the average character width, in pixels. CSS truncates any remaining overflow. */
 const CHARACTER_WIDTH = 7.2;
 
-function ItemName({ item, layout, width, onLook }: ItemNameProps): JSX.Element {
+function ItemName({ item, layout, width, onHighlight }: ItemNameProps): JSX.Element {
   const side = `${['l', 'm', 'r'][item.column]}${hasTwoLines(item) ? ' tall' : ''}`;
   const style = nameBox(item, layout, width);
-  const isBeside = !hasTwoLines(item) && (!layout.isThin || item.column === 2);
+  const isBeside = !hasTwoLines(item) && (!layout.isNarrow || item.column === 2);
   const room = Number.parseFloat(style['width'] ?? '0') / CHARACTER_WIDTH - (isBeside ? item.note.length : 0);
   const content = (
     <>
-      <bdi title={item.id}>{item.href ? shortened(item.id, room) : item.id}</bdi>{' '}
-      <small class={CLASSES[item.fate ?? 'arrives']}>{item.note}</small>
+      <bdi title={item.id}>{item.href ? truncateMiddle(item.id, room) : item.id}</bdi>{' '}
+      <small class={CLASSES[item.outcome ?? 'arrives']}>{item.note}</small>
     </>
   );
   if (!item.href) {
@@ -147,24 +178,24 @@ function ItemName({ item, layout, width, onLook }: ItemNameProps): JSX.Element {
       </span>
     );
   }
-  const looking = { onPointerEnter: () => onLook(item), onPointerLeave: () => onLook(undefined) };
+  const hoverHandlers = { onPointerEnter: () => onHighlight(item), onPointerLeave: () => onHighlight(undefined) };
   return (
     <a
       class={side}
       href={item.href}
       style={style}
-      {...looking}
-      onFocus={() => onLook(item)}
-      onBlur={() => onLook(undefined)}
+      {...hoverHandlers}
+      onFocus={() => onHighlight(item)}
+      onBlur={() => onHighlight(undefined)}
     >
       {content}
     </a>
   );
 }
 
-function nameBox(item: PlacedItem, { isThin, x, items }: FlowLayout, width: number): Record<string, string> {
+function nameBox(item: PlacedItem, { isNarrow, x, items }: FlowLayout, width: number): Record<string, string> {
   const note = hasTwoLines(item) ? NOTE_HEIGHT : 0;
-  const top = item.column === 1 || isThin ? item.y - 23 - note : item.y + (item.height - note) / 2 - 12;
+  const top = item.column === 1 || isNarrow ? item.y - 23 - note : item.y + (item.height - note) / 2 - 12;
   const box = (sides: Record<string, number>): Record<string, string> =>
     Object.fromEntries(Object.entries({ top: Math.round(top), ...sides }).map(([side, size]) => [side, `${size}px`]));
   // In a narrow diagram, a publisher and a topic on the same line share the space between their columns.
@@ -172,15 +203,15 @@ function nameBox(item: PlacedItem, { isThin, x, items }: FlowLayout, width: numb
   const part = item.column === 1 ? 0.56 : 0.44;
   const narrow = isShared ? part * (x[1] - 6) : width / 3 - 6;
   if (item.column === 1) {
-    const room = isThin ? narrow : Math.min(220, x[1] - x[0]);
+    const room = isNarrow ? narrow : Math.min(220, x[1] - x[0]);
     return box({ left: x[1] + 4 - room, width: room });
   }
-  if (item.column === 0) return box({ left: 0, width: isThin ? narrow : x[0] - 10 });
-  return isThin ? box({ right: 0, width: width - x[1] - 14 }) : box({ left: x[2] + 14, width: width - x[2] - 14 });
+  if (item.column === 0) return box({ left: 0, width: isNarrow ? narrow : x[0] - 10 });
+  return isNarrow ? box({ right: 0, width: width - x[1] - 14 }) : box({ left: x[2] + 14, width: width - x[2] - 14 });
 }
 
 function AsTable({ flow, label }: { flow: Flow; label: string }): JSX.Element {
-  const bands = flow.bands.flat().filter((band) => band.fate !== 'nobody');
+  const bands = flow.bands.flat().filter((band) => band.outcome !== 'nobody');
   return (
     <details class="astable">
       <summary>As a table</summary>
@@ -205,8 +236,8 @@ function AsTable({ flow, label }: { flow: Flow; label: string }): JSX.Element {
               <td>
                 <bdi>{band.to}</bdi>
               </td>
-              <td class="num">{short(band.rate)}</td>
-              <td>{FATES[band.fate]}</td>
+              <td class="num">{formatCompact(band.rate)}</td>
+              <td>{OUTCOME_LABELS[band.outcome]}</td>
             </tr>
           ))}
         </tbody>

@@ -1,22 +1,22 @@
 import type { JSX, TargetedMouseEvent } from 'preact';
 import { useState } from 'preact/hooks';
-import { may } from '../data/login.js';
-import { type KeptChart, keptCharts, keyOf, removeKept } from '../data/pinned-charts.js';
+import { hasRole } from '../data/login.js';
+import { keyOf, type PinnedChart, pinnedCharts, unpin } from '../data/pinned-charts.js';
 import { link } from '../data/router.js';
-import { type Span, SpanPicks, TimeChart } from './field-chart.js';
+import { type Span, TimeChart, TimeRangeControl } from './field-chart.js';
 import { Name } from './truncated-name.js';
 
 /** The pinned charts, except those of the selected topic. */
-export function KeptCharts({ besides }: { besides?: string }): JSX.Element | null {
+export function PinnedCharts({ besides }: { besides?: string }): JSX.Element | null {
   const [span, setSpan] = useState<Span>('live');
-  const charts = keptCharts.value.filter(({ topic }) => topic !== besides);
-  if (charts.length === 0 || !may('read')) return null;
+  const charts = pinnedCharts.value.filter(({ topic }) => topic !== besides);
+  if (charts.length === 0 || !hasRole('read')) return null;
   return (
     <section>
       <div class="title">
         <h2>Kept charts</h2>
         <div class="push">
-          <SpanPicks span={span} onPick={setSpan} />
+          <TimeRangeControl span={span} onPick={setSpan} />
         </div>
       </div>
       <ul class="kept">
@@ -39,9 +39,9 @@ export function KeptCharts({ besides }: { besides?: string }): JSX.Element | nul
 }
 
 /** Unpins a chart and moves the focus to the next one, for keyboard users. */
-function remove({ currentTarget }: TargetedMouseEvent<HTMLButtonElement>, chart: KeptChart): void {
+function remove({ currentTarget }: TargetedMouseEvent<HTMLButtonElement>, chart: PinnedChart): void {
   const item = currentTarget.closest('li');
   const next = (item?.nextElementSibling ?? item?.previousElementSibling)?.querySelector('button');
   (next ?? document.getElementById('main'))?.focus();
-  removeKept(chart);
+  unpin(chart);
 }

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Problem } from '../data/api-types.js';
-import { outage, trouble, tryAgain } from '../data/live-stream.js';
+import { outage, reconnect, updateError } from '../data/live-stream.js';
 import { overview } from '../data/overview.js';
 import { link } from '../data/router.js';
 import { clockTime, duration } from '../format.js';
@@ -14,7 +14,8 @@ const TROUBLE_MS = 6000;
 /** The banner of current problems and their remedies, most severe first. Minor problems appear only on the overview. */
 export function Problems({ all = false }: { all?: boolean }): JSX.Element | null {
   const broken = outage.value;
-  const failed = !broken && trouble.value && nowMs.value - trouble.value.atMs < TROUBLE_MS ? trouble.value : undefined;
+  const failed =
+    !broken && updateError.value && nowMs.value - updateError.value.atMs < TROUBLE_MS ? updateError.value : undefined;
   const problems = (overview.value?.problems ?? []).filter((problem) => all || problem.grave);
   if (!broken && !failed && problems.length === 0) return null;
   return (
@@ -26,7 +27,7 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
             <b>These numbers are {duration(nowMs.value - broken.sinceMs)} old.</b>{' '}
             <span class="more">{broken.why} The page keeps trying.</span>
           </p>
-          <button type="button" class="plain" onClick={tryAgain}>
+          <button type="button" class="plain" onClick={reconnect}>
             Try now
           </button>
         </div>

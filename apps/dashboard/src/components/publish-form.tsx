@@ -11,11 +11,11 @@ interface PublishFormProps {
   readonly onPublished?: () => void;
 }
 
-type Answer = { readonly published: Published } | { readonly error: string };
+type PublishResult = { readonly published: Published } | { readonly error: string };
 
 /** Publishes a message and lists the clients that received it. */
 export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX.Element {
-  const [answer, setAnswer] = useResult<Answer>();
+  const [result, setResult] = useResult<PublishResult>();
   const publish = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -25,7 +25,7 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
       qos: Number(form.get('qos')),
       retain: form.has('retain'),
     };
-    setAnswer(
+    setResult(
       await post<Published>('/publish', message).then(
         (published) => ({ published }),
         (error: Error) => ({ error: error.message }),
@@ -59,7 +59,7 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
           Publish
         </button>
       </div>
-      <div role="status">{answer && <Said answer={answer} />}</div>
+      <div role="status">{result && <ResultView result={result} />}</div>
     </form>
   );
 }
@@ -70,9 +70,9 @@ const OUTCOMES: Readonly<Record<Outcome, readonly [string, string]>> = {
   not: ['lost', 'is lost'],
 };
 
-function Said({ answer }: { answer: Answer }): JSX.Element {
-  if ('error' in answer) return <p class="answer lost-t">{answer.error}</p>;
-  const { say, receivers } = answer.published;
+function ResultView({ result }: { result: PublishResult }): JSX.Element {
+  if ('error' in result) return <p class="answer lost-t">{result.error}</p>;
+  const { say, receivers } = result.published;
   return (
     <div class="answer">
       <p>

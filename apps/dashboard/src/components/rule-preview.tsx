@@ -7,22 +7,22 @@ import type { TriedRules as Answer, SetRules } from '../data/api-types.js';
 const SHOWN_MAX = 8;
 
 /** Previews which clients a rule change would allow or deny, before it is applied. */
-export function TriedRules({ name, rules }: SetRules): JSX.Element {
-  const [answer, setAnswer] = useState<Answer>();
+export function RulePreview({ name, rules }: SetRules): JSX.Element {
+  const [preview, setPreview] = useState<Answer>();
   const [error, setError] = useState<string>();
-  const asked = JSON.stringify({ name, rules });
+  const body = JSON.stringify({ name, rules });
   useEffect(() => {
-    post<Answer>('/rules/try', JSON.parse(asked)).then(setAnswer, (failed: Error) => setError(failed.message));
-  }, [asked]);
+    post<Answer>('/rules/try', JSON.parse(body)).then(setPreview, (failed: Error) => setError(failed.message));
+  }, [body]);
   if (error) return <p class="lost-t">{error}</p>;
-  if (!answer) return <p class="dim">Asking whom it concerns …</p>;
-  const { items, more, missing } = answer;
+  if (!preview) return <p class="dim">Asking whom it concerns …</p>;
+  const { items, more, missing } = preview;
   const beyond = more + items.length - Math.min(items.length, SHOWN_MAX);
-  const silent = missing.map(({ node }) => `node ${node}`).join(', ');
+  const unreachable = missing.map(({ node }) => `node ${node}`).join(', ');
   return (
     <div role="status">
       <p>
-        {answer.say} {silent && `Without ${silent}.`}
+        {preview.say} {unreachable && `Without ${unreachable}.`}
       </p>
       {items.length > 0 && (
         <ul class="tried">

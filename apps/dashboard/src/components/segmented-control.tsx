@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 
-interface PicksProps<Value extends string> {
+interface SegmentedControlProps<Value extends string> {
   readonly label: string;
   readonly choices: readonly (readonly [Value, string])[];
   readonly chosen: Value;
@@ -8,7 +8,12 @@ interface PicksProps<Value extends string> {
 }
 
 /** A segmented control for choosing one of a few values. */
-export function Picks<Value extends string>({ label, choices, chosen, onPick }: PicksProps<Value>): JSX.Element {
+export function SegmentedControl<Value extends string>({
+  label,
+  choices,
+  chosen,
+  onPick,
+}: SegmentedControlProps<Value>): JSX.Element {
   return (
     <fieldset class="pick">
       <legend class="unseen">{label}</legend>

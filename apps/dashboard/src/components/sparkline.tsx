@@ -1,17 +1,17 @@
 import type { JSX } from 'preact';
 import { linePath } from '../charts/line-geometry.js';
 
-interface SparkProps {
+interface SparklineProps {
   readonly values: readonly (number | null)[];
   readonly width?: number;
   readonly height?: number;
 }
 
 /** A sparkline. It is hidden from screen readers, because the value is shown next to it. */
-export function Spark({ values, width = 56, height = 16 }: SparkProps): JSX.Element {
+export function Sparkline({ values, width = 56, height = 16 }: SparklineProps): JSX.Element {
   return (
     <svg viewBox={`0 0 ${width} ${height}`} aria-hidden="true">
-      <path class="spark" d={linePath(values, { width, height, margin: 2, leastSpan: 0 })} />
+      <path class="spark" d={linePath(values, { width, height, margin: 2, minSpan: 0 })} />
     </svg>
   );
 }

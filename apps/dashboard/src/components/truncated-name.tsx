@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 
 const LONG = 26;
 /** The number of trailing characters of a long name that stay visible. */
-const KEPT_END = 10;
+const VISIBLE_END = 10;
 /** Right-to-left names are truncated by the browser, which handles their direction correctly. */
 const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;
 
@@ -17,8 +17,8 @@ export function Name({ text }: { text: string }): JSX.Element {
   }
   return (
     <bdi class="long" title={text}>
-      <span>{text.slice(0, -KEPT_END)}</span>
-      <span>{text.slice(-KEPT_END)}</span>
+      <span>{text.slice(0, -VISIBLE_END)}</span>
+      <span>{text.slice(-VISIBLE_END)}</span>
     </bdi>
   );
 }

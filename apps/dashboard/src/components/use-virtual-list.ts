@@ -1,7 +1,7 @@
 import type { RefObject } from 'preact';
 import { useCallback, useLayoutEffect, useState } from 'preact/hooks';
 
-export interface Window {
+export interface VisibleRange {
   readonly from: number;
   readonly to: number;
   /** Scrolls a row into view, and focuses the element that matches the selector. */
@@ -11,9 +11,9 @@ export interface Window {
 const MARGIN = 12;
 
 /** Returns the range of visible rows in a virtualized list, so that only those are rendered. */
-export function useWindow(box: RefObject<HTMLElement | null>, count: number, rowHeight: number): Window {
+export function useVirtualList(box: RefObject<HTMLElement | null>, count: number, rowHeight: number): VisibleRange {
   const [{ from, to }, setRange] = useState({ from: 0, to: 60 });
-  const look = useCallback((): void => {
+  const measure = useCallback((): void => {
     const element = box.current;
     if (!element) return;
     const first = Math.max(0, Math.floor(element.scrollTop / rowHeight) - MARGIN);
@@ -24,22 +24,22 @@ export function useWindow(box: RefObject<HTMLElement | null>, count: number, row
     const element = box.current;
     if (!element) return;
     scrollToRow(element, index, rowHeight);
-    look();
+    measure();
     // Preact renders in a microtask, so the focus moves before the next key event is handled.
     queueMicrotask(() => element.querySelector<HTMLElement>(selector)?.focus());
   };
   useLayoutEffect(() => {
     const element = box.current;
     if (!element) return;
-    look();
-    const observer = new ResizeObserver(look);
+    measure();
+    const observer = new ResizeObserver(measure);
     observer.observe(element);
-    element.addEventListener('scroll', look, { passive: true });
+    element.addEventListener('scroll', measure, { passive: true });
     return () => {
       observer.disconnect();
-      element.removeEventListener('scroll', look);
+      element.removeEventListener('scroll', measure);
     };
-  }, [box, look]);
+  }, [box, measure]);
   return { from: Math.min(from, count), to: Math.min(to, count), focus };
 }
 
@@ -53,4 +53,4 @@ export function scrollToRow(element: HTMLElement, index: number, rowHeight: numb
 }
 
 /** Whether the device has a touch screen, which needs taller rows. */
-export const forFingers = matchMedia('(pointer: coarse)').matches;
+export const isTouchScreen = matchMedia('(pointer: coarse)').matches;

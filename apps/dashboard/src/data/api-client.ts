@@ -2,7 +2,7 @@
 import type { ApiError } from './api-types.js';
 
 /** A failed request. `message` is suitable for display. */
-export class Refusal extends Error {
+export class RequestError extends Error {
   readonly status: number;
   readonly code: string;
   readonly fields: readonly { field: string; say: string }[];
@@ -18,7 +18,7 @@ export class Refusal extends Error {
 type Query = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 
 /** `{ a: 1, b: ['x', 'y'], c: undefined }` → "?a=1&b=x&b=y". */
-export function search(query: Query): string {
+export function queryString(query: Query): string {
   const params = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) {
     if (value === undefined) continue;
@@ -28,14 +28,16 @@ export function search(query: Query): string {
 }
 
 export const get = <Answer>(path: string, query: Query = {}, signal?: AbortSignal): Promise<Answer> =>
-  ask<Answer>(`${path}${search(query)}`, signal ? { signal } : {});
+  requestJson<Answer>(`${path}${queryString(query)}`, signal ? { signal } : {});
 
-export const post = <Answer>(path: string, body: object): Promise<Answer> => ask<Answer>(path, withBody('POST', body));
+export const post = <Answer>(path: string, body: object): Promise<Answer> =>
+  requestJson<Answer>(path, withBody('POST', body));
 
-export const put = <Answer>(path: string, body: object): Promise<Answer> => ask<Answer>(path, withBody('PUT', body));
+export const put = <Answer>(path: string, body: object): Promise<Answer> =>
+  requestJson<Answer>(path, withBody('PUT', body));
 
 export const remove = <Answer>(path: string, query: Query): Promise<Answer> =>
-  ask<Answer>(`${path}${search(query)}`, withBody('DELETE', {}));
+  requestJson<Answer>(`${path}${queryString(query)}`, withBody('DELETE', {}));
 
 const withBody = (method: string, body: object): RequestInit => ({
   method,
@@ -43,7 +45,7 @@ const withBody = (method: string, body: object): RequestInit => ({
   body: JSON.stringify(body),
 });
 
-async function ask<Answer>(path: string, init: RequestInit): Promise<Answer> {
+async function requestJson<Answer>(path: string, init: RequestInit): Promise<Answer> {
   return (await request(path, init)).json(); // the API contract defines the response type
 }
 
@@ -56,14 +58,16 @@ export async function request(path: string, init: RequestInit): Promise<Response
   const headers = { ...init.headers, 'x-requested-with': 'fetch' };
   const response = await fetch(`/api/v1${path}`, { ...init, headers }).catch((error: Error) => {
     if (error.name === 'AbortError') throw error;
-    throw new Refusal({ ...NO_ANSWER, detail: 'The server does not answer. Does it run?' });
+    throw new RequestError({ ...NO_RESPONSE, detail: 'The server does not answer. Does it run?' });
   });
   if (response.ok) return response;
   const { status } = response;
   const problem: ApiError | undefined = isJson(response) ? await response.json().catch(() => undefined) : undefined;
   if (problem?.code === 'LOGIN_NEEDED') loginEnded.dispatchEvent(new Event('ended'));
-  throw new Refusal(problem?.detail ? problem : { ...NO_ANSWER, status, detail: `The server answered ${status}.` });
+  throw new RequestError(
+    problem?.detail ? problem : { ...NO_RESPONSE, status, detail: `The server answered ${status}.` },
+  );
 }
 
-const NO_ANSWER = { status: 0, title: 'No answer', code: 'NO_ANSWER' };
+const NO_RESPONSE = { status: 0, title: 'No answer', code: 'NO_ANSWER' };
 const isJson = (response: Response): boolean => /[/+]json/.test(response.headers.get('content-type') ?? '');

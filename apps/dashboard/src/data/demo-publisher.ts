@@ -1,6 +1,6 @@
 // A demo for users without devices: this page publishes the readings of eight garden sensors under `demo/`.
 import { signal } from '@preact/signals';
-import { post, Refusal } from './api-client.js';
+import { post, RequestError } from './api-client.js';
 
 interface Sensor {
   readonly topic: string;
@@ -11,7 +11,7 @@ interface Sensor {
 const TAU = 2 * Math.PI;
 
 /** Oscillates around `middle` with two unrelated periods, so that the chart looks realistic. */
-const swing =
+const oscillate =
   (middle: number, range: number, decimals: number, minutes: number) =>
   (timeMs: number): string => {
     const turns = timeMs / 60_000 / minutes;
@@ -25,39 +25,39 @@ const valve =
     Math.sin((timeMs / 60_000 / minutes) * TAU) > 0.4 ? 'open' : 'closed';
 
 const SENSORS: readonly Sensor[] = [
-  { topic: 'demo/north/temperature', everyMs: 1000, value: swing(21, 2.4, 1, 3) },
-  { topic: 'demo/north/humidity', everyMs: 2000, value: swing(58, 6, 0, 4) },
-  { topic: 'demo/north/soil', everyMs: 4000, value: swing(0.31, 0.04, 2, 7) },
+  { topic: 'demo/north/temperature', everyMs: 1000, value: oscillate(21, 2.4, 1, 3) },
+  { topic: 'demo/north/humidity', everyMs: 2000, value: oscillate(58, 6, 0, 4) },
+  { topic: 'demo/north/soil', everyMs: 4000, value: oscillate(0.31, 0.04, 2, 7) },
   { topic: 'demo/north/valve', everyMs: 5000, value: valve(1) },
-  { topic: 'demo/south/temperature', everyMs: 1000, value: swing(23, 3, 1, 2) },
-  { topic: 'demo/south/humidity', everyMs: 2000, value: swing(51, 5, 0, 5) },
-  { topic: 'demo/south/light', everyMs: 2000, value: swing(420, 160, 0, 2.5) },
+  { topic: 'demo/south/temperature', everyMs: 1000, value: oscillate(23, 3, 1, 2) },
+  { topic: 'demo/south/humidity', everyMs: 2000, value: oscillate(51, 5, 0, 5) },
+  { topic: 'demo/south/light', everyMs: 2000, value: oscillate(420, 160, 0, 2.5) },
   { topic: 'demo/south/valve', everyMs: 5000, value: valve(1.5) },
 ];
 
 /** Whether the demo is running, and the error that stopped it, if any. */
-export const garden = signal<{ readonly isRunning: boolean; readonly stoppedBy?: string }>({ isRunning: false });
+export const demo = signal<{ readonly isRunning: boolean; readonly stoppedBy?: string }>({ isRunning: false });
 
 let timers: ReturnType<typeof setInterval>[] = [];
 
-export function startGarden(): void {
-  stopGarden();
-  garden.value = { isRunning: true };
+export function startDemo(): void {
+  stopDemo();
+  demo.value = { isRunning: true };
   for (const sensor of SENSORS) {
     publish(sensor);
     timers.push(setInterval(publish, sensor.everyMs, sensor));
   }
 }
 
-export function stopGarden(stoppedBy?: string): void {
+export function stopDemo(stoppedBy?: string): void {
   for (const timer of timers) clearInterval(timer);
   timers = [];
-  garden.value = { isRunning: false, ...(stoppedBy && { stoppedBy }) };
+  demo.value = { isRunning: false, ...(stoppedBy && { stoppedBy }) };
 }
 
 function publish({ topic, value }: Sensor): void {
   post('/publish', { topic, text: value(Date.now()), qos: 1 }).catch((error) => {
     // Keep running through a temporary outage, but stop if the server rejects the request.
-    if (error instanceof Refusal && error.status >= 400 && error.status !== 429) stopGarden(error.message);
+    if (error instanceof RequestError && error.status >= 400 && error.status !== 429) stopDemo(error.message);
   });
 }

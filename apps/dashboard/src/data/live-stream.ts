@@ -1,12 +1,12 @@
 // The live event stream. Each tab has one, which is open only while the tab is visible. It always carries the overview,
 // plus the data that the current page subscribes to.
 import { effect, signal } from '@preact/signals';
-import { loginEnded, post, Refusal, request, search } from './api-client.js';
+import { loginEnded, post, queryString, RequestError, request } from './api-client.js';
 import type { LiveEvents, LivePart } from './api-types.js';
 import { refreshLogin } from './login.js';
 
 /** The data that a page needs in addition to the overview. The names are the parameters of `GET /live`. */
-export interface Wish {
+export interface LiveSubscription {
   readonly parts: readonly LivePart[];
   readonly open?: readonly string[];
   readonly matching?: string;
@@ -24,13 +24,13 @@ export const updatedMs = signal<number | undefined>();
 /** Why the page is not live, and since when its data has been stale. */
 export const outage = signal<{ readonly sinceMs: number; readonly why: string } | undefined>();
 /** The last failure of the server to update a part of the page. */
-export const trouble = signal<{ readonly atMs: number; readonly why: string } | undefined>();
+export const updateError = signal<{ readonly atMs: number; readonly why: string } | undefined>();
 
 const RETRY_MS = 2000;
 const BUSY_RETRY_MS = 10_000;
 /** The overview arrives every second, or every four from a busy node. A dead connection may never report an error. */
 const SILENCE_MS = 10_000;
-const wish = signal<string>('');
+const subscription = signal<string>('');
 const isVisible = signal(!document.hidden);
 const listeners = new Set<Listeners>();
 let stream: AbortController | undefined;
@@ -42,8 +42,8 @@ document.addEventListener('visibilitychange', () => {
 });
 
 /** Sets the subscription of the current page, and reopens the stream if it has changed. */
-export function want({ parts, ...rest }: Wish): void {
-  wish.value = search({ of: ['overview', ...parts].join(','), ...rest });
+export function subscribe({ parts, ...rest }: LiveSubscription): void {
+  subscription.value = queryString({ of: ['overview', ...parts].join(','), ...rest });
 }
 
 /** Registers callbacks for stream events. Returns a function that removes them. */
@@ -55,7 +55,7 @@ export function listen(callbacks: Listeners): () => void {
 /** Starts the stream after login. Returns a function that stops it. */
 export function startLive(): () => void {
   const stop = effect(() => {
-    const path = isVisible.value ? wish.value : '';
+    const path = isVisible.value ? subscription.value : '';
     close();
     if (path) open(path);
   });
@@ -66,9 +66,9 @@ export function startLive(): () => void {
 }
 
 /** Reconnects immediately. */
-export function tryAgain(): void {
+export function reconnect(): void {
   close();
-  if (wish.peek()) open(wish.peek());
+  if (subscription.peek()) open(subscription.peek());
 }
 
 function open(path: string): void {
@@ -77,10 +77,10 @@ function open(path: string): void {
   watchSilence();
   const ended = (error?: unknown): void => {
     if (own.signal.aborted) return;
-    const isRefused = error instanceof Refusal && error.status > 0;
+    const isRefused = error instanceof RequestError && error.status > 0;
     fail(isRefused ? error.message : 'The connection to the server is broken.');
     if (error === undefined) void refreshLogin(); // the server closes the stream when the user's role changes
-    wait(isRefused && error.status === 429 ? BUSY_RETRY_MS : RETRY_MS, tryAgain);
+    wait(isRefused && error.status === 429 ? BUSY_RETRY_MS : RETRY_MS, reconnect);
   };
   read(path, own.signal).then(() => ended(), ended);
 }
@@ -111,7 +111,7 @@ listen({
     watchSilence();
   },
   trouble: ({ detail }) => {
-    trouble.value = { atMs: Date.now(), why: detail };
+    updateError.value = { atMs: Date.now(), why: detail };
   },
   ping: (pong) => void post('/live/pong', pong).catch(() => undefined), // the stream then closes and is reopened
   end: () => loginEnded.dispatchEvent(new Event('ended')),
@@ -121,7 +121,7 @@ listen({
 function watchSilence(): void {
   wait(SILENCE_MS, () => {
     fail('The server sends no updates.');
-    wait(SILENCE_MS, tryAgain);
+    wait(SILENCE_MS, reconnect);
   });
 }
 

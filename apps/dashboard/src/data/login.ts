@@ -1,18 +1,18 @@
 // The login state.
 import { signal } from '@preact/signals';
-import { get, loginEnded, post, Refusal } from './api-client.js';
+import { get, loginEnded, post, RequestError } from './api-client.js';
 import type { Login, LoginRequest, Role } from './api-types.js';
 
 /** `undefined` until the server has responded, `null` if the user is not logged in. */
 export const login = signal<Login | null | undefined>();
 /** The reason why the login failed or ended, if the server gave one. */
-export const refusedLogin = signal<string | undefined>();
+export const loginError = signal<string | undefined>();
 
 export const ROLES: readonly Role[] = ['view', 'read', 'operate', 'admin'];
 
 loginEnded.addEventListener('ended', () => {
   if (!login.value) return;
-  refusedLogin.value = 'You were logged out: the login has expired, or the user has no role any more.';
+  loginError.value = 'You were logged out: the login has expired, or the user has no role any more.';
   login.value = null;
 });
 
@@ -20,23 +20,23 @@ loginEnded.addEventListener('ended', () => {
 let wasLoggedIn = false;
 
 /** Whether the user has at least this role. Each role includes the permissions of the previous ones. */
-export function may(role: Role): boolean {
+export function hasRole(role: Role): boolean {
   const mine = login.value?.role;
   return mine !== undefined && ROLES.indexOf(mine) >= ROLES.indexOf(role);
 }
 
 /** Restores the login, or logs in with the code of a login link and removes the code from the URL. */
-export async function begin(): Promise<void> {
+export async function initLogin(): Promise<void> {
   const code = /^#in=(.+)$/.exec(location.hash)?.[1];
   if (code) history.replaceState(null, '', '#/overview');
-  await (code ? logIn({ code: decodeURIComponent(code) }) : ask(get<Login>('/login')));
+  await (code ? logIn({ code: decodeURIComponent(code) }) : applyLogin(get<Login>('/login')));
   // An expired link still opens the dashboard if the browser is already logged in.
-  if (code && login.value === null) await ask(get<Login>('/login'), refusedLogin.value);
+  if (code && login.value === null) await applyLogin(get<Login>('/login'), loginError.value);
 }
 
 export async function logIn(request: LoginRequest): Promise<void> {
   const isSecond = wasLoggedIn;
-  await ask(post<Login>('/login', request));
+  await applyLogin(post<Login>('/login', request));
   if (isSecond && login.value) location.reload();
 }
 
@@ -51,14 +51,14 @@ export async function logOut(): Promise<void> {
   login.value = null;
 }
 
-async function ask(answer: Promise<Login>, before?: string): Promise<void> {
+async function applyLogin(response: Promise<Login>, before?: string): Promise<void> {
   try {
-    login.value = await answer;
-    refusedLogin.value = undefined;
+    login.value = await response;
+    loginError.value = undefined;
     wasLoggedIn = true;
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
-    refusedLogin.value = error.code === 'LOGIN_NEEDED' ? before : error.message;
+    if (!(error instanceof RequestError)) throw error;
+    loginError.value = error.code === 'LOGIN_NEEDED' ? before : error.message;
     login.value = null;
   }
 }

@@ -1,7 +1,7 @@
 // Converts the server's flow data to the model of the flow diagram.
 import { signal } from '@preact/signals';
-import type { Fate, FlowBand, FlowItem, Flow as Picture } from '../charts/flow-layout.js';
-import { plural, short, whole } from '../format.js';
+import type { FlowBand, FlowItem, FlowOutcome, Flow as Picture } from '../charts/flow-layout.js';
+import { formatCompact, formatInteger, plural } from '../format.js';
 import type { ClientState, Flow } from './api-types.js';
 import { listen } from './live-stream.js';
 import { link } from './router.js';
@@ -14,13 +14,18 @@ listen({
   },
 });
 
-const FATES: Readonly<Record<ClientState, Fate>> = { now: 'arrives', slow: 'waits', away: 'waits', losing: 'lost' };
-const NOBODY = 'nobody receives it yet';
+const OUTCOMES: Readonly<Record<ClientState, FlowOutcome>> = {
+  now: 'arrives',
+  slow: 'waits',
+  away: 'waits',
+  losing: 'lost',
+};
+const NO_SUBSCRIBERS = 'nobody receives it yet';
 
 /** The label for messages with an empty client id, which the dashboard and hooks publish. */
 const SERVER: FlowItem['id'] = 'dashboard or API';
 
-export function pictureOf(flow: Flow): Picture {
+export function diagramOf(flow: Flow): Picture {
   const isOne = flow.filter !== '#';
   const middleOf = (path: string): string => {
     const branch = path.replace(/\/#$/, '');
@@ -31,54 +36,59 @@ export function pictureOf(flow: Flow): Picture {
   const topics = flow.topics.map(
     ({ path, rate }): FlowItem => ({
       id: middleOf(path),
-      note: `${short(rate)}/s`,
+      note: `${formatCompact(rate)}/s`,
       href: link('topics', { name: path.replace(/\/#$/, '') }),
     }),
   );
   const receivers = flow.receivers.map(
     (one): FlowItem => ({
-      ...clientItem(one.client, one.say ?? `${short(one.rate)}/s`),
-      fate: fateOf(one),
+      ...clientItem(one.client, one.say ?? `${formatCompact(one.rate)}/s`),
+      outcome: outcomeOf(one),
     }),
   );
   const morePublishers = moreItem(flow.morePublishers);
   const moreReceivers = moreItem(flow.moreReceivers);
-  const fates = new Map<string | null, Fate>(flow.receivers.map((one) => [one.client, fateOf(one)]));
+  const fates = new Map<string | null, FlowOutcome>(flow.receivers.map((one) => [one.client, outcomeOf(one)]));
   const left = flow.published.map(
     ({ client, path, rate }): FlowBand => ({
       from: client === null ? morePublishers.id : (publisherIds.get(client) ?? client),
       to: middleOf(path),
       rate,
-      fate: 'arrives',
+      outcome: 'arrives',
     }),
   );
   const right = flow.received.map(({ path, client, rate }): FlowBand => {
-    return { from: middleOf(path), to: client ?? moreReceivers.id, rate, fate: fates.get(client) ?? 'arrives' };
+    return { from: middleOf(path), to: client ?? moreReceivers.id, rate, outcome: fates.get(client) ?? 'arrives' };
   });
   return {
     columns: [
       [...publishers, ...(flow.morePublishers.count > 0 ? [morePublishers] : [])],
       topics,
-      [...receivers, ...(flow.moreReceivers.count > 0 ? [moreReceivers] : []), ...(right.length === 0 ? [nobody] : [])],
+      [
+        ...receivers,
+        ...(flow.moreReceivers.count > 0 ? [moreReceivers] : []),
+        ...(right.length === 0 ? [noSubscribers] : []),
+      ],
     ],
     bands: [
       left,
       right.length > 0
         ? right
-        : flow.topics.map(({ path, rate }) => ({ from: middleOf(path), to: NOBODY, rate, fate: 'nobody' })),
+        : flow.topics.map(({ path, rate }) => ({ from: middleOf(path), to: NO_SUBSCRIBERS, rate, outcome: 'nobody' })),
     ],
   };
 }
 
-const nobody: FlowItem = { id: NOBODY, note: '' };
+const noSubscribers: FlowItem = { id: NO_SUBSCRIBERS, note: '' };
 
-const fateOf = ({ state, isDiscarded }: Flow['receivers'][number]): Fate => (isDiscarded ? 'lost' : FATES[state]);
+const outcomeOf = ({ state, isDiscarded }: Flow['receivers'][number]): FlowOutcome =>
+  isDiscarded ? 'lost' : OUTCOMES[state];
 
 /** One client, or a group of clients whose ids share a prefix. */
 function publisherItem({ client, rate, count }: Flow['publishers'][number]): FlowItem {
-  const note = `${short(rate)}/s`;
+  const note = `${formatCompact(rate)}/s`;
   if (count === undefined) return clientItem(client, note);
-  return { id: `${client} (${whole(count)})`, note, href: link('clients', { q: client.slice(0, -1) }) };
+  return { id: `${client} (${formatInteger(count)})`, note, href: link('clients', { q: client.slice(0, -1) }) };
 }
 
 const clientItem = (id: string, note: string): FlowItem =>
@@ -86,7 +96,7 @@ const clientItem = (id: string, note: string): FlowItem =>
 
 const moreItem = ({ count, rate }: Flow['morePublishers']): FlowItem => ({
   id: `${plural(count, 'more', 'more')}`,
-  note: `${short(rate)}/s`,
+  note: `${formatCompact(rate)}/s`,
   href: link('clients'),
 });
 
@@ -100,19 +110,19 @@ export const EXAMPLE: Picture = {
     [{ id: 'a topic', note: '' }],
     [
       { id: 'connected', note: 'gets it' },
-      { id: 'away', note: 'it waits', fate: 'waits' },
-      { id: 'too slow', note: 'loses it', fate: 'lost' },
+      { id: 'away', note: 'it waits', outcome: 'waits' },
+      { id: 'too slow', note: 'loses it', outcome: 'lost' },
     ],
   ],
   bands: [
     [
-      { from: 'a sensor', to: 'a topic', rate: 2, fate: 'arrives' },
-      { from: 'a program', to: 'a topic', rate: 1, fate: 'arrives' },
+      { from: 'a sensor', to: 'a topic', rate: 2, outcome: 'arrives' },
+      { from: 'a program', to: 'a topic', rate: 1, outcome: 'arrives' },
     ],
     [
-      { from: 'a topic', to: 'connected', rate: 3, fate: 'arrives' },
-      { from: 'a topic', to: 'away', rate: 1, fate: 'waits' },
-      { from: 'a topic', to: 'too slow', rate: 1, fate: 'lost' },
+      { from: 'a topic', to: 'connected', rate: 3, outcome: 'arrives' },
+      { from: 'a topic', to: 'away', rate: 1, outcome: 'waits' },
+      { from: 'a topic', to: 'too slow', rate: 1, outcome: 'lost' },
     ],
   ],
 };

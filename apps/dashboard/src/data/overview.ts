@@ -9,11 +9,11 @@ export const overview = signal<Overview | undefined>();
 const HISTORY_MS = 900_000;
 const GAP_MS = 10_000;
 
-let asked: Promise<Overview | undefined> | undefined;
+let prefetched: Promise<Overview | undefined> | undefined;
 
 /** Prefetches the overview in parallel with the login check, so that the first page renders sooner. */
-export function askOverview(): void {
-  asked = get<Overview>('/overview').catch(() => undefined); // not logged in, or startOverview() retries
+export function prefetchOverview(): void {
+  prefetched = get<Overview>('/overview').catch(() => undefined); // not logged in, or startOverview() retries
 }
 
 /** Loads the overview with its history, then applies live updates. Returns a function that stops the updates. */
@@ -22,10 +22,10 @@ export function startOverview(): () => void {
   const load = async (): Promise<void> => {
     if (isLoading) return;
     isLoading = true;
-    const answer = (await asked) ?? (await get<Overview>('/overview').catch(() => undefined)); // the next event retries
-    asked = undefined;
+    const response = (await prefetched) ?? (await get<Overview>('/overview').catch(() => undefined)); // the next event retries
+    prefetched = undefined;
     isLoading = false;
-    if (answer) overview.value = answer;
+    if (response) overview.value = response;
   };
   void load();
   return listen({
@@ -33,21 +33,21 @@ export function startOverview(): () => void {
       const known = overview.value;
       // After a gap, reload the missed history. The server may also have restarted with different addresses.
       if (!known || now.atMs - known.atMs > GAP_MS) void load();
-      if (known) overview.value = { ...known, ...now, history: grown(known.history, now) };
+      if (known) overview.value = { ...known, ...now, history: appendHistory(known.history, now) };
     },
   });
 }
 
 /** Appends a point to the history when one is due, with unknown points for the time that the page was hidden. */
-export function grown(history: Overview['history'], { atMs, now }: OverviewNow): Overview['history'] {
+export function appendHistory(history: Overview['history'], { atMs, now }: OverviewNow): Overview['history'] {
   const { everyMs, endMs, points, begins } = history;
   const due = Math.floor((atMs - endMs) / everyMs);
   // The server's clock was set back, so shift the existing points with it.
   if (due < -1) return { ...history, endMs: endMs + due * everyMs };
   if (due < 1) return history;
   const gap = Array.from({ length: Math.min(due - 1, HISTORY_MS / everyMs) }, () => UNKNOWN);
-  const kept = [...points, ...gap, now].slice(-Math.ceil(HISTORY_MS / everyMs));
-  return { everyMs, endMs: endMs + due * everyMs, points: kept, begins };
+  const recent = [...points, ...gap, now].slice(-Math.ceil(HISTORY_MS / everyMs));
+  return { everyMs, endMs: endMs + due * everyMs, points: recent, begins };
 }
 
 const UNKNOWN: Figures = { clients: null, in: null, out: null, ackMs: null };

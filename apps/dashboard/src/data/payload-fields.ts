@@ -2,7 +2,7 @@
 import type { Payload } from './api-types.js';
 
 /** The separator of path segments. It is not a dot, because a name may contain one. */
-export const BETWEEN_NAMES = ' › ';
+export const PATH_SEPARATOR = ' › ';
 
 export interface Field {
   /** The names joined with PATH_SEPARATOR. Empty if the payload is a single value. */
@@ -67,7 +67,7 @@ function jsonFields(json: string): Field[] {
     else if (name === undefined) path[path.length - 1] = String(JSON.parse(token));
     else if (token !== ':' && path.length <= DEPTH_MAX) {
       const text = token.startsWith('"') ? String(JSON.parse(token)) : token;
-      if (fields.push({ path: path.join(BETWEEN_NAMES), text, value: numberIn(token) }) === FIELDS_MAX) break;
+      if (fields.push({ path: path.join(PATH_SEPARATOR), text, value: numberIn(token) }) === FIELDS_MAX) break;
     }
   }
   return fields;
@@ -98,7 +98,7 @@ const TOKENS = /"(?:[^"\\]|\\.)*"|[\p{L}\p{N}_.+-]+|[^"\p{L}\p{N}_.+-]+|"/gu;
 const SHOWN_MAX = 400;
 
 /** Splits a message into parts, and marks those that differ from the previous message at the same position. */
-export function changed(payload: Payload, before: Payload | undefined): Part[] {
+export function diffParts(payload: Payload, before: Payload | undefined): Part[] {
   const tokens = tokensOf(payload);
   const old = before && tokensOf(before);
   const parts: Part[] = [];

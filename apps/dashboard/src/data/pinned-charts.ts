@@ -2,31 +2,31 @@
 import { signal } from '@preact/signals';
 
 /** A numeric field of a topic. */
-export interface KeptChart {
+export interface PinnedChart {
   readonly topic: string;
   /** The path to the number in a JSON payload; empty if the payload itself is the number. */
   readonly field: readonly string[];
 }
 
 /** Limited, because the nodes record only a few dozen series for all users together. */
-export const KEPT_MAX = 12;
+export const PINNED_MAX = 12;
 const KEY = 'robustmq.charts';
 
-export const keptCharts = signal<readonly KeptChart[]>(chartsIn(stored()));
+export const pinnedCharts = signal<readonly PinnedChart[]>(chartsIn(stored()));
 
-export const keyOf = ({ topic, field }: KeptChart): string => JSON.stringify([topic, ...field]);
+export const keyOf = ({ topic, field }: PinnedChart): string => JSON.stringify([topic, ...field]);
 
-export const isKept = (chart: KeptChart): boolean => keptCharts.value.some((one) => keyOf(one) === keyOf(chart));
+export const isPinned = (chart: PinnedChart): boolean => pinnedCharts.value.some((one) => keyOf(one) === keyOf(chart));
 
-export function keep(chart: KeptChart): void {
-  if (!isKept(chart) && keptCharts.value.length < KEPT_MAX) store([...keptCharts.value, chart]);
+export function pin(chart: PinnedChart): void {
+  if (!isPinned(chart) && pinnedCharts.value.length < PINNED_MAX) store([...pinnedCharts.value, chart]);
 }
 
-export const removeKept = (chart: KeptChart): void =>
-  store(keptCharts.value.filter((one) => keyOf(one) !== keyOf(chart)));
+export const unpin = (chart: PinnedChart): void =>
+  store(pinnedCharts.value.filter((one) => keyOf(one) !== keyOf(chart)));
 
-function store(charts: readonly KeptChart[]): void {
-  keptCharts.value = charts;
+function store(charts: readonly PinnedChart[]): void {
+  pinnedCharts.value = charts;
   try {
     localStorage.setItem(KEY, JSON.stringify(charts));
   } catch {
@@ -43,16 +43,16 @@ function stored(): string {
 }
 
 /** Parses stored charts defensively, because a later version or another application may have written the text. */
-export function chartsIn(text: string): readonly KeptChart[] {
+export function chartsIn(text: string): readonly PinnedChart[] {
   try {
     const found: unknown = JSON.parse(text);
-    return Array.isArray(found) ? found.filter(isChart).slice(0, KEPT_MAX) : [];
+    return Array.isArray(found) ? found.filter(isChart).slice(0, PINNED_MAX) : [];
   } catch {
     return [];
   }
 }
 
-function isChart(value: unknown): value is KeptChart {
+function isChart(value: unknown): value is PinnedChart {
   if (typeof value !== 'object' || value === null || !('topic' in value) || !('field' in value)) return false;
   const { topic, field } = value;
   return typeof topic === 'string' && Array.isArray(field) && field.every((name) => typeof name === 'string');

@@ -4,19 +4,19 @@ import { signal } from '@preact/signals';
 export const PAGES = ['overview', 'topics', 'clients', 'events', 'why', 'traces', 'access', 'nodes'] as const;
 export type Page = (typeof PAGES)[number];
 
-export interface Place {
+export interface Route {
   readonly page: Page;
   readonly query: URLSearchParams;
 }
 
-export function placeOf(hash: string): Place {
+export function routeOf(hash: string): Route {
   const [page = '', query = ''] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
   return { page: PAGES.find((known) => known === page) ?? 'overview', query: new URLSearchParams(query) };
 }
 
-export const place = signal<Place>(placeOf(location.hash));
+export const route = signal<Route>(routeOf(location.hash));
 addEventListener('hashchange', () => {
-  place.value = placeOf(location.hash);
+  route.value = routeOf(location.hash);
 });
 
 type Query = Readonly<Record<string, string | undefined>>;
@@ -26,7 +26,7 @@ const LIST_PARAMS = ['q', 'show', 'sort'];
 
 /** Returns the URL of a view: `link('topics', { name: 'garden/valve' })`. */
 export function link(page: Page, query: Query = {}): string {
-  const here = place.value;
+  const here = route.value;
   const carried = page === here.page ? [...here.query].filter(([name]) => LIST_PARAMS.includes(name)) : [];
   const all = Object.entries({ ...Object.fromEntries(carried), ...query });
   const given = all.filter((entry): entry is [string, string] => entry[1] !== undefined);
@@ -34,25 +34,25 @@ export function link(page: Page, query: Query = {}): string {
 }
 
 /** Changes parameters of the current view without adding a history entry. */
-export function refine(query: Query): void {
-  const hash = link(place.value.page, { ...Object.fromEntries(place.value.query), ...query });
-  place.value = placeOf(hash);
+export function updateQuery(query: Query): void {
+  const hash = link(route.value.page, { ...Object.fromEntries(route.value.query), ...query });
+  route.value = routeOf(hash);
   history.replaceState(null, '', hash);
 }
 
 /** Returns an enum parameter and its setter. The first value is the default. */
-export function choice<Value extends string>(
+export function enumParam<Value extends string>(
   name: 'show' | 'sort',
   values: readonly [Value, ...Value[]],
 ): [Value, (value: Value) => void] {
   const [first] = values;
-  const chosen = values.find((value) => value === place.value.query.get(name)) ?? first;
-  return [chosen, (value) => refine({ [name]: value === first ? undefined : value })];
+  const chosen = values.find((value) => value === route.value.query.get(name)) ?? first;
+  return [chosen, (value) => updateQuery({ [name]: value === first ? undefined : value })];
 }
 
 /** Returns the text in the search field of a list page. */
-export const searched = (): string => place.value.query.get('q') ?? '';
+export const searchText = (): string => route.value.query.get('q') ?? '';
 
-export function go(page: Page, query?: Query): void {
+export function navigate(page: Page, query?: Query): void {
   location.hash = link(page, query);
 }

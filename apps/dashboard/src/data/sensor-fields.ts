@@ -1,5 +1,5 @@
 // Ranks the fields of a JSON payload by likely interest, and supplies units for known device types.
-import { BETWEEN_NAMES, type Field } from './payload-fields.js';
+import { type Field, PATH_SEPARATOR } from './payload-fields.js';
 
 /** The display order, used when the fields are otherwise ranked equally. */
 const MEASUREMENTS = ['temperature', 'humidity', 'power', 'pressure', 'state', 'contact', 'occupancy'];
@@ -7,7 +7,7 @@ const MEASUREMENTS = ['temperature', 'humidity', 'power', 'pressure', 'state', '
 const DIAGNOSTIC =
   /^(battery.*|linkquality|rssi|voltage|last_seen|elapsed|uptime.*|time|timestamp|ts|.*time|.*unit|id)$/;
 
-const nameOf = ({ path }: Field): string => path.split(BETWEEN_NAMES).at(-1) ?? '';
+const nameOf = ({ path }: Field): string => path.split(PATH_SEPARATOR).at(-1) ?? '';
 
 export const isDiagnostic = (field: Field): boolean => DIAGNOSTIC.test(nameOf(field).toLowerCase());
 

@@ -1,6 +1,6 @@
 // The expanded part of the topic tree. The live stream sends new and changed rows.
 import { signal } from '@preact/signals';
-import { grouped } from '../group-by.js';
+import { groupBy } from '../group-by.js';
 import type { LiveEvents, Seen, TopicRow } from './api-types.js';
 import { type Field, fieldsOf } from './payload-fields.js';
 import { byInterest } from './sensor-fields.js';
@@ -10,10 +10,10 @@ export interface Reading {
   readonly value: number;
 }
 
-const KEPT_MS = 180_000;
+const HISTORY_MS = 180_000;
 /** Limits on readings per series and on the number of series, which bound the memory of a long-lived tab. */
 const READINGS_MAX = 120;
-const NUMBERS_MAX = 10_000;
+const SERIES_MAX = 10_000;
 
 export class TopicTree {
   /** Incremented on each change, to trigger a render. */
@@ -21,7 +21,7 @@ export class TopicTree {
   readonly #rows = new Map<string, TopicRow>();
   /** By topic and field. */
   readonly #readings = new Map<string, Map<string, Reading[]>>();
-  #numbers = 0;
+  #seriesCount = 0;
   #more: Readonly<Record<string, number>> = {};
   #seen: Seen | undefined;
 
@@ -38,7 +38,7 @@ export class TopicTree {
   }
 
   /** Returns the number of rows of a branch that the server has not sent. */
-  beyond(branch: string): number {
+  omitted(branch: string): number {
     return this.#more[branch] ?? 0;
   }
 
@@ -52,14 +52,14 @@ export class TopicTree {
     return value ? byInterest(fieldsOf(value), (field) => varies(this.readings(path, field))) : [];
   }
 
-  take({ items, gone, more, seen }: LiveEvents['topics'], nowMs: number): void {
+  apply({ items, gone, more, seen }: LiveEvents['topics'], nowMs: number): void {
     for (const row of items) {
       this.#read(row, nowMs);
       this.#rows.set(row.path, row);
     }
     for (const path of gone) {
       this.#rows.delete(path);
-      this.#numbers -= this.#readings.get(path)?.size ?? 0;
+      this.#seriesCount -= this.#readings.get(path)?.size ?? 0;
       this.#readings.delete(path);
     }
     this.#more = more;
@@ -78,9 +78,9 @@ export class TopicTree {
     for (const { path: field, value } of fieldsOf(payload)) {
       const before = known.get(field);
       if (value === undefined || before?.at(-1)?.timeMs === timeMs) continue; // only the rate has changed
-      if (before === undefined && this.#numbers >= NUMBERS_MAX) continue;
-      if (before === undefined) this.#numbers++;
-      const recent = before?.filter((reading) => reading.timeMs > nowMs - KEPT_MS).slice(1 - READINGS_MAX) ?? [];
+      if (before === undefined && this.#seriesCount >= SERIES_MAX) continue;
+      if (before === undefined) this.#seriesCount++;
+      const recent = before?.filter((reading) => reading.timeMs > nowMs - HISTORY_MS).slice(1 - READINGS_MAX) ?? [];
       this.#readings.set(path, known.set(field, [...recent, { timeMs, value }]));
     }
   }
@@ -105,14 +105,14 @@ export interface MoreLine {
 
 /** Flattens the tree to its visible lines, from top to bottom. */
 export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: 'name' | 'rate'): (Line | MoreLine)[] {
-  const children = grouped(tree.rows(), (row) => parentOf(row.path));
+  const children = groupBy(tree.rows(), (row) => parentOf(row.path));
   const lines: (Line | MoreLine)[] = [];
   const walk = (branch: string | undefined, level: number): void => {
     for (const row of (children.get(branch) ?? []).sort(ORDER[sort])) {
       lines.push({ row, name: row.path.slice(branch === undefined ? 0 : branch.length + 1), level });
       if (row.isBranch && open.has(row.path)) walk(row.path, level + 1);
     }
-    const more = tree.beyond(branch ?? '');
+    const more = tree.omitted(branch ?? '');
     if (more > 0) lines.push({ more, branch: branch ?? '', level });
   };
   walk(undefined, 1);
@@ -122,7 +122,7 @@ export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: 'name'
 /** Returns search results as a flat list with full topic names. */
 export const foundLines = (tree: TopicTree, sort: 'name' | 'rate'): (Line | MoreLine)[] => [
   ...[...tree.rows()].sort(ORDER[sort]).map((row) => ({ row, name: row.path, level: 1 })),
-  ...(tree.beyond('') > 0 ? [{ more: tree.beyond(''), branch: '', level: 1 }] : []),
+  ...(tree.omitted('') > 0 ? [{ more: tree.omitted(''), branch: '', level: 1 }] : []),
 ];
 
 /** Returns `undefined` for the first level. The empty string is a valid parent, as in "/garden". */

@@ -2,21 +2,21 @@
 import { useCallback, useEffect, useState } from 'preact/hooks';
 import { get } from './api-client.js';
 
-interface Asked<Answer> {
-  readonly answer?: Answer;
+interface Polled<Answer> {
+  readonly data?: Answer;
   /** An error message for display. The previous response remains available. */
   readonly error?: string;
   /** Refetches immediately, for use after a change. */
-  readonly again: () => void;
+  readonly refetch: () => void;
 }
 
 /** Fetches when the view opens, and then every `everyMs` while the tab is visible. */
-export function useAnswer<Answer>(path: string, everyMs = 10_000): Asked<Answer> {
-  const [state, setState] = useState<Omit<Asked<Answer>, 'again'>>({});
-  const ask = useCallback(
+export function usePolling<Answer>(path: string, everyMs = 10_000): Polled<Answer> {
+  const [state, setState] = useState<Omit<Polled<Answer>, 'refetch'>>({});
+  const load = useCallback(
     (signal?: AbortSignal): void => {
       get<Answer>(path, {}, signal).then(
-        (answer) => setState({ answer }),
+        (data) => setState({ data }),
         ({ message }: Error) => !signal?.aborted && setState((before) => ({ ...before, error: message })),
       );
     },
@@ -24,12 +24,12 @@ export function useAnswer<Answer>(path: string, everyMs = 10_000): Asked<Answer>
   );
   useEffect(() => {
     const abort = new AbortController();
-    ask(abort.signal);
-    const timer = setInterval(() => document.hidden || ask(abort.signal), everyMs);
+    load(abort.signal);
+    const timer = setInterval(() => document.hidden || load(abort.signal), everyMs);
     return () => {
       clearInterval(timer);
       abort.abort();
     };
-  }, [ask, everyMs]);
-  return { ...state, again: () => ask() };
+  }, [load, everyMs]);
+  return { ...state, refetch: () => load() };
 }

@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { ChangeForm, typed } from '../components/change-form.js';
+import { ChangeForm, fieldValue } from '../components/change-form.js';
 import { Confirm } from '../components/confirm-button.js';
-import { TriedRules } from '../components/rule-preview.js';
+import { RulePreview } from '../components/rule-preview.js';
 import { post, remove } from '../data/api-client.js';
 import type { Done, RuleSet, Rules as RulesAnswer, SetRules } from '../data/api-types.js';
-import { useAnswer } from '../data/use-polling.js';
+import { usePolling } from '../data/use-polling.js';
 
 const NEW_SET = '50-dashboard';
 
@@ -13,18 +13,18 @@ const OTHERWISE = { allow: 'Where none fits, the answer is yes.', deny: 'Where n
 
 /** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
 export function Rules(): JSX.Element {
-  const { answer, error, again } = useAnswer<RulesAnswer>('/rules');
-  const sets = answer?.items ?? [];
+  const { data, error, refetch } = usePolling<RulesAnswer>('/rules');
+  const sets = data?.items ?? [];
   const set = async (name: string, rules: readonly string[]): Promise<string> => {
     const { say } = await (rules.length > 0 ? post<Done>('/rules', { name, rules }) : remove<Done>('/rules', { name }));
-    again();
+    refetch();
     return say;
   };
   return (
     <>
-      <p>The first rule that fits decides. {answer && OTHERWISE[answer.otherwise]}</p>
+      <p>The first rule that fits decides. {data && OTHERWISE[data.otherwise]}</p>
       {error && <p class="lost-t">{error}</p>}
-      <RuleTable configured={answer?.configured ?? []} sets={sets} onSet={set} />
+      <RuleTable configured={data?.configured ?? []} sets={sets} onSet={set} />
       <section>
         <h2>Add a rule</h2>
         <AddRule sets={sets} onSet={set} />
@@ -44,9 +44,9 @@ type SetAll = (name: string, rules: readonly string[]) => Promise<string>;
 function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly onSet: SetAll }): JSX.Element {
   const [tried, setTried] = useState<SetRules>();
   const act = async (form: FormData): Promise<string | undefined> => {
-    const name = typed(form, 'name') ?? NEW_SET;
+    const name = fieldValue(form, 'name') ?? NEW_SET;
     const before = sets.find((one) => one.name === name)?.rules ?? [];
-    const wanted = { name, rules: [...before, typed(form, 'rule') ?? ''] };
+    const wanted = { name, rules: [...before, fieldValue(form, 'rule') ?? ''] };
     if (JSON.stringify(wanted) !== JSON.stringify(tried)) return void setTried(wanted);
     setTried(undefined);
     return await onSet(wanted.name, wanted.rules);
@@ -81,7 +81,7 @@ function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly 
           ))}
         </datalist>
       </ChangeForm>
-      {tried && <TriedRules {...tried} />}
+      {tried && <RulePreview {...tried} />}
     </>
   );
 }
@@ -131,10 +131,10 @@ function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
                   label="Remove…"
                   isPlain
                   question={`Rule ${number + 1} holds no more, on every node: ${rule}`}
-                  more={<TriedRules name={from.name} rules={left} />}
+                  more={<RulePreview name={from.name} rules={left} />}
                   verb="Remove the rule"
                   act={() => onSet(from.name, left)}
-                  isGrave
+                  isDestructive
                 />
               )}
             </td>

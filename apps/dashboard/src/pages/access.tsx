@@ -2,32 +2,32 @@ import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { Problems } from '../components/problem-banner.js';
 import type { Role } from '../data/api-types.js';
-import { want } from '../data/live-stream.js';
-import { login, may } from '../data/login.js';
-import { link, place } from '../data/router.js';
+import { subscribe } from '../data/live-stream.js';
+import { hasRole, login } from '../data/login.js';
+import { link, route } from '../data/router.js';
 import { Rules } from './access-rules.js';
-import { Changes } from './audit-log.js';
+import { AuditLog } from './audit-log.js';
 import { Bans } from './bans.js';
 import { Users } from './users.js';
 
-interface Part {
+interface Tab {
   readonly of: string;
   readonly name: string;
   readonly role: Role;
   readonly Body: () => JSX.Element;
 }
 
-const PARTS: readonly Part[] = [
+const TABS: readonly Tab[] = [
   { of: 'users', name: 'Users', role: 'admin', Body: Users },
   { of: 'rules', name: 'Rules', role: 'admin', Body: Rules },
   { of: 'bans', name: 'Bans', role: 'operate', Body: Bans },
-  { of: 'changes', name: 'Changes', role: 'admin', Body: Changes },
+  { of: 'changes', name: 'Changes', role: 'admin', Body: AuditLog },
 ];
 
 export function Access(): JSX.Element {
-  useEffect(() => want({ parts: [] }), []);
-  const allowed = PARTS.filter(({ role }) => may(role));
-  const shown = allowed.find(({ of }) => of === place.value.query.get('of')) ?? allowed[0];
+  useEffect(() => subscribe({ parts: [] }), []);
+  const allowed = TABS.filter(({ role }) => hasRole(role));
+  const shown = allowed.find(({ of }) => of === route.value.query.get('of')) ?? allowed[0];
   return (
     <>
       <Problems />

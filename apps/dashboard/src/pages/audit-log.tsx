@@ -1,16 +1,16 @@
 import type { JSX } from 'preact';
 import { nowMs } from '../components/current-time.js';
 import type { Changes as ChangesAnswer } from '../data/api-types.js';
-import { useAnswer } from '../data/use-polling.js';
+import { usePolling } from '../data/use-polling.js';
 import { clockTime } from '../format.js';
 
-export function Changes(): JSX.Element {
-  const { answer, error } = useAnswer<ChangesAnswer>('/changes');
+export function AuditLog(): JSX.Element {
+  const { data, error } = usePolling<ChangesAnswer>('/changes');
   return (
     <>
       <p>Who has changed what, here or with a command. The newest stands first.</p>
       {error && <p class="lost-t">{error}</p>}
-      {answer?.items.length === 0 && <p class="dim">Nothing was changed yet.</p>}
+      {data?.items.length === 0 && <p class="dim">Nothing was changed yet.</p>}
       <table class="stack">
         <thead>
           <tr>
@@ -20,7 +20,7 @@ export function Changes(): JSX.Element {
           </tr>
         </thead>
         <tbody>
-          {answer?.items.map(({ atMs, who, from, what }) => (
+          {data?.items.map(({ atMs, who, from, what }) => (
             <tr key={`${atMs} ${what}`}>
               <td class="dim" data-t="Time">
                 {clockTime(atMs, nowMs.value)}

@@ -1,10 +1,10 @@
 import type { JSX } from 'preact';
-import { ChangeForm, typed } from '../components/change-form.js';
+import { ChangeForm, fieldValue } from '../components/change-form.js';
 import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { post, remove } from '../data/api-client.js';
 import type { Bans as BansAnswer, Done } from '../data/api-types.js';
-import { useAnswer } from '../data/use-polling.js';
+import { usePolling } from '../data/use-polling.js';
 import { clockTime } from '../format.js';
 
 const HOUR_MS = 3_600_000;
@@ -16,15 +16,15 @@ const LENGTHS = [
 ] as const;
 
 export function Bans(): JSX.Element {
-  const { answer, error, again } = useAnswer<BansAnswer>('/bans');
-  const items = answer?.items ?? [];
+  const { data, error, refetch } = usePolling<BansAnswer>('/bans');
+  const items = data?.items ?? [];
   const done = async (work: Promise<Done>): Promise<string> => {
     const { say } = await work;
-    again();
+    refetch();
     return say;
   };
   const add = (form: FormData): Promise<string> => {
-    const [kind, value, reason] = [form.get('kind'), typed(form, 'value'), typed(form, 'reason')];
+    const [kind, value, reason] = [form.get('kind'), fieldValue(form, 'value'), fieldValue(form, 'reason')];
     const forMs = Number(form.get('forMs'));
     return done(post<Done>('/bans', { kind, value, ...(reason && { reason }), ...(forMs > 0 && { forMs }) }));
   };
@@ -69,7 +69,7 @@ export function Bans(): JSX.Element {
           </tbody>
         </table>
       )}
-      {answer && items.length === 0 && <p class="dim">Nobody is banned.</p>}
+      {data && items.length === 0 && <p class="dim">Nobody is banned.</p>}
       <BanForm act={add} />
     </>
   );

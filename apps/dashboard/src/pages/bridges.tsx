@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
 import type { BridgeRow, Bridges as BridgesAnswer, OrphanedQueue } from '../data/api-types.js';
-import { useAnswer } from '../data/use-polling.js';
-import { duration, whole } from '../format.js';
+import { usePolling } from '../data/use-polling.js';
+import { duration, formatInteger } from '../format.js';
 
 /** The table of bridges. Renders nothing if no bridge is configured. */
 export function Bridges(): JSX.Element | null {
-  const { answer } = useAnswer<BridgesAnswer>('/bridges', 2_000);
-  if (answer === undefined || (answer.items.length === 0 && answer.orphaned === undefined)) return null;
+  const { data } = usePolling<BridgesAnswer>('/bridges', 2_000);
+  if (data === undefined || (data.items.length === 0 && data.orphaned === undefined)) return null;
   return (
     <section>
       <h2>Bridges</h2>
@@ -23,10 +23,10 @@ export function Bridges(): JSX.Element | null {
           </tr>
         </thead>
         <tbody>
-          {answer.items.map((row) => (
+          {data.items.map((row) => (
             <BridgeLine key={row.name} row={row} />
           ))}
-          {answer.orphaned?.map((queue) => (
+          {data.orphaned?.map((queue) => (
             <OrphanLine key={queue.name} queue={queue} />
           ))}
         </tbody>
@@ -43,7 +43,7 @@ function BridgeLine({ row }: { row: BridgeRow }): JSX.Element {
         <b>{name}</b>
       </td>
       <td data-t="State">
-        <span class={`st${why === undefined ? '' : ' lost lost-t'}`}>{stateInWords(row)}</span>
+        <span class={`st${why === undefined ? '' : ' lost lost-t'}`}>{stateLabel(row)}</span>
         {why !== undefined && (
           <div class="dim">
             <bdi>{why}</bdi>
@@ -52,7 +52,7 @@ function BridgeLine({ row }: { row: BridgeRow }): JSX.Element {
       </td>
       <td data-t="Behind">{behindMs < 1000 ? 'no' : duration(behindMs)}</td>
       <td class="num" data-t="Refused">
-        {whole(refused)}
+        {formatInteger(refused)}
       </td>
       <td data-t="Node">{node}</td>
     </tr>
@@ -78,7 +78,7 @@ function OrphanLine({ queue: { name, node, say, behindMs } }: { queue: OrphanedQ
   );
 }
 
-function stateInWords({ state, nextMs = 0 }: BridgeRow): string {
+function stateLabel({ state, nextMs = 0 }: BridgeRow): string {
   const next = `next try in ${duration(nextMs)}`;
   return state === 'waiting' ? next : state === 'held' ? `held, ${next}` : state;
 }

@@ -5,14 +5,14 @@ import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { Title } from '../components/detail-title.js';
 import { EventLog, EventsSince } from '../components/event-log.js';
-import { get, post, Refusal, remove, search } from '../data/api-client.js';
+import { get, post, queryString, RequestError, remove } from '../data/api-client.js';
 import type { Client, Done, EndedClient, Events, Trace } from '../data/api-types.js';
-import { may } from '../data/login.js';
-import { go, link } from '../data/router.js';
-import { useAnswer } from '../data/use-polling.js';
-import { duration, plural, short } from '../format.js';
+import { hasRole } from '../data/login.js';
+import { link, navigate } from '../data/router.js';
+import { usePolling } from '../data/use-polling.js';
+import { duration, formatCompact, plural } from '../format.js';
 
-const AGAIN_MS = 2000;
+const REFRESH_MS = 2000;
 const EVENTS_MAX = 20;
 const BAN_MS = 12 * 3_600_000;
 
@@ -22,24 +22,24 @@ export function ClientDetail({ id }: { id: string }): JSX.Element {
   const [error, setError] = useState<Error>();
   useEffect(() => {
     const abort = new AbortController();
-    const ask = (): void => {
+    const load = (): void => {
       if (document.hidden) return;
       get<Client>('/client', { id }, abort.signal).then(
-        (answered) => {
-          setClient(answered);
+        (response) => {
+          setClient(response);
           setError(undefined);
         },
         (failed) => !abort.signal.aborted && setError(failed),
       );
     };
-    ask();
-    const timer = setInterval(ask, AGAIN_MS);
+    load();
+    const timer = setInterval(load, REFRESH_MS);
     return () => {
       clearInterval(timer);
       abort.abort();
     };
   }, [id]);
-  const isGone = error instanceof Refusal && error.code === 'NO_CLIENT';
+  const isGone = error instanceof RequestError && error.code === 'NO_CLIENT';
   return (
     <>
       <a class="back" href={link('clients')}>
@@ -57,13 +57,13 @@ export function ClientDetail({ id }: { id: string }): JSX.Element {
         </p>
       )}
       {error && !isGone && <p class="lost-t">{error.message}</p>}
-      {client && !isGone && <Known client={client} />}
+      {client && !isGone && <ClientSummary client={client} />}
       <ClientEvents id={id} />
     </>
   );
 }
 
-function Known({ client }: { client: Client }): JSX.Element {
+function ClientSummary({ client }: { client: Client }): JSX.Element {
   return (
     <>
       <p>
@@ -76,7 +76,7 @@ function Known({ client }: { client: Client }): JSX.Element {
         )}
       </p>
       <Facts client={client} />
-      {may('operate') && <Actions client={client} />}
+      {hasRole('operate') && <Actions client={client} />}
       <Subscriptions client={client} />
     </>
   );
@@ -84,19 +84,19 @@ function Known({ client }: { client: Client }): JSX.Element {
 
 /** The events of a client. They are also shown after it has disconnected, because they explain why. */
 function ClientEvents({ id }: { id: string }): JSX.Element | null {
-  const { answer } = useAnswer<Events>(`/events${search({ client: id, limit: EVENTS_MAX })}`, AGAIN_MS);
-  if (!answer) return null;
+  const { data } = usePolling<Events>(`/events${queryString({ client: id, limit: EVENTS_MAX })}`, REFRESH_MS);
+  if (!data) return null;
   return (
     <section>
       <h2>What happened</h2>
-      <EventLog events={answer.items} />
-      {!answer.next && <EventsSince events={answer} />}
+      <EventLog events={data.items} />
+      {!data.next && <EventsSince events={data} />}
     </section>
   );
 }
 
 const rateText = (rate: number | undefined): string | undefined =>
-  rate === undefined ? undefined : rate === 0 ? 'nothing at the moment' : `${short(rate)} a second`;
+  rate === undefined ? undefined : rate === 0 ? 'nothing at the moment' : `${formatCompact(rate)} a second`;
 
 function Facts({ client }: { client: Client }): JSX.Element {
   const { state, node, sinceMs, user, address, mqtt, keepAliveS, will, waiting, oldestMs, sessionEndsS } = client;
@@ -145,7 +145,7 @@ function sessionText(endsS: number | null | undefined): string | undefined {
 
 async function trace(client: string): Promise<void> {
   const { id } = await post<Trace>('/traces', { of: 'client', value: client });
-  go('traces', { id });
+  navigate('traces', { id });
 }
 
 function Actions({ client: { id, state, waiting } }: { client: Client }): JSX.Element {
@@ -166,14 +166,14 @@ function Actions({ client: { id, state, waiting } }: { client: Client }): JSX.El
         question={`${id} loses its subscriptions${waiting ? ` and the ${plural(waiting, 'message')} that wait for it` : ''}. When it connects again, it begins anew.`}
         verb="End its session"
         act={end(true)}
-        isGrave
+        isDestructive
       />
       <Confirm
         label="Ban…"
         question={`${id} is disconnected and cannot come back for 12 hours.`}
         verb="Ban it"
         act={async () => (await post<Done>('/bans', { kind: 'client', value: id, forMs: BAN_MS })).say}
-        isGrave
+        isDestructive
       />
       <button type="button" onClick={() => void trace(id)}>
         Trace

@@ -3,15 +3,15 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { State } from '../components/client-state.js';
 import { closest } from '../components/closest.js';
 import { Problems } from '../components/problem-banner.js';
-import { Picks } from '../components/segmented-control.js';
+import { SegmentedControl } from '../components/segmented-control.js';
 import { Name } from '../components/truncated-name.js';
-import { useWindow } from '../components/use-virtual-list.js';
+import { useVirtualList } from '../components/use-virtual-list.js';
 import { get } from '../data/api-client.js';
 import type { ClientRow, ClientState, Clients as ClientsAnswer, Overview } from '../data/api-types.js';
-import { want } from '../data/live-stream.js';
+import { subscribe } from '../data/live-stream.js';
 import { overview } from '../data/overview.js';
-import { choice, go, link, place, searched } from '../data/router.js';
-import { plural, short, whole } from '../format.js';
+import { enumParam, link, navigate, route, searchText } from '../data/router.js';
+import { formatCompact, formatInteger, plural } from '../format.js';
 import { ClientDetail } from './client-detail.js';
 import { FirstSteps } from './overview.js';
 
@@ -25,16 +25,16 @@ const SHOWN: readonly (readonly [Shown, string])[] = [
 ];
 
 const ROW = 32;
-const PORTION = 200;
-const MOST = 1000;
-const AGAIN_MS = 3000;
+const PAGE_SIZE = 200;
+const ROWS_MAX = 1000;
+const REFRESH_MS = 3000;
 
 export function Clients(): JSX.Element {
-  const id = place.value.query.get('id') ?? undefined;
-  const [shown, show] = choice<Shown>('show', ['all', 'away', 'losing']);
-  const [sorted, sort] = choice<Sorted>('sort', ['id', 'in', 'out', 'waiting']);
-  const matching = searched().trim();
-  useEffect(() => want({ parts: [] }), []);
+  const id = route.value.query.get('id') ?? undefined;
+  const [shown, show] = enumParam<Shown>('show', ['all', 'away', 'losing']);
+  const [sorted, sort] = enumParam<Sorted>('sort', ['id', 'in', 'out', 'waiting']);
+  const matching = searchText().trim();
+  useEffect(() => subscribe({ parts: [] }), []);
   const list = useClients({ matching, shown, sorted });
   const state = overview.value;
   if (state && !state.now.clients && !state.away && state.missing.length === 0 && id === undefined && matching === '')
@@ -46,11 +46,11 @@ export function Clients(): JSX.Element {
       <div class={`split wide${id === undefined ? '' : ' open'}`}>
         <div class="list">
           <div class="tools">
-            <Picks label="Show" choices={SHOWN} chosen={shown} onPick={show} />
+            <SegmentedControl label="Show" choices={SHOWN} chosen={shown} onPick={show} />
             <p class="push count">
               {matching || shown !== 'all'
-                ? list.isAsked && `${plural(list.total, 'client')} found`
-                : state && `${whole(state.now.clients ?? 0)} connected, ${whole(state.away)} away`}
+                ? list.isLoaded && `${plural(list.total, 'client')} found`
+                : state && `${formatInteger(state.now.clients ?? 0)} connected, ${formatInteger(state.away)} away`}
               {list.missing.length > 0 && `, without node ${list.missing.map(({ node }) => node).join(', ')}`}
             </p>
             <a href={link('events')}>Events</a>
@@ -69,23 +69,23 @@ export function Clients(): JSX.Element {
 }
 
 interface List extends ClientsAnswer {
-  readonly isAsked: boolean;
+  readonly isLoaded: boolean;
   readonly error?: string;
   /** Loads the next page. Called when the end of the list becomes visible. */
   readonly more: () => void;
 }
 
-interface Wanted {
+interface ClientQuery {
   readonly matching: string;
   readonly shown: Shown;
   readonly sorted: Sorted;
 }
 
 /** Loads the clients page by page as the user scrolls, and refreshes them every few seconds. */
-function useClients({ matching, shown, sorted }: Wanted): List {
-  const [answer, setAnswer] = useState<ClientsAnswer>({ items: [], total: 0, missing: [] });
-  const [limit, setLimit] = useState(PORTION);
-  const [isAsked, setAsked] = useState(false);
+function useClients({ matching, shown, sorted }: ClientQuery): List {
+  const [data, setData] = useState<ClientsAnswer>({ items: [], total: 0, missing: [] });
+  const [limit, setLimit] = useState(PAGE_SIZE);
+  const [isLoaded, setLoaded] = useState(false);
   const [error, setError] = useState<string>();
   useEffect(() => {
     const abort = new AbortController();
@@ -95,28 +95,28 @@ function useClients({ matching, shown, sorted }: Wanted): List {
       ...(shown !== 'all' && { state: shown }),
       ...(sorted !== 'id' && { top: sorted }),
     };
-    const ask = (): void => {
+    const load = (): void => {
       if (document.hidden) return;
       get<ClientsAnswer>('/clients', query, abort.signal).then(
-        (answered) => {
-          setAnswer(answered);
-          setAsked(true);
+        (response) => {
+          setData(response);
+          setLoaded(true);
           setError(undefined);
         },
         (failed: Error) => !abort.signal.aborted && setError(failed.message),
       );
     };
-    ask();
-    const timer = setInterval(ask, AGAIN_MS);
+    load();
+    const timer = setInterval(load, REFRESH_MS);
     return () => {
       clearInterval(timer);
       abort.abort();
     };
   }, [matching, shown, sorted, limit]);
   const more = (): void => {
-    if (answer.next !== undefined && limit < MOST) setLimit(Math.min(MOST, limit + PORTION));
+    if (data.next !== undefined && limit < ROWS_MAX) setLimit(Math.min(ROWS_MAX, limit + PAGE_SIZE));
   };
-  return { ...answer, isAsked, more, ...(error && { error }) };
+  return { ...data, isLoaded, more, ...(error && { error }) };
 }
 
 const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
@@ -148,7 +148,7 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
   const box = useRef<HTMLDivElement>(null);
   const { items, total } = list;
   const classes = classesFor(sorted);
-  const { from, to, focus } = useWindow(box, items.length, ROW);
+  const { from, to, focus } = useVirtualList(box, items.length, ROW);
   // `more` is not a dependency, because it changes with every response.
   useEffect(() => {
     if (to >= items.length) list.more();
@@ -199,10 +199,10 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
           <Gap rows={items.length - to} />
         </tbody>
       </table>
-      {total > items.length && items.length >= MOST && (
-        <p class="tools">and {whole(total - items.length)} more: search for an id, a user or an address</p>
+      {total > items.length && items.length >= ROWS_MAX && (
+        <p class="tools">and {formatInteger(total - items.length)} more: search for an id, a user or an address</p>
       )}
-      {list.isAsked && items.length === 0 && (
+      {list.isLoaded && items.length === 0 && (
         <p class="tools">No client matches. Only clients that are connected or have a session are listed.</p>
       )}
       {list.error && <p class="tools lost-t">{list.error}</p>}
@@ -229,7 +229,7 @@ interface RowProps {
 function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
   const { id, node, user, address, waiting } = client;
   return (
-    <tr data-row={index} class={isChosen ? 'on' : ''} onClick={() => go('clients', { id })}>
+    <tr data-row={index} class={isChosen ? 'on' : ''} onClick={() => navigate('clients', { id })}>
       <td>
         <a href={link('clients', { id })}>
           <Name text={id} />
@@ -250,13 +250,13 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
       <td class={classes[6]}>
         <Rate value={client.out} />
       </td>
-      <td class={classes[7]}>{waiting ? whole(waiting) : ''}</td>
+      <td class={classes[7]}>{waiting ? formatInteger(waiting) : ''}</td>
     </tr>
   );
 }
 
 function Rate({ value }: { value: number | undefined }): JSX.Element {
-  return <span class={value ? '' : 'dim'}>{value === undefined ? '' : short(value)}</span>;
+  return <span class={value ? '' : 'dim'}>{value === undefined ? '' : formatCompact(value)}</span>;
 }
 
 function NoClient({ state }: { state: Overview }): JSX.Element {

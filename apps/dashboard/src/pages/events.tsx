@@ -2,13 +2,13 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { EventsSince } from '../components/event-log.js';
 import { Problems } from '../components/problem-banner.js';
-import { Picks } from '../components/segmented-control.js';
+import { SegmentedControl } from '../components/segmented-control.js';
 import { Name } from '../components/truncated-name.js';
 import { get } from '../data/api-client.js';
 import type { ApiEvent, EventKind, Events as EventsAnswer } from '../data/api-types.js';
 import { recentEvents } from '../data/events.js';
-import { outage, want } from '../data/live-stream.js';
-import { choice, link } from '../data/router.js';
+import { outage, subscribe } from '../data/live-stream.js';
+import { enumParam, link } from '../data/router.js';
 import { clockSeconds } from '../format.js';
 
 type Kind = 'all' | EventKind;
@@ -21,21 +21,21 @@ const KINDS: readonly (readonly [Kind, string])[] = [
   ['connected', 'Connected'],
 ];
 
-const PORTION = 100;
+const PAGE_SIZE = 100;
 
 export function Events(): JSX.Element {
-  const [kind, setKind] = choice<Kind>('show', ['all', ...KINDS.map(([value]) => value)]);
-  const [answer, setAnswer] = useState<EventsAnswer>();
+  const [kind, setKind] = enumParam<Kind>('show', ['all', ...KINDS.map(([value]) => value)]);
+  const [data, setData] = useState<EventsAnswer>();
   const [error, setError] = useState<string>();
   const newest = recentEvents.value?.[0]?.id;
   const isDown = outage.value !== undefined;
-  useEffect(() => want({ parts: ['events'] }), []);
+  useEffect(() => subscribe({ parts: ['events'] }), []);
   // Refetch after a new event or an outage.
   useEffect(() => {
     const abort = new AbortController();
-    const query = { limit: PORTION, ...(kind !== 'all' && { kind }) };
-    const show = (answered: EventsAnswer): void => {
-      setAnswer(answered);
+    const query = { limit: PAGE_SIZE, ...(kind !== 'all' && { kind }) };
+    const show = (response: EventsAnswer): void => {
+      setData(response);
       setError(undefined);
     };
     get<EventsAnswer>('/events', query, abort.signal).then(show, (failed) => {
@@ -44,10 +44,10 @@ export function Events(): JSX.Element {
     return () => abort.abort();
   }, [kind, newest, isDown]);
   const more = async (): Promise<void> => {
-    if (!answer?.next) return;
-    const query = { limit: PORTION, after: answer.next, ...(kind !== 'all' && { kind }) };
+    if (!data?.next) return;
+    const query = { limit: PAGE_SIZE, after: data.next, ...(kind !== 'all' && { kind }) };
     const older = await get<EventsAnswer>('/events', query);
-    setAnswer({ ...older, items: [...answer.items, ...older.items] });
+    setData({ ...older, items: [...data.items, ...older.items] });
   };
   return (
     <>
@@ -56,16 +56,16 @@ export function Events(): JSX.Element {
         <h1>What happened</h1>
         <a href={link('clients')}>Back to the clients</a>
       </div>
-      <Picks label="Kind" choices={KINDS} chosen={kind} onPick={setKind} />
+      <SegmentedControl label="Kind" choices={KINDS} chosen={kind} onPick={setKind} />
       {error && <p class="lost-t">{error}</p>}
-      {answer && answer.items.length > 0 && <EventTable events={answer.items} />}
+      {data && data.items.length > 0 && <EventTable events={data.items} />}
       <div class="row after">
-        {answer?.next && (
+        {data?.next && (
           <button type="button" onClick={more}>
             Older events
           </button>
         )}
-        {answer && <EventsSince events={answer} />}
+        {data && <EventsSince events={data} />}
       </div>
     </>
   );

@@ -1,7 +1,7 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { Command } from '../components/copyable-command.js';
-import { logIn, refusedLogin } from '../data/login.js';
-import { Mark } from '../shell/logo.js';
+import { logIn, loginError } from '../data/login.js';
+import { LogoSymbol } from '../shell/logo.js';
 
 export function LoginPage(): JSX.Element {
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
@@ -11,7 +11,7 @@ export function LoginPage(): JSX.Element {
   };
   return (
     <main class="login">
-      <Mark />
+      <LogoSymbol />
       <div class="brand">
         <svg aria-hidden="true">
           <use href="#mark" />
@@ -21,7 +21,7 @@ export function LoginPage(): JSX.Element {
       <form onSubmit={submit}>
         <h1>Log in</h1>
         <p class="lost-t" role="alert">
-          {refusedLogin.value}
+          {loginError.value}
         </p>
         <label>
           Name

@@ -5,15 +5,15 @@ import { NodeState } from '../components/node-state.js';
 import { Problems } from '../components/problem-banner.js';
 import { post } from '../data/api-client.js';
 import type { Done, NodeRow } from '../data/api-types.js';
-import { want } from '../data/live-stream.js';
-import { may } from '../data/login.js';
+import { subscribe } from '../data/live-stream.js';
+import { hasRole } from '../data/login.js';
 import { overview } from '../data/overview.js';
-import { plural, whole } from '../format.js';
+import { formatInteger, plural } from '../format.js';
 import { Bridges } from './bridges.js';
 import { Settings } from './settings.js';
 
 export function Nodes(): JSX.Element {
-  useEffect(() => want({ parts: [] }), []);
+  useEffect(() => subscribe({ parts: [] }), []);
   const nodes = overview.value?.nodes ?? [];
   return (
     <>
@@ -32,7 +32,7 @@ export function Nodes(): JSX.Element {
               Disk used
             </th>
             <th scope="col">Version</th>
-            {may('operate') && nodes.length > 1 && (
+            {hasRole('operate') && nodes.length > 1 && (
               <th scope="col">
                 <span class="unseen">Change</span>
               </th>
@@ -41,12 +41,12 @@ export function Nodes(): JSX.Element {
         </thead>
         <tbody>
           {nodes.map((row) => (
-            <NodeLine key={row.node} row={row} canDrain={may('operate') && nodes.length > 1} />
+            <NodeLine key={row.node} row={row} canDrain={hasRole('operate') && nodes.length > 1} />
           ))}
         </tbody>
       </table>
       <Bridges />
-      {may('admin') && <Settings />}
+      {hasRole('admin') && <Settings />}
     </>
   );
 }
@@ -63,20 +63,22 @@ function NodeLine({ row, canDrain }: { row: NodeRow; canDrain: boolean }): JSX.E
       </td>
       <td data-t="Roles">{roles.join(', ')}</td>
       <td class="num" data-t="Clients">
-        {clients === undefined ? '–' : whole(clients)}
+        {clients === undefined ? '–' : formatInteger(clients)}
       </td>
       <td class="num" data-t="Disk used">
         {diskUsed === undefined ? '–' : <DiskUsed part={diskUsed} />}
       </td>
       <td data-t="Version">{version ?? '–'}</td>
-      {canDrain && <td class="num">{roles.includes('broker') && clients !== undefined && <Order row={row} />}</td>}
+      {canDrain && (
+        <td class="num">{roles.includes('broker') && clients !== undefined && <DrainButton row={row} />}</td>
+      )}
     </tr>
   );
 }
 
 /** The button that drains a node or returns it to service. */
-function Order({ row: { node, clients = 0, isDrained } }: { row: NodeRow }): JSX.Element {
-  const order = (does: 'drain' | 'serve') => async (): Promise<string> =>
+function DrainButton({ row: { node, clients = 0, isDrained } }: { row: NodeRow }): JSX.Element {
+  const command = (does: 'drain' | 'serve') => async (): Promise<string> =>
     (await post<Done>('/broker', { node, does })).say;
   if (isDrained)
     return (
@@ -84,7 +86,7 @@ function Order({ row: { node, clients = 0, isDrained } }: { row: NodeRow }): JSX
         label="Serve again…"
         question={`Clients may connect to node ${node} again.`}
         verb="Serve again"
-        act={order('serve')}
+        act={command('serve')}
       />
     );
   return (
@@ -92,7 +94,7 @@ function Order({ row: { node, clients = 0, isDrained } }: { row: NodeRow }): JSX
       label="Drain…"
       question={`Node ${node} takes no more clients, and sends its ${plural(clients, 'client')} to the other nodes. They keep their sessions, and no message is lost.`}
       verb={`Drain node ${node}`}
-      act={order('drain')}
+      act={command('drain')}
     />
   );
 }

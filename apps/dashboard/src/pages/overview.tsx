@@ -5,37 +5,37 @@ import { closest } from '../components/closest.js';
 import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { EventLog } from '../components/event-log.js';
-import { FlowKey, FlowPicture } from '../components/flow-diagram.js';
+import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
 import { NodeState } from '../components/node-state.js';
 import { Problems } from '../components/problem-banner.js';
-import { Picks } from '../components/segmented-control.js';
+import { SegmentedControl } from '../components/segmented-control.js';
 import type { ApiEvent, Figures, Overview as State } from '../data/api-types.js';
-import { garden, startGarden, stopGarden } from '../data/demo-publisher.js';
+import { demo, startDemo, stopDemo } from '../data/demo-publisher.js';
 import { recentEvents } from '../data/events.js';
-import { want } from '../data/live-stream.js';
-import { may } from '../data/login.js';
-import { EXAMPLE, flow, pictureOf } from '../data/message-flow.js';
+import { subscribe } from '../data/live-stream.js';
+import { hasRole } from '../data/login.js';
+import { diagramOf, EXAMPLE, flow } from '../data/message-flow.js';
 import { clientOptions } from '../data/mqtt-cli-options.js';
 import { overview } from '../data/overview.js';
 import { link, type Page } from '../data/router.js';
-import { useAnswer } from '../data/use-polling.js';
-import { clockTime, plural, short, whole } from '../format.js';
+import { usePolling } from '../data/use-polling.js';
+import { clockTime, formatCompact, formatInteger, plural } from '../format.js';
 
 export function Overview(): JSX.Element {
   const state = overview.value;
-  const isGarden = garden.value.isRunning;
+  const isDemo = demo.value.isRunning;
   useEffect(() => {
     flow.value = undefined; // discard stale data from another page
-    want({ parts: ['events', 'flow'], filter: isGarden ? 'demo/#' : '#', group: true });
-  }, [isGarden]);
+    subscribe({ parts: ['events', 'flow'], filter: isDemo ? 'demo/#' : '#', group: true });
+  }, [isDemo]);
   if (!state) return <Problems />;
   const wasUsed = [...state.history.points, state.now].some((point) => point.clients || point.in);
-  const isUnused = !isGarden && !wasUsed && !state.away && state.missing.length === 0;
-  return isUnused ? <FirstMinute state={state} /> : <Busy state={state} />;
+  const isUnused = !isDemo && !wasUsed && !state.away && state.missing.length === 0;
+  return isUnused ? <Welcome state={state} /> : <ActiveOverview state={state} />;
 }
 
 /** The overview of a broker that has not been used yet. */
-function FirstMinute({ state }: { state: State }): JSX.Element {
+function Welcome({ state }: { state: State }): JSX.Element {
   return (
     <>
       <Problems all />
@@ -43,7 +43,7 @@ function FirstMinute({ state }: { state: State }): JSX.Element {
         <h1>{state.nodes.some(({ isReady }) => isReady) && 'The broker runs. '}No client is connected.</h1>
         <FirstSteps state={state} />
         <h2>What you will see here</h2>
-        <FlowPicture flow={EXAMPLE} label="An example: who publishes and who receives" />
+        <FlowDiagram flow={EXAMPLE} label="An example: who publishes and who receives" />
       </div>
     </>
   );
@@ -61,11 +61,11 @@ export function FirstSteps({ state: { mqtt, anonymous } }: { state: State }): JS
       <div class="two">
         <div>
           <h2>Send the first message</h2>
-          <p>Wait for it in one terminal, send it from another{whereToType(url)}.</p>
+          <p>Wait for it in one terminal, send it from another{machineHint(url)}.</p>
           <Command text={`npx mqtt sub ${clientOptions(url)} -t 'hello/#' -v`} />
           <Command text={`npx mqtt pub ${clientOptions(url)} -t hello/world -m 'it works'`} />
         </div>
-        <GardenOffer />
+        <DemoOffer />
       </div>
     </>
   );
@@ -73,27 +73,27 @@ export function FirstSteps({ state: { mqtt, anonymous } }: { state: State }): JS
 
 const LOOPBACK = /^\w+:\/\/(127\.|localhost\b|\[::1\])/;
 
-const whereToType = (url: string): string =>
+const machineHint = (url: string): string =>
   LOOPBACK.test(url) && !LOOPBACK.test(location.href) ? ', on the machine of the server' : '';
 
-export function GardenOffer(): JSX.Element | null {
-  if (!may('operate')) return null;
+export function DemoOffer(): JSX.Element | null {
+  if (!hasRole('operate')) return null;
   return (
     <div>
       <h2>Or look at a garden</h2>
       <p>
         Eight sensors, published by this page below <code>demo/</code>. They end when you close it.
       </p>
-      <button type="button" class="main" onClick={startGarden}>
+      <button type="button" class="main" onClick={startDemo}>
         Start the demo garden
       </button>
-      {garden.value.stoppedBy && <p class="lost-t">{garden.value.stoppedBy}</p>}
+      {demo.value.stoppedBy && <p class="lost-t">{demo.value.stoppedBy}</p>}
     </div>
   );
 }
 
-function Busy({ state }: { state: State }): JSX.Element {
-  const isGarden = garden.value.isRunning;
+function ActiveOverview({ state }: { state: State }): JSX.Element {
+  const isDemo = demo.value.isRunning;
   const shown = flow.value;
   const hasFlow = shown !== undefined && shown.topics.length > 0;
   return (
@@ -104,23 +104,23 @@ function Busy({ state }: { state: State }): JSX.Element {
       <section>
         <div class="title">
           <h2>Who publishes, who receives</h2>
-          {hasFlow && <FlowKey />}
+          {hasFlow && <FlowLegend />}
         </div>
         {hasFlow ? (
-          <FlowPicture flow={pictureOf(shown)} label="Who publishes and who receives" />
+          <FlowDiagram flow={diagramOf(shown)} label="Who publishes and who receives" />
         ) : (
           <NoFlow state={state} />
         )}
-        {isGarden && state.mqtt[0] && <GardenGuide url={state.mqtt[0]} />}
-        {hasFlow && !isGarden && shown.topics.every(({ path }) => path === 'demo') && may('operate') && (
-          <button type="button" class="plain" onClick={startGarden}>
+        {isDemo && state.mqtt[0] && <DemoGuide url={state.mqtt[0]} />}
+        {hasFlow && !isDemo && shown.topics.every(({ path }) => path === 'demo') && hasRole('operate') && (
+          <button type="button" class="plain" onClick={startDemo}>
             Start the demo garden
           </button>
         )}
       </section>
       <div class="two">
-        <NodesInShort state={state} />
-        <WhatHappened events={recentEvents.value} />
+        <NodeSummary state={state} />
+        <RecentEvents events={recentEvents.value} />
       </div>
     </>
   );
@@ -130,15 +130,15 @@ function Busy({ state }: { state: State }): JSX.Element {
  * The nodes track publishers only while the diagram is open, so an empty flow does not imply that there is no traffic.
  */
 function NoFlow({ state: { now } }: { state: State }): JSX.Element {
-  if (flow.value === undefined || now.in !== 0 || garden.value.isRunning)
+  if (flow.value === undefined || now.in !== 0 || demo.value.isRunning)
     return <p class="dim pending">Waiting for the next messages, to see who publishes them …</p>;
   return (
     <p class="pending">
       {now.clients === 1 ? '1 client is' : `${plural(now.clients ?? 0, 'client')} are`} connected. Nobody publishes now.{' '}
-      {may('operate') && (
+      {hasRole('operate') && (
         <>
           <a href={link('topics')}>Publish a message</a> to see who gets it, or{' '}
-          <button type="button" class="plain" onClick={startGarden}>
+          <button type="button" class="plain" onClick={startDemo}>
             start the demo garden
           </button>
           .
@@ -148,16 +148,16 @@ function NoFlow({ state: { now } }: { state: State }): JSX.Element {
   );
 }
 
-function GardenGuide({ url }: { url: string }): JSX.Element {
+function DemoGuide({ url }: { url: string }): JSX.Element {
   return (
     <div class="first">
       <p>
-        Receive the garden yourself{whereToType(url)}, and watch your line appear. Stop your program: what it misses
+        Receive the garden yourself{machineHint(url)}, and watch your line appear. Stop your program: what it misses
         waits for it.
       </p>
       <Command text={`npx mqtt sub ${clientOptions(url)} -t 'demo/#' -v -q 1 -i my-program --no-clean`} />
       <div class="row after">
-        <button type="button" onClick={() => stopGarden()}>
+        <button type="button" onClick={() => stopDemo()}>
           End the demo garden
         </button>
       </div>
@@ -173,13 +173,13 @@ interface FigureKind {
   readonly show: (value: number) => string;
 }
 
-const rate = (value: number): string => (value < 10 ? short(value) : whole(value));
+const rate = (value: number): string => (value < 10 ? formatCompact(value) : formatInteger(value));
 
 const FIGURES: readonly FigureKind[] = [
-  { name: 'clients', label: 'Clients', unit: '', page: 'clients', show: whole },
+  { name: 'clients', label: 'Clients', unit: '', page: 'clients', show: formatInteger },
   { name: 'in', label: 'Messages in', unit: '/s', page: 'topics', show: rate },
   { name: 'out', label: 'Messages out', unit: '/s', page: 'clients', show: rate },
-  { name: 'ackMs', label: 'Time to PUBACK', unit: 'ms', page: 'nodes', show: short },
+  { name: 'ackMs', label: 'Time to PUBACK', unit: 'ms', page: 'nodes', show: formatCompact },
 ];
 
 type Span = '15min' | 'day';
@@ -195,21 +195,21 @@ function FigureRow({ state }: { state: State }): JSX.Element {
     <section class="figures" aria-label="Numbers of the cluster">
       {span === 'day' ? <DayFigures state={state} /> : <Trends state={state} lengthMs={LENGTH_MS[span]} />}
       <div class="under">
-        <Picks label="Time" choices={SPANS} chosen={span} onPick={setSpan} />
-        <p>{begun(state, LENGTH_MS[span])}</p>
+        <SegmentedControl label="Time" choices={SPANS} chosen={span} onPick={setSpan} />
+        <p>{historyNote(state, LENGTH_MS[span])}</p>
       </div>
     </section>
   );
 }
 
 function DayFigures({ state }: { state: State }): JSX.Element {
-  const { answer } = useAnswer<State>('/overview?history=day', 60_000);
-  const history = answer?.history ?? { ...state.history, points: [] };
+  const { data } = usePolling<State>('/overview?history=day', 60_000);
+  const history = data?.history ?? { ...state.history, points: [] };
   return <Trends state={{ ...state, history }} lengthMs={LENGTH_MS.day} />;
 }
 
 /** Describes since when the history is complete. It is held in memory, so a node loses it on restart. */
-function begun({ history, nodes }: State, lengthMs: number): string {
+function historyNote({ history, nodes }: State, lengthMs: number): string {
   const late = history.begins.filter(({ atMs }) => atMs > nowMs.value - lengthMs);
   const last = late.toSorted((one, other) => other.atMs - one.atMs)[0];
   if (!last) return '';
@@ -232,7 +232,7 @@ function Trends({ state, lengthMs }: { state: State; lengthMs: number }): JSX.El
   );
 }
 
-const TREND = { width: 300, height: 40, margin: 3, leastSpan: 0.07 };
+const TREND = { width: 300, height: 40, margin: 3, minSpan: 0.07 };
 
 interface FigureProps {
   readonly kind: FigureKind;
@@ -279,7 +279,7 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
   );
 }
 
-function NodesInShort({ state }: { state: State }): JSX.Element {
+function NodeSummary({ state }: { state: State }): JSX.Element {
   return (
     <section>
       <h2>Nodes</h2>
@@ -305,7 +305,7 @@ function NodesInShort({ state }: { state: State }): JSX.Element {
               <td>
                 <NodeState row={node} />
               </td>
-              <td class="num">{node.clients === undefined ? '–' : whole(node.clients)}</td>
+              <td class="num">{node.clients === undefined ? '–' : formatInteger(node.clients)}</td>
               <td class="num">{node.diskUsed === undefined ? '–' : `${Math.round(node.diskUsed * 100)} %`}</td>
             </tr>
           ))}
@@ -315,7 +315,7 @@ function NodesInShort({ state }: { state: State }): JSX.Element {
   );
 }
 
-function WhatHappened({ events }: { events: readonly ApiEvent[] | undefined }): JSX.Element {
+function RecentEvents({ events }: { events: readonly ApiEvent[] | undefined }): JSX.Element {
   return (
     <section>
       <div class="title">

@@ -2,32 +2,32 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { post } from '../data/api-client.js';
 import type { Reloaded, Settings as SettingsAnswer } from '../data/api-types.js';
-import { useAnswer } from '../data/use-polling.js';
+import { usePolling } from '../data/use-polling.js';
 
 /** The explicit settings of the node that serves the dashboard. */
 export function Settings(): JSX.Element {
-  const { answer, error, again } = useAnswer<SettingsAnswer>('/settings');
-  const [said, say] = useState('');
+  const { data, error, refetch } = usePolling<SettingsAnswer>('/settings');
+  const [status, setStatus] = useState('');
   const reload = async (): Promise<void> => {
-    say(
+    setStatus(
       await post<Reloaded>('/reload', {}).then(
         (reloaded) => reloaded.say,
         (failed: Error) => failed.message,
       ),
     );
-    again();
+    refetch();
   };
   return (
     <section>
       <div class="title">
-        <h2>Settings{answer && ` of node ${answer.node}`}</h2>
+        <h2>Settings{data && ` of node ${data.node}`}</h2>
         <button type="button" class="plain push" onClick={reload}>
           Read the configuration again
         </button>
       </div>
-      <p role="status">{said}</p>
+      <p role="status">{status}</p>
       {error && <p class="lost-t">{error}</p>}
-      {answer?.items.length === 0 ? (
+      {data?.items.length === 0 ? (
         <p class="dim">None was given: every setting has its default.</p>
       ) : (
         <table class="stack">
@@ -39,7 +39,7 @@ export function Settings(): JSX.Element {
             </tr>
           </thead>
           <tbody>
-            {answer?.items.map(({ key, value, from }) => (
+            {data?.items.map(({ key, value, from }) => (
               <tr key={key}>
                 <td class="setting-name">
                   <code>{key}</code>

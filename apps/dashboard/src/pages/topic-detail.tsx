@@ -4,22 +4,22 @@ import { useEffect, useState } from 'preact/hooks';
 import type { Point } from '../components/chart.js';
 import { nowMs } from '../components/current-time.js';
 import { Title } from '../components/detail-title.js';
-import { NumberChart } from '../components/field-chart.js';
-import { FlowKey, FlowPicture } from '../components/flow-diagram.js';
+import { FieldChart } from '../components/field-chart.js';
+import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
 import { PayloadActions, PayloadView } from '../components/payload-view.js';
-import { KeptCharts } from '../components/pinned-charts.js';
+import { PinnedCharts } from '../components/pinned-charts.js';
 import { PublishForm } from '../components/publish-form.js';
 import { Retained } from '../components/retained-messages.js';
-import { Spark } from '../components/sparkline.js';
+import { Sparkline } from '../components/sparkline.js';
 import type { Topic, TopicMessage, TopicRow } from '../data/api-types.js';
 import { listen } from '../data/live-stream.js';
-import { may } from '../data/login.js';
-import { flow, pictureOf } from '../data/message-flow.js';
-import { BETWEEN_NAMES, changed, FIELDS_MAX, type Field, fieldsOf, isJson } from '../data/payload-fields.js';
-import { link, place, refine } from '../data/router.js';
+import { hasRole } from '../data/login.js';
+import { diagramOf, flow } from '../data/message-flow.js';
+import { diffParts, FIELDS_MAX, type Field, fieldsOf, isJson, PATH_SEPARATOR } from '../data/payload-fields.js';
+import { link, route, updateQuery } from '../data/router.js';
 import { byInterest, unitOf } from '../data/sensor-fields.js';
 import { varies } from '../data/topic-tree.js';
-import { ago, bytes, clockSeconds, plural, short, shortened } from '../format.js';
+import { ago, bytes, clockSeconds, formatCompact, plural, truncateMiddle } from '../format.js';
 
 const SPAN_MS = 180_000;
 const MESSAGES_MAX = 2000;
@@ -61,7 +61,7 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
   }, []);
   const known = topic.value?.name === name ? topic.value : undefined;
   const last = known && newestOf(known);
-  const picture = flow.value;
+  const currentFlow = flow.value;
   const isBranch = row?.isBranch ?? false;
   return (
     <>
@@ -71,7 +71,7 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
       <div class="top">
         <PathAndName name={name} isBranch={isBranch} />
         <div class="row">
-          {may('operate') && (
+          {hasRole('operate') && (
             <button type="button" aria-expanded={isPublishing} onClick={() => setPublishing(!isPublishing)}>
               Publish
             </button>
@@ -90,21 +90,21 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
       {last ? (
         <Value topicName={name} message={last} isRetained={known?.retained !== undefined} readings={readings} />
       ) : (
-        <Silent row={row} isKnown={known !== undefined} />
+        <NoMessage row={row} isKnown={known !== undefined} />
       )}
-      <KeptCharts besides={name} />
+      <PinnedCharts besides={name} />
       <div class="beside">
-        {picture && picture.topics.length > 0 && (
+        {currentFlow && currentFlow.topics.length > 0 && (
           <section>
             <div class="title">
               <h2>Who publishes, who receives</h2>
-              <FlowKey />
+              <FlowLegend />
             </div>
-            <FlowPicture flow={pictureOf(picture)} label={`Who publishes and who receives ${name}`} />
+            <FlowDiagram flow={diagramOf(currentFlow)} label={`Who publishes and who receives ${name}`} />
           </section>
         )}
         {messages.value.length > 0 && <Messages items={messages.value} skipped={skipped.value} />}
-        {may('read') && <Retained filter={isBranch ? `${name}/#` : name} />}
+        {hasRole('read') && <Retained filter={isBranch ? `${name}/#` : name} />}
       </div>
     </>
   );
@@ -142,12 +142,12 @@ function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): J
 }
 
 /** Shown for a branch without its own message, or for a topic with no message since tracking started. */
-function Silent({ row, isKnown }: { row: TopicRow | undefined; isKnown: boolean }): JSX.Element | null {
+function NoMessage({ row, isKnown }: { row: TopicRow | undefined; isKnown: boolean }): JSX.Element | null {
   if (!row && !isKnown) return null;
   if (!row) return <p>Nobody has published this topic since the page was opened, and nothing of it is retained.</p>;
   return (
     <div class="value">
-      <strong>{short(row.rate)}</strong>
+      <strong>{formatCompact(row.rate)}</strong>
       <p>
         messages a second
         <br />
@@ -169,7 +169,7 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
   const fields = fieldsOf(payload);
   const isChanging = (path: string): boolean => varies([...readings(path), ...pointsOf(path)]);
   const numbers = byInterest(fields, isChanging).filter(({ value }) => value !== undefined);
-  const field = numbers.find(({ path }) => path === place.value.query.get('field')) ?? numbers[0];
+  const field = numbers.find(({ path }) => path === route.value.query.get('field')) ?? numbers[0];
   const single = isJson(payload) ? undefined : fields[0];
   return (
     <>
@@ -182,7 +182,7 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
               {' '}
               by{' '}
               <a href={link('clients', { id: message.publisher })}>
-                <bdi>{shortened(message.publisher, 100)}</bdi>
+                <bdi>{truncateMiddle(message.publisher, 100)}</bdi>
               </a>
             </>
           )}
@@ -205,9 +205,9 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
         </>
       )}
       {field && (
-        <NumberChart
+        <FieldChart
           key={field.path}
-          chart={{ topic: topicName, field: field.path === '' ? [] : field.path.split(BETWEEN_NAMES) }}
+          chart={{ topic: topicName, field: field.path === '' ? [] : field.path.split(PATH_SEPARATOR) }}
           earlier={readings(field.path)}
           live={pointsOf(field.path)}
         />
@@ -256,18 +256,18 @@ function Fields({ topicName, fields, chosen }: FieldsProps): JSX.Element {
                 <button
                   type="button"
                   aria-pressed={field.path === chosen}
-                  onClick={() => refine({ field: field.path })}
+                  onClick={() => updateQuery({ field: field.path })}
                 >
                   {field.path}
                 </button>
               )}
             </td>
             <td class="num">
-              <bdi>{shortened(field.text, 200)}</bdi> <span class="dim">{unitOf(field, topicName, fields)}</span>
+              <bdi>{truncateMiddle(field.text, 200)}</bdi> <span class="dim">{unitOf(field, topicName, fields)}</span>
             </td>
             <td class="num">
               {field.value !== undefined && (
-                <Spark values={pointsOf(field.path).map(({ value }) => value)} width={90} />
+                <Sparkline values={pointsOf(field.path).map(({ value }) => value)} width={90} />
               )}
             </td>
           </tr>
@@ -295,9 +295,11 @@ function Messages({ items, skipped }: { items: readonly TopicMessage[]; skipped:
                 {clockSeconds(message.atMs)}.{Math.floor((message.atMs % 1000) / 100)}
               </td>
               <td>
-                {changed(message.payload, isCompared ? items[index + 1]?.payload : undefined).map((part, position) => (
-                  <span key={position}>{part.isNew ? <mark>{part.text}</mark> : part.text}</span>
-                ))}
+                {diffParts(message.payload, isCompared ? items[index + 1]?.payload : undefined).map(
+                  (part, position) => (
+                    <span key={position}>{part.isNew ? <mark>{part.text}</mark> : part.text}</span>
+                  ),
+                )}
               </td>
             </tr>
           ))}

@@ -1,20 +1,20 @@
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { closest } from '../components/closest.js';
-import { Spark } from '../components/sparkline.js';
+import { Sparkline } from '../components/sparkline.js';
 import { Name } from '../components/truncated-name.js';
-import { forFingers, scrollToRow, useWindow } from '../components/use-virtual-list.js';
+import { isTouchScreen, scrollToRow, useVirtualList } from '../components/use-virtual-list.js';
 import type { TopicRow } from '../data/api-types.js';
 import type { Field } from '../data/payload-fields.js';
-import { go } from '../data/router.js';
+import { navigate } from '../data/router.js';
 import { summaryOf } from '../data/sensor-fields.js';
 import { type Line, type MoreLine, parentOf, type TopicTree } from '../data/topic-tree.js';
-import { bytes, plural, short, whole } from '../format.js';
+import { bytes, formatCompact, formatInteger, plural } from '../format.js';
 
-const ROW = forFingers ? 40 : 28;
+const ROW = isTouchScreen ? 40 : 28;
 const PAGE = 15;
 
-interface TopicLinesProps {
+interface TopicTreeViewProps {
   readonly tree: TopicTree;
   readonly lines: readonly (Line | MoreLine)[];
   readonly open: ReadonlySet<string>;
@@ -23,13 +23,13 @@ interface TopicLinesProps {
 }
 
 /** The topic tree as a virtualized list. Arrow keys navigate and expand, and Enter selects. */
-export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProps): JSX.Element {
+export function TopicTreeView({ tree, lines, open, chosen, onOpen }: TopicTreeViewProps): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
-  const { from, to, focus: focusRow } = useWindow(box, lines.length, ROW);
-  const held = useRef<string>(undefined);
+  const { from, to, focus: focusRow } = useVirtualList(box, lines.length, ROW);
+  const focused = useRef<string>(undefined);
   const indexOf = (path: string | undefined): number =>
     lines.findIndex((line) => 'row' in line && line.row.path === path);
-  const tabbed = Math.max(0, indexOf(held.current ?? chosen));
+  const tabbed = Math.max(0, indexOf(focused.current ?? chosen));
   // Scroll to the selected topic once, not on every message.
   useLayoutEffect(() => {
     const index = indexOf(chosen);
@@ -38,7 +38,7 @@ export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProp
   const focus = (index: number): void => {
     const line = lines[Math.max(0, Math.min(lines.length - 1, index))];
     if (!line || !('row' in line)) return;
-    held.current = line.row.path;
+    focused.current = line.row.path;
     focusRow(lines.indexOf(line), `[data-line="${lines.indexOf(line)}"]`);
   };
   // Moves to the first child, if it has arrived. The server sends children shortly after a branch is expanded.
@@ -58,8 +58,8 @@ export function TopicLines({ tree, lines, open, chosen, onOpen }: TopicLinesProp
       End: () => focus(lines.length - 1),
       ArrowRight: () => (isBranch && !isOpen ? onOpen(path, true) : enter(path, index)),
       ArrowLeft: () => (isBranch && isOpen ? onOpen(path, false) : focus(indexOf(parentOf(path)))),
-      Enter: () => go('topics', { name: path }),
-      ' ': () => go('topics', { name: path }),
+      Enter: () => navigate('topics', { name: path }),
+      ' ': () => navigate('topics', { name: path }),
     };
     const step = steps[event.key];
     if (!step || event.ctrlKey || event.metaKey || event.altKey) return;
@@ -109,12 +109,12 @@ function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }
   const { row, name, level } = line;
   const fields = tree.fields(row);
   const isNumber = !row.isBranch && fields[0]?.path === '' && fields[0].value !== undefined;
-  const value = inShort(row, fields);
+  const value = summarize(row, fields);
   const click = (event: MouseEvent): void => {
     const isArrow = closest(event, 'i') !== null;
     const isToggled = row.isBranch && (isArrow || isChosen);
     if (row.isBranch) onOpen(row.path, isToggled ? !isOpen : true);
-    if (!isToggled) go('topics', { name: row.path });
+    if (!isToggled) navigate('topics', { name: row.path });
   };
   return (
     <div
@@ -133,7 +133,7 @@ function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }
         <i class={row.isBranch ? '' : 'none'} />
         <Name text={name === '' ? '(no name)' : name} />
       </span>
-      {isNumber && <Spark values={tree.readings(row.path).map((reading) => reading.value)} />}
+      {isNumber && <Sparkline values={tree.readings(row.path).map((reading) => reading.value)} />}
       {row.isBranch && !row.value ? (
         <span class="v dim">{plural(row.topics, 'topic')}</span>
       ) : (
@@ -142,7 +142,7 @@ function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }
           {value}
         </span>
       )}
-      <span class="rt">{short(row.rate)}</span>
+      <span class="rt">{formatCompact(row.rate)}</span>
     </div>
   );
 }
@@ -152,7 +152,7 @@ const INDENTED_MAX = 6;
 const indentOf = (level: number): number => (Math.min(level, INDENTED_MAX) - 1) * 16;
 
 /** Returns a short summary of a payload. */
-function inShort({ path, value }: TopicRow, fields: readonly Field[]): string {
+function summarize({ path, value }: TopicRow, fields: readonly Field[]): string {
   if (!value) return '';
   if (fields.some((field) => field.path !== '')) return summaryOf(path, fields);
   return value.text === undefined || (value.isCut && /^\s*[[{]/.test(value.text)) ? bytes(value.bytes) : value.text;
@@ -162,7 +162,7 @@ function More({ line }: { line: MoreLine }): JSX.Element {
   return (
     <div class="leaf more">
       <span class="n dim" style={{ paddingLeft: `${indentOf(line.level) + 20}px` }}>
-        and {whole(line.more)} more: search for a name
+        and {formatInteger(line.more)} more: search for a name
       </span>
     </div>
   );

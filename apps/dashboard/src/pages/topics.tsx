@@ -1,30 +1,30 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
-import { KeptCharts } from '../components/pinned-charts.js';
+import { PinnedCharts } from '../components/pinned-charts.js';
 import { Problems } from '../components/problem-banner.js';
 import { PublishForm } from '../components/publish-form.js';
-import { Picks } from '../components/segmented-control.js';
-import { Spark } from '../components/sparkline.js';
+import { SegmentedControl } from '../components/segmented-control.js';
+import { Sparkline } from '../components/sparkline.js';
 import { Name } from '../components/truncated-name.js';
-import { listen, want } from '../data/live-stream.js';
-import { may } from '../data/login.js';
+import { listen, subscribe } from '../data/live-stream.js';
+import { hasRole } from '../data/login.js';
 import { overview } from '../data/overview.js';
-import { BETWEEN_NAMES, type Field } from '../data/payload-fields.js';
-import { choice, link, place, searched } from '../data/router.js';
+import { type Field, PATH_SEPARATOR } from '../data/payload-fields.js';
+import { enumParam, link, route, searchText } from '../data/router.js';
 import { isDiagnostic, unitOf } from '../data/sensor-fields.js';
 import { foundLines, linesOf, parentOf, TopicTree } from '../data/topic-tree.js';
-import { plural, short, whole } from '../format.js';
-import { GardenOffer } from './overview.js';
+import { formatCompact, formatInteger, plural } from '../format.js';
+import { DemoOffer } from './overview.js';
 import { TopicDetail } from './topic-detail.js';
-import { TopicLines } from './topic-tree-view.js';
+import { TopicTreeView } from './topic-tree-view.js';
 
 const tree = new TopicTree();
-listen({ topics: (change) => tree.take(change, Date.now()) });
+listen({ topics: (change) => tree.apply(change, Date.now()) });
 
 /** The expanded branches, remembered for the lifetime of the tab. */
 const open = signal<ReadonlySet<string>>(new Set());
-const sorting = () => choice('sort', ['name', 'rate']);
+const sorting = () => enumParam('sort', ['name', 'rate']);
 
 function setOpen(path: string, isOpen: boolean): void {
   const changed = new Set(open.value);
@@ -40,7 +40,7 @@ let firstMs: number | undefined;
 let isToggled = false;
 
 /** Expands small branches during the first seconds, so that the user sees values and not only names. */
-function openFirst(lines: ReturnType<typeof linesOf>): void {
+function autoExpand(lines: ReturnType<typeof linesOf>): void {
   if (isToggled) return;
   const rows = lines.flatMap((line) => ('row' in line ? [line.row] : []));
   // Expand the only branch on a level regardless of its size.
@@ -58,8 +58,8 @@ function openFirst(lines: ReturnType<typeof linesOf>): void {
 }
 
 export function Topics(): JSX.Element {
-  const name = place.value.query.get('name') ?? undefined;
-  const matching = searched().trim() || undefined;
+  const name = route.value.query.get('name') ?? undefined;
+  const matching = searchText().trim() || undefined;
   const branches = open.value;
   const [order] = sorting();
   useEffect(() => {
@@ -69,9 +69,13 @@ export function Topics(): JSX.Element {
   useEffect(() => tree.clear(), [matching, order]);
   useEffect(() => {
     const chosen = name === undefined ? {} : { name, filter: tree.row(name)?.isBranch ? `${name}/#` : name };
-    want({
+    subscribe({
       parts:
-        name === undefined ? ['topics'] : may('read') ? ['topics', 'flow', 'topic', 'messages'] : ['topics', 'flow'],
+        name === undefined
+          ? ['topics']
+          : hasRole('read')
+            ? ['topics', 'flow', 'topic', 'messages']
+            : ['topics', 'flow'],
       sort: order,
       group: true,
       ...(matching ? { matching } : { open: [...branches].slice(0, OPEN_MAX) }),
@@ -85,7 +89,7 @@ export function Topics(): JSX.Element {
     [version, matching, branches, order],
   );
   useEffect(() => {
-    if (lines.length > 0 && !matching && name === undefined) openFirst(lines);
+    if (lines.length > 0 && !matching && name === undefined) autoExpand(lines);
   }, [lines, matching, name]);
   if (lines.length === 0 && !matching && name === undefined && tree.seen) return <NoTopic />;
   return (
@@ -96,7 +100,7 @@ export function Topics(): JSX.Element {
         <TopicList lines={lines} matching={matching} chosen={name} />
         <div class="detail">
           {name === undefined ? (
-            <Wall lines={lines} />
+            <ValueGrid lines={lines} />
           ) : (
             <TopicDetail key={name} name={name} row={tree.row(name)} readings={(field) => tree.readings(name, field)} />
           )}
@@ -118,7 +122,7 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
   return (
     <div class="list">
       <div class="tools">
-        <Picks
+        <SegmentedControl
           label="Sort"
           choices={[
             ['name', 'By name'],
@@ -127,7 +131,7 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
           chosen={order}
           onPick={sort}
         />
-        <p class="push">{matching ? `${plural(lines.length, 'topic')} found` : <SeenNow />}</p>
+        <p class="push">{matching ? `${plural(lines.length, 'topic')} found` : <SamplingNote />}</p>
       </div>
       <div class="cols" aria-hidden="true">
         <h3>Topic</h3>
@@ -143,7 +147,7 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
           </span>
         </p>
       ) : (
-        <TopicLines tree={tree} lines={lines} open={open.value} chosen={chosen} onOpen={toggle} />
+        <TopicTreeView tree={tree} lines={lines} open={open.value} chosen={chosen} onOpen={toggle} />
       )}
     </div>
   );
@@ -163,7 +167,7 @@ function openAbove(path: string): void {
 }
 
 /** Shows the fraction of published messages that the nodes sample. */
-function SeenNow(): JSX.Element | null {
+function SamplingNote(): JSX.Element | null {
   const seen = tree.seen;
   if (!seen) return null;
   const uncounted = seen.uncounted > 0 && `, ${plural(seen.uncounted, 'more topic')} not listed`;
@@ -175,7 +179,7 @@ function SeenNow(): JSX.Element | null {
     );
   return (
     <>
-      All of {seen.rate < 10 ? short(seen.rate) : whole(seen.rate)}/s are seen{uncounted}
+      All of {seen.rate < 10 ? formatCompact(seen.rate) : formatInteger(seen.rate)}/s are seen{uncounted}
     </>
   );
 }
@@ -189,47 +193,47 @@ function NoTopic(): JSX.Element {
         <h1>Waiting for a message</h1>
         <p>
           Nothing is retained, and other topics appear with their next message.{' '}
-          {clients != null && `${clients === 1 ? '1 client is' : `${whole(clients)} clients are`} connected. `}
-          {may('operate') && 'A message can come from here.'}
+          {clients != null && `${clients === 1 ? '1 client is' : `${formatInteger(clients)} clients are`} connected. `}
+          {hasRole('operate') && 'A message can come from here.'}
         </p>
         <div class="two">
-          {may('operate') && (
+          {hasRole('operate') && (
             <div>
               <h2>Send the first message</h2>
               <PublishForm topic="hello/world" text="it works" />
             </div>
           )}
-          <GardenOffer />
+          <DemoOffer />
         </div>
       </div>
     </>
   );
 }
 
-const WALL_MAX = 24;
-const WALL_FIELDS_MAX = 3;
+const GRID_MAX = 24;
+const GRID_FIELDS_MAX = 3;
 
 /** A grid of the numeric values in the expanded branches, shown while no topic is selected. */
-function Wall({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Element {
+function ValueGrid({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Element {
   const numbers: { path: string; field: Field; unit: string | undefined }[] = [];
   for (const line of lines) {
-    if (!('row' in line) || numbers.length >= WALL_MAX) continue;
+    if (!('row' in line) || numbers.length >= GRID_MAX) continue;
     const { path } = line.row;
     const fields = tree.fields(line.row);
     const measured = fields.filter((field) => field.value !== undefined && !isDiagnostic(field));
-    for (const field of measured.slice(0, WALL_FIELDS_MAX))
+    for (const field of measured.slice(0, GRID_FIELDS_MAX))
       numbers.push({ path, field, unit: unitOf(field, path, fields) });
   }
   const hint =
     numbers.length === 0 ? 'Open a branch to see its numbers.' : 'Choose one for its chart, and who gets it.';
   return (
     <>
-      <KeptCharts />
+      <PinnedCharts />
       <section>
         <h2>Numbers in the open branches</h2>
-        <p class="dim">{may('read') ? hint : 'Values need the role read.'}</p>
+        <p class="dim">{hasRole('read') ? hint : 'Values need the role read.'}</p>
         <div class="wall">
-          {numbers.slice(0, WALL_MAX).map(({ path, field, unit }) => (
+          {numbers.slice(0, GRID_MAX).map(({ path, field, unit }) => (
             <a
               class="figure"
               key={`${path}\n${field.path}`}
@@ -240,9 +244,13 @@ function Wall({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Element {
               </span>
               <strong title={field.text}>
                 {field.text}
-                <small>{[unit, field.path.split(BETWEEN_NAMES).at(-1)].filter(Boolean).join(' ')}</small>
+                <small>{[unit, field.path.split(PATH_SEPARATOR).at(-1)].filter(Boolean).join(' ')}</small>
               </strong>
-              <Spark values={tree.readings(path, field.path).map((reading) => reading.value)} width={300} height={40} />
+              <Sparkline
+                values={tree.readings(path, field.path).map((reading) => reading.value)}
+                width={300}
+                height={40}
+              />
             </a>
           ))}
         </div>

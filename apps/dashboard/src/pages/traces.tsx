@@ -1,24 +1,24 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { ChangeForm, typed } from '../components/change-form.js';
+import { ChangeForm, fieldValue } from '../components/change-form.js';
 import { nowMs } from '../components/current-time.js';
 import { Problems } from '../components/problem-banner.js';
 import { Name } from '../components/truncated-name.js';
 import { post, remove } from '../data/api-client.js';
 import type { Done, Trace, TraceEntry, Traces as TracesAnswer } from '../data/api-types.js';
-import { listen, want } from '../data/live-stream.js';
-import { may } from '../data/login.js';
-import { go, link, place } from '../data/router.js';
-import { useAnswer } from '../data/use-polling.js';
+import { listen, subscribe } from '../data/live-stream.js';
+import { hasRole } from '../data/login.js';
+import { link, navigate, route } from '../data/router.js';
+import { usePolling } from '../data/use-polling.js';
 import { clockSeconds, duration } from '../format.js';
 
 const KINDS = { client: 'client id', user: 'user', address: 'address', topic: 'topic or filter' } as const;
 
 /** Packet traces for a client, user, address or topic. */
 export function Traces(): JSX.Element {
-  const id = place.value.query.get('id');
-  const isFollowed = id !== null && may('operate');
-  useEffect(() => want(isFollowed ? { parts: ['trace'], id } : { parts: [] }), [id, isFollowed]);
+  const id = route.value.query.get('id');
+  const isFollowed = id !== null && hasRole('operate');
+  useEffect(() => subscribe(isFollowed ? { parts: ['trace'], id } : { parts: [] }), [id, isFollowed]);
   return (
     <>
       <Problems />
@@ -26,32 +26,32 @@ export function Traces(): JSX.Element {
         <h1>Traces</h1>
         <a href={link('why')}>Back to Why</a>
       </div>
-      {may('operate') ? <TraceList chosen={id} /> : <p>Traces need the role operate.</p>}
+      {hasRole('operate') ? <TraceList chosen={id} /> : <p>Traces need the role operate.</p>}
       {isFollowed && <Entries key={id} />}
     </>
   );
 }
 
 function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
-  const { answer, error, again } = useAnswer<TracesAnswer>('/traces', 3000);
-  const begin = async (form: FormData): Promise<string> => {
+  const { data, error, refetch } = usePolling<TracesAnswer>('/traces', 3000);
+  const start = async (form: FormData): Promise<string> => {
     const trace = await post<Trace>('/traces', {
       of: form.get('of'),
-      value: typed(form, 'value'),
+      value: fieldValue(form, 'value'),
       payloads: form.has('payloads'),
     });
-    again();
-    go('traces', { id: trace.id });
+    refetch();
+    navigate('traces', { id: trace.id });
     return 'The trace has begun.';
   };
-  const end = async (id: string): Promise<void> => {
+  const stop = async (id: string): Promise<void> => {
     await remove<Done>('/traces', { id });
-    again();
+    refetch();
   };
   return (
     <>
       {error && <p class="lost-t">{error}</p>}
-      {answer && answer.items.length > 0 && (
+      {data && data.items.length > 0 && (
         <table class="stack traced">
           <thead>
             <tr>
@@ -63,7 +63,7 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
             </tr>
           </thead>
           <tbody>
-            {answer.items.map(({ id, of, value, untilMs }) => (
+            {data.items.map(({ id, of, value, untilMs }) => (
               <tr key={id}>
                 <td>
                   <a href={link('traces', { id })} aria-current={id === chosen ? 'true' : undefined}>
@@ -72,7 +72,7 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
                 </td>
                 <td data-t="Ends in">{duration(untilMs - nowMs.value)}</td>
                 <td class="num">
-                  <button type="button" class="plain" onClick={() => void end(id)}>
+                  <button type="button" class="plain" onClick={() => void stop(id)}>
                     End
                   </button>
                 </td>
@@ -81,7 +81,7 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
           </tbody>
         </table>
       )}
-      <TraceForm act={begin} />
+      <TraceForm act={start} />
     </>
   );
 }
@@ -115,7 +115,7 @@ function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.E
 }
 
 const SHOWN_MAX = 500;
-const WAYS = { in: 'from it', out: 'to it', broker: '' } as const;
+const DIRECTIONS = { in: 'from it', out: 'to it', broker: '' } as const;
 
 /** The trace entries, newest first. */
 function Entries(): JSX.Element {
@@ -147,7 +147,7 @@ function Entries(): JSX.Element {
               <td data-t="Client" class="who">
                 <Name text={entry.client} />
               </td>
-              <td class="dim">{WAYS[entry.way]}</td>
+              <td class="dim">{DIRECTIONS[entry.way]}</td>
               <td>
                 <bdi>{entry.say}</bdi>
                 {entry.payload && (

@@ -6,9 +6,9 @@ import { Problems } from '../components/problem-banner.js';
 import { post } from '../data/api-client.js';
 import type { ToDo, Why as WhyAnswer, WhyRequest, WhyStep } from '../data/api-types.js';
 import { recentEvents } from '../data/events.js';
-import { want } from '../data/live-stream.js';
-import { may } from '../data/login.js';
-import { go, link, place } from '../data/router.js';
+import { subscribe } from '../data/live-stream.js';
+import { hasRole } from '../data/login.js';
+import { link, navigate, route } from '../data/router.js';
 import { clockTime } from '../format.js';
 import { EventTable } from './events.js';
 
@@ -22,38 +22,38 @@ type Does = (typeof DOES)[number][0];
 
 const doesOf = (text: string | null): Does => DOES.find(([does]) => does === text)?.[0] ?? 'get';
 
-interface Question {
+interface Query {
   readonly client: string;
   readonly does: Does;
   readonly topic: string;
 }
 
 /** The troubleshooting page: explains why a client cannot receive, publish, subscribe or connect. */
-export function Why(): JSX.Element {
-  const { query } = place.value;
-  const question: Question = {
+export function Troubleshoot(): JSX.Element {
+  const { query } = route.value;
+  const question: Query = {
     client: query.get('client') ?? '',
     does: doesOf(query.get('does')),
     topic: query.get('topic') ?? '',
   };
   const isAsked = question.client !== '' || question.topic !== '';
-  useEffect(() => want({ parts: isAsked ? [] : ['events'] }), [isAsked]);
+  useEffect(() => subscribe({ parts: isAsked ? [] : ['events'] }), [isAsked]);
   return (
     <>
       <Problems />
       <h1 class="unseen">Why did a message not arrive?</h1>
-      <Ask key={query.toString()} question={question} />
+      <QueryForm key={query.toString()} question={question} />
       {isAsked ? (
-        <Answer key={`answer to ${query}`} question={question} />
+        <Diagnosis key={`answer to ${query}`} question={question} />
       ) : (
         <>
           <p>Each node remembers what it dropped, refused and closed. Nothing has to be switched on before.</p>
-          {may('operate') && (
+          {hasRole('operate') && (
             <p>
               To see each packet of a client, begin a <a href={link('traces')}>trace</a>.
             </p>
           )}
-          <RecentTrouble />
+          <RecentFailures />
         </>
       )}
     </>
@@ -61,7 +61,7 @@ export function Why(): JSX.Element {
 }
 
 /** Recently dropped and refused requests, each with a link to its diagnosis. */
-function RecentTrouble(): JSX.Element | null {
+function RecentFailures(): JSX.Element | null {
   const events = recentEvents.value?.filter(({ kind }) => kind === 'dropped' || kind === 'refused') ?? [];
   if (events.length === 0) return null;
   return (
@@ -72,13 +72,13 @@ function RecentTrouble(): JSX.Element | null {
   );
 }
 
-function Ask({ question }: { question: Question }): JSX.Element {
+function QueryForm({ question }: { question: Query }): JSX.Element {
   const [does, setDoes] = useState<Does>(question.does);
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     const given = (name: string): string | undefined => String(form.get(name) ?? '').trim() || undefined;
-    go('why', { client: given('client'), does, topic: given('topic') });
+    navigate('why', { client: given('client'), does, topic: given('topic') });
   };
   return (
     <form class="ask" onSubmit={submit}>
@@ -110,49 +110,49 @@ function Ask({ question }: { question: Question }): JSX.Element {
 /** These inputs contain identifiers, which the browser must not autocorrect. */
 const PLAIN = { autocomplete: 'off', spellcheck: false, dir: 'auto' } as const;
 
-function Answer({ question }: { question: Question }): JSX.Element | null {
-  const [answer, setAnswer] = useState<WhyAnswer>();
+function Diagnosis({ question }: { question: Query }): JSX.Element | null {
+  const [result, setResult] = useState<WhyAnswer>();
   const [error, setError] = useState<string>();
-  const [askedMs] = useState(Date.now);
+  const [checkedMs] = useState(Date.now);
   const { client, does, topic } = question;
   useEffect(() => {
     const request: WhyRequest = { does, ...(client && { client }), ...(topic && does !== 'connect' && { topic }) };
-    post<WhyAnswer>('/why', request).then(setAnswer, (failed: Error) => setError(failed.message));
+    post<WhyAnswer>('/why', request).then(setResult, (failed: Error) => setError(failed.message));
   }, [client, does, topic]);
   if (error) return <p class="lost-t">{error}</p>;
-  if (!answer) return null;
-  const silent = answer.missing.map(({ node }) => `node ${node}`).join(', ');
+  if (!result) return null;
+  const unreachable = result.missing.map(({ node }) => `node ${node}`).join(', ');
   return (
     <>
       <p class="verdict" role="status">
-        {answer.say}
+        {result.say}
       </p>
       <div class="row">
-        <CopyButton text={() => asText(answer)} label="Copy the answer as text" />
+        <CopyButton text={() => asText(result)} label="Copy the answer as text" />
         <span class="dim">
-          Asked at {clockTime(askedMs)}. {silent ? `Without ${silent}.` : 'All nodes answered.'}
+          Asked at {clockTime(checkedMs)}. {unreachable ? `Without ${unreachable}.` : 'All nodes answered.'}
         </span>
       </div>
       <div class="parts">
         <section class="part">
           <h2>What happened</h2>
           <div>
-            {answer.happened.length > 0 ? (
-              <EventLog events={answer.happened} />
+            {result.happened.length > 0 ? (
+              <EventLog events={result.happened} />
             ) : (
-              <p>{nothingSince(answer.completeSinceMs, askedMs)}</p>
+              <p>{nothingSince(result.completeSinceMs, checkedMs)}</p>
             )}
           </div>
         </section>
         <section class="part">
           <h2>What would happen now</h2>
-          <Steps steps={answer.steps} />
+          <Steps steps={result.steps} />
         </section>
         <section class="part">
           <h2>What to do</h2>
           <div>
-            {answer.todo.length > 0 ? (
-              answer.todo.map((todo) => <Todo key={todo.say} todo={todo} />)
+            {result.todo.length > 0 ? (
+              result.todo.map((todo) => <Todo key={todo.say} todo={todo} />)
             ) : (
               <p>Nothing here.</p>
             )}
@@ -166,10 +166,10 @@ function Answer({ question }: { question: Question }): JSX.Element | null {
 const HOUR_MS = 3_600_000;
 
 /** The diagnosis covers the last hour, or less if the nodes have no older events. */
-function nothingSince(sinceMs: number | undefined, askedMs: number): string {
+function nothingSince(sinceMs: number | undefined, checkedMs: number): string {
   if (sinceMs === undefined) return 'The nodes have no event of a drop or a refusal.';
-  if (sinceMs < askedMs - HOUR_MS) return 'Nothing was dropped or refused in the last hour.';
-  return `Nothing was dropped or refused since ${clockTime(sinceMs, askedMs)}. Earlier events may be gone.`;
+  if (sinceMs < checkedMs - HOUR_MS) return 'Nothing was dropped or refused in the last hour.';
+  return `Nothing was dropped or refused since ${clockTime(sinceMs, checkedMs)}. Earlier events may be gone.`;
 }
 
 const STEPS: Readonly<Record<WhyStep['outcome'], string>> = { yes: '', waits: 'hold', no: 'stop' };

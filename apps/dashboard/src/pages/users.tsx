@@ -1,13 +1,13 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { ChangeForm, typed } from '../components/change-form.js';
+import { ChangeForm, fieldValue } from '../components/change-form.js';
 import { Confirm } from '../components/confirm-button.js';
 import { get, post, remove } from '../data/api-client.js';
 import type { Done, Role, User, Users as UsersAnswer } from '../data/api-types.js';
 import { login, ROLES } from '../data/login.js';
-import { useAnswer } from '../data/use-polling.js';
+import { usePolling } from '../data/use-polling.js';
 
-const MAY: Readonly<Record<Role | 'none', string>> = {
+const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {
   none: 'MQTT only',
   view: 'sees no payloads',
   read: 'sees payloads, changes nothing',
@@ -19,14 +19,14 @@ const MAY: Readonly<Record<Role | 'none', string>> = {
 type Change = (work: Promise<Done>) => Promise<string>;
 
 export function Users(): JSX.Element {
-  const { answer, error, again } = useAnswer<UsersAnswer>('/users');
+  const { data, error, refetch } = usePolling<UsersAnswer>('/users');
   const change: Change = async (work) => {
     const { say } = await work;
-    again();
+    refetch();
     return say;
   };
   const add = async (form: FormData): Promise<string> => {
-    const name = typed(form, 'name');
+    const name = fieldValue(form, 'name');
     const { items } = await get<UsersAnswer>('/users');
     if (items.some((user) => user.name === name))
       throw new RangeError(`${name} exists already, and was not changed. Use "Set a password…" in that row.`);
@@ -47,12 +47,12 @@ export function Users(): JSX.Element {
           </tr>
         </thead>
         <tbody>
-          {answer?.items.map((user) => (
+          {data?.items.map((user) => (
             <UserRow key={user.name} user={user} change={change} />
           ))}
         </tbody>
       </table>
-      {answer?.items.length === 0 && <p class="dim">No user yet.</p>}
+      {data?.items.length === 0 && <p class="dim">No user yet.</p>}
       <section>
         <h2>Add a user</h2>
         <ChangeForm verb="Save" act={add}>
@@ -104,7 +104,7 @@ function UserRow({ user: { name, role }, change }: { user: User; change: Change 
             question={`${name} cannot log in any more. Clients that are connected as ${name} are disconnected.`}
             verb="Remove the user"
             act={() => change(remove<Done>('/users', { name }))}
-            isGrave
+            isDestructive
           />
         </div>
       </td>
@@ -127,7 +127,7 @@ function RoleField({ first }: { first: string }): JSX.Element {
       <select name="role" value={chosen} onChange={({ currentTarget }) => choose(currentTarget.value)}>
         {(['none', ...ROLES] as const).map((one) => (
           <option key={one} value={one}>
-            {one}: {MAY[one]}
+            {one}: {PERMISSIONS[one]}
           </option>
         ))}
       </select>

@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { outage, startLive } from '../data/live-stream.js';
 import { login } from '../data/login.js';
 import { startOverview } from '../data/overview.js';
-import { type Page, place } from '../data/router.js';
+import { type Page, route } from '../data/router.js';
 import { Access } from '../pages/access.js';
 import { Clients } from '../pages/clients.js';
 import { Events } from '../pages/events.js';
@@ -12,18 +12,18 @@ import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
 import { Topics } from '../pages/topics.js';
 import { Traces } from '../pages/traces.js';
-import { Why } from '../pages/troubleshoot.js';
-import { Head } from './header.js';
+import { Troubleshoot } from '../pages/troubleshoot.js';
+import { Header } from './header.js';
 import { KeysDialog, watchKeys } from './keyboard-shortcuts.js';
-import { Mark } from './logo.js';
-import { Rail } from './sidebar.js';
+import { LogoSymbol } from './logo.js';
+import { Sidebar } from './sidebar.js';
 
 const VIEWS: Readonly<Record<Page, () => JSX.Element>> = {
   overview: Overview,
   topics: Topics,
   clients: Clients,
   events: Events,
-  why: Why,
+  why: Troubleshoot,
   traces: Traces,
   access: Access,
   nodes: Nodes,
@@ -47,7 +47,7 @@ export function App(): JSX.Element | null {
 
 /** The layout for a logged-in user. */
 function Console(): JSX.Element {
-  const { page, query } = place.value;
+  const { page, query } = route.value;
   const View = VIEWS[page];
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
@@ -66,12 +66,12 @@ function Console(): JSX.Element {
   useLayoutEffect(() => main.current?.focus({ preventScroll: true }), [page]);
   return (
     <div class={`console${outage.value ? ' old' : ''}`}>
-      <Mark />
+      <LogoSymbol />
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
         To the content
       </button>
-      <Rail page={page} />
-      <Head page={page} />
+      <Sidebar page={page} />
+      <Header page={page} />
       <main id="main" tabIndex={-1} ref={main}>
         <View />
       </main>

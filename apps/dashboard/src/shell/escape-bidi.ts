@@ -10,7 +10,7 @@ function escaped(child: unknown): unknown {
   return typeof child === 'string' ? child.replace(MARKS, (mark) => `\\u${mark.charCodeAt(0).toString(16)}`) : child;
 }
 
-export function showDirectionMarks(): void {
+export function installBidiEscaping(): void {
   const next = options.vnode;
   options.vnode = (vnode) => {
     const props: { children?: unknown; title?: unknown } = vnode.props;

@@ -1,26 +1,26 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { Picks } from '../components/segmented-control.js';
+import { SegmentedControl } from '../components/segmented-control.js';
 import { login, logOut } from '../data/login.js';
 import type { Page } from '../data/router.js';
 import { openKeys } from './keyboard-shortcuts.js';
-import { Pulse } from './live-indicator.js';
+import { LiveIndicator } from './live-indicator.js';
 import { Brand } from './logo.js';
 import { Search } from './search.js';
 import { setTheme, THEMES, theme } from './theme.js';
 
-export function Head({ page }: { page: Page }): JSX.Element {
+export function Header({ page }: { page: Page }): JSX.Element {
   return (
     <header class="head">
       <Brand isSmall />
       <Search page={page} />
-      <Pulse />
+      <LiveIndicator />
       <Menu />
     </header>
   );
 }
 
-const MAY = {
+const PERMISSIONS = {
   view: 'You see names and numbers. Payloads need the role read.',
   read: 'You see names, numbers and payloads. Changes need the role operate.',
   operate: 'You may see payloads, publish, and disconnect clients.',
@@ -31,11 +31,11 @@ function Menu(): JSX.Element {
   const [isOpen, setOpen] = useState(false);
   const menu = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    const away = (event: Event): void => {
+    const onOutsideClick = (event: Event): void => {
       if (menu.current && !event.composedPath().includes(menu.current)) setOpen(false);
     };
-    document.addEventListener('click', away);
-    return () => document.removeEventListener('click', away);
+    document.addEventListener('click', onOutsideClick);
+    return () => document.removeEventListener('click', onOutsideClick);
   }, []);
   const { name, role } = login.value ?? { name: '', role: 'view' };
   return (
@@ -47,9 +47,9 @@ function Menu(): JSX.Element {
       {isOpen && (
         <div>
           <p>
-            {MAY[role]} Your role is <b>{role}</b>.
+            {PERMISSIONS[role]} Your role is <b>{role}</b>.
           </p>
-          <Picks label="Colours" choices={THEMES} chosen={theme.value} onPick={setTheme} />
+          <SegmentedControl label="Colours" choices={THEMES} chosen={theme.value} onPick={setTheme} />
           <button type="button" class="plain" onClick={openKeys}>
             Keys <kbd>?</kbd>
           </button>

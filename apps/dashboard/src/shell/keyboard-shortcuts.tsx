@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { go, type Page } from '../data/router.js';
+import { navigate, type Page } from '../data/router.js';
 
 const isOpen = signal(false);
 export const openKeys = (): void => {
@@ -26,7 +26,7 @@ export function watchKeys(): () => void {
     key = event.key;
     // There is no timeout between the two keys, for accessibility.
     const page = before === 'g' ? PAGE_KEYS[key] : undefined;
-    if (page) go(page);
+    if (page) navigate(page);
     if (key === '?') openKeys();
     if (key !== '/') return;
     event.preventDefault();

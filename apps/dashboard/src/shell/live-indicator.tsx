@@ -4,7 +4,7 @@ import { outage, updatedMs } from '../data/live-stream.js';
 import { clockSeconds, duration } from '../format.js';
 
 /** The live indicator. It shows the time of the last update, so it stops when updates stop. */
-export function Pulse(): JSX.Element {
+export function LiveIndicator(): JSX.Element {
   const sinceMs = outage.value?.sinceMs;
   const atMs = updatedMs.value;
   return (

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 
 /** The logo: an R formed by three replicas on the left and the path of a message on the right. */
-export function Mark(): JSX.Element {
+export function LogoSymbol(): JSX.Element {
   return (
     <svg width="0" height="0" aria-hidden="true" class="defs">
       <symbol id="mark" viewBox="0 0 24 24">

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { Name } from '../components/truncated-name.js';
 import { get } from '../data/api-client.js';
 import type { Clients, Topics } from '../data/api-types.js';
-import { link, type Page, refine, searched } from '../data/router.js';
+import { link, type Page, searchText, updateQuery } from '../data/router.js';
 
 const HINTS: Partial<Readonly<Record<Page, string>>> = {
   topics: 'Find topics: words, or garden/#',
@@ -25,8 +25,8 @@ export function Search({ page }: { page: Page }): JSX.Element {
   const [found, setFound] = useState<readonly Found[] | undefined>();
   const [chosen, choose] = useState(0);
   const [typed, setTyped] = useState('');
-  const text = filters ? searched() : typed;
-  const setText = (value: string): void => (filters ? refine({ q: value || undefined }) : setTyped(value));
+  const text = filters ? searchText() : typed;
+  const setText = (value: string): void => (filters ? updateQuery({ q: value || undefined }) : setTyped(value));
   // Clear the search when the page changes.
   useEffect(() => setTyped(''), [page]);
   useEffect(() => {

@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
 import { overview } from '../data/overview.js';
 import { link, type Page } from '../data/router.js';
-import { short, whole } from '../format.js';
-import { Pulse } from './live-indicator.js';
+import { formatCompact, formatInteger } from '../format.js';
+import { LiveIndicator } from './live-indicator.js';
 import { Brand } from './logo.js';
 
 const NAMES: readonly (readonly [Page, string])[] = [
@@ -15,11 +15,11 @@ const NAMES: readonly (readonly [Page, string])[] = [
 ];
 
 /** The parent of each page that has no navigation entry. */
-const ABOVE: Partial<Record<Page, Page>> = { events: 'clients', traces: 'why' };
+const PARENTS: Partial<Record<Page, Page>> = { events: 'clients', traces: 'why' };
 
 /** The navigation sidebar, with a key figure next to each page. */
-export function Rail({ page }: { page: Page }): JSX.Element {
-  const current = ABOVE[page] ?? page;
+export function Sidebar({ page }: { page: Page }): JSX.Element {
+  const current = PARENTS[page] ?? page;
   return (
     <nav class="rail" aria-label="Pages">
       <Brand />
@@ -28,22 +28,22 @@ export function Rail({ page }: { page: Page }): JSX.Element {
           <li key={name}>
             <a href={link(name)} aria-current={name === current ? 'page' : undefined}>
               {text}
-              <Beside page={name} />
+              <Badge page={name} />
             </a>
           </li>
         ))}
       </ul>
-      <Pulse />
+      <LiveIndicator />
     </nav>
   );
 }
 
-function Beside({ page }: { page: Page }): JSX.Element | null {
+function Badge({ page }: { page: Page }): JSX.Element | null {
   const state = overview.value;
   if (!state) return null;
   const { now, nodes } = state;
-  if (page === 'topics' && now.in) return <small>{short(now.in)}/s</small>;
-  if (page === 'clients' && now.clients) return <small>{whole(now.clients)}</small>;
+  if (page === 'topics' && now.in) return <small>{formatCompact(now.in)}/s</small>;
+  if (page === 'clients' && now.clients) return <small>{formatInteger(now.clients)}</small>;
   if (page !== 'nodes') return null;
   const ready = nodes.filter((node) => node.isReady).length;
   if (ready === nodes.length) return <small>{nodes.length}</small>;

@@ -5,40 +5,40 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientConnection } from './client-connection.js';
 
-const IN_TURN = 64;
+const ACKS_PER_ITERATION = 64;
 
-export class PacedAcks {
-  readonly #link: ClientConnection;
+export class AckPacer {
+  readonly #local: ClientConnection;
   readonly #clock: Clock;
   /** Packet ids to acknowledge, bounded by the in-flight window. */
   #waiting: number[] = [];
   /** The index of the first unacknowledged entry in `#waiting`. */
   #next = 0;
-  #leftInTurn = IN_TURN;
+  #budget = ACKS_PER_ITERATION;
 
-  constructor(link: ClientConnection, clock: Clock) {
-    this.#link = link;
+  constructor(local: ClientConnection, clock: Clock) {
+    this.#local = local;
     this.#clock = clock;
   }
 
   add(packetId: number): void {
-    if (this.#leftInTurn === IN_TURN) this.#clock.setImmediate(() => this.#beginTurn());
-    if (this.#leftInTurn > 0) {
-      this.#leftInTurn--;
-      this.#link.acknowledge(packetId);
+    if (this.#budget === ACKS_PER_ITERATION) this.#clock.setImmediate(() => this.#onIteration());
+    if (this.#budget > 0) {
+      this.#budget--;
+      this.#local.acknowledge(packetId);
     } else this.#waiting.push(packetId);
   }
 
   /** Sends all pending acknowledgements. Called before the connection closes. */
   finish(): void {
-    for (const packetId of this.#waiting.slice(this.#next)) this.#link.acknowledge(packetId);
+    for (const packetId of this.#waiting.slice(this.#next)) this.#local.acknowledge(packetId);
     this.#waiting = [];
     this.#next = 0;
   }
 
-  #beginTurn(): void {
-    this.#leftInTurn = IN_TURN;
-    const to = Math.min(this.#next + IN_TURN, this.#waiting.length);
+  #onIteration(): void {
+    this.#budget = ACKS_PER_ITERATION;
+    const to = Math.min(this.#next + ACKS_PER_ITERATION, this.#waiting.length);
     const some = this.#waiting.slice(this.#next, to);
     this.#next = to;
     if (to === this.#waiting.length) {

@@ -25,7 +25,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { BridgeError } from '../errors.js';
-import { GatheredPackets } from './write-buffer.js';
+import { WriteBuffer } from './write-buffer.js';
 
 export interface ConnectionEvents {
   onPublish(packet: PublishPacket): void;
@@ -37,14 +37,14 @@ export interface ConnectionEvents {
 }
 
 /** The timeout for a response to CONNECT, SUBSCRIBE or UNSUBSCRIBE. The connection is closed when it expires. */
-const ANSWER_MS = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 /** The packet id of SUBSCRIBE and UNSUBSCRIBE. PUBLISH packets never use it. */
 const REQUEST_ID = 65_535;
 /** The CONNACK of a broker that does not support MQTT 5: return code 1, without properties. */
 const NO_MQTT_5 = Buffer.from([0x20, 2, 0, 1]);
 
 /** Formats a reason code, such as `quota exceeded (0x97)`. */
-export function reasonInWords(code: ReasonCode): string {
+export function describeReason(code: ReasonCode): string {
   const [name = 'reason code'] = Object.entries(ReasonCode).find(([, value]) => value === code) ?? [];
   return `${name.replace('QoS', 'Qos').replace(/[A-Z]/g, ' $&').toLowerCase()} (0x${code.toString(16)})`;
 }
@@ -63,14 +63,14 @@ export class ClientConnection implements ClientPacketHandler {
   readonly #peer: string;
   readonly #decoder: ClientFrameDecoder;
   readonly version: ProtocolVersion;
-  readonly #gathered = new GatheredPackets();
+  readonly #writeBuffer = new WriteBuffer();
   #willFlush = false;
-  #waiting: { readonly resolve: (packet: unknown) => void; readonly reject: (error: Error) => void } | undefined;
+  #pending: { readonly resolve: (packet: unknown) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: BridgeError | undefined;
   /** The error from the broker's DISCONNECT packet. */
-  #said: BridgeError | undefined;
+  #disconnectError: BridgeError | undefined;
   #keepAlive: Timer | undefined;
-  #isHeard = true;
+  #hasReceived = true;
   /** One callback per outstanding PINGREQ, oldest first. */
   readonly #pings: (() => void)[] = [];
   /** Whether a request has timed out. */
@@ -114,7 +114,7 @@ export class ClientConnection implements ClientPacketHandler {
   /** Errors: UNREACHED. */
   connect(packet: ConnectPacket): Promise<ConnackPacket> {
     assert(packet.protocolVersion === this.version, 'a connection speaks one version');
-    return this.#ask<ConnackPacket>(encodeConnect(packet));
+    return this.#request<ConnackPacket>(encodeConnect(packet));
   }
 
   /** Errors: UNREACHED. */
@@ -123,25 +123,25 @@ export class ClientConnection implements ClientPacketHandler {
     properties?: SubscribePacket['properties'],
   ): Promise<SubscriptionAckPacket['reasonCodes']> {
     const packet = { packetId: REQUEST_ID, subscriptions, properties };
-    return (await this.#ask<SubscriptionAckPacket>(encodeSubscribe(packet, this.version))).reasonCodes;
+    return (await this.#request<SubscriptionAckPacket>(encodeSubscribe(packet, this.version))).reasonCodes;
   }
 
   /** Errors: UNREACHED. */
   async unsubscribe(topicFilters: readonly string[]): Promise<void> {
     const packet = { packetId: REQUEST_ID, topicFilters, properties: undefined };
-    await this.#ask<SubscriptionAckPacket>(encodeUnsubscribe(packet, this.version));
+    await this.#request<SubscriptionAckPacket>(encodeUnsubscribe(packet, this.version));
   }
 
   publish(packet: PublishPacket, bytesMax = Number.POSITIVE_INFINITY): 'written' | 'too large' {
     const frame = frameOfPacket(packet, this.version);
     if (frame.bytes > bytesMax) return 'too large';
-    this.#gathered.addPublish(frame, packet);
+    this.#writeBuffer.addPublish(frame, packet);
     this.#flushSoon();
     return 'written';
   }
 
   acknowledge(packetId: number): void {
-    this.#gathered.addPuback(packetId);
+    this.#writeBuffer.addPuback(packetId);
     this.#flushSoon();
   }
 
@@ -149,11 +149,11 @@ export class ClientConnection implements ClientPacketHandler {
   keepAlive(seconds: number): void {
     if (seconds === 0 || !this.isOpen) return;
     this.#keepAlive = this.#clock.setTimer((seconds * 1000 * 3) / 4, () => {
-      if (!this.#isHeard) {
+      if (!this.#hasReceived) {
         this.close(`nothing came for ${seconds} seconds`);
         return;
       }
-      this.#isHeard = false;
+      this.#hasReceived = false;
       this.ping(() => {});
       this.keepAlive(seconds);
     });
@@ -176,35 +176,35 @@ export class ClientConnection implements ClientPacketHandler {
   /** Sends DISCONNECT and closes the connection. `why` is logged. */
   close(why: string): void {
     if (!this.isOpen) return;
-    const goodbye = encodeDisconnect(
+    const disconnect = encodeDisconnect(
       { reasonCode: ReasonCode.normalDisconnection },
       PLAIN_PROFILE[this.version],
       'client',
     );
-    if (goodbye !== undefined) this.#gathered.add(goodbye);
+    if (disconnect !== undefined) this.#writeBuffer.add(disconnect);
     this.#flush();
     this.#stream.end();
     this.#end(why);
   }
 
-  #ask<Answer>(bytes: Buffer): Promise<Answer> {
-    assert(this.#waiting === undefined, 'one question at a time');
+  #request<Answer>(bytes: Buffer): Promise<Answer> {
+    assert(this.#pending === undefined, 'one question at a time');
     return new Promise<Answer>((resolve, reject) => {
       if (this.#closedBecause !== undefined) {
         reject(this.#closedBecause);
         return;
       }
-      const late = this.#clock.setTimer(ANSWER_MS, () => {
+      const timeout = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => {
         this.hasTimedOut = true;
-        this.close(`no answer within ${ANSWER_MS / 1000} seconds`);
+        this.close(`no answer within ${REQUEST_TIMEOUT_MS / 1000} seconds`);
       });
-      this.#waiting = {
+      this.#pending = {
         resolve: (packet) => {
-          late.cancel();
+          timeout.cancel();
           resolve(packet as Answer); // only one request is outstanding
         },
         reject: (error) => {
-          late.cancel();
+          timeout.cancel();
           reject(error);
         },
       };
@@ -212,14 +212,14 @@ export class ClientConnection implements ClientPacketHandler {
     });
   }
 
-  #answer(packet: unknown): void {
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    waiting?.resolve(packet);
+  #onResponse(packet: unknown): void {
+    const pending = this.#pending;
+    this.#pending = undefined;
+    pending?.resolve(packet);
   }
 
   #write(bytes: Buffer): void {
-    this.#gathered.add(bytes);
+    this.#writeBuffer.add(bytes);
     this.#flushSoon();
   }
 
@@ -232,7 +232,7 @@ export class ClientConnection implements ClientPacketHandler {
 
   #flush(): void {
     this.#willFlush = false;
-    const all = this.#gathered.take();
+    const all = this.#writeBuffer.take();
     if (!this.#stream.writable) return;
     if (all.length > 1) this.#stream.cork();
     for (const bytes of all) this.#stream.write(bytes);
@@ -241,9 +241,9 @@ export class ClientConnection implements ClientPacketHandler {
 
   #onBytes(chunk: Buffer): void {
     if (!this.isOpen) return;
-    this.#isHeard = true;
+    this.#hasReceived = true;
     if (this.version === 5 && chunk.equals(NO_MQTT_5)) {
-      this.#answer({ sessionPresent: false, reasonCode: ReasonCode.unsupportedProtocolVersion });
+      this.#onResponse({ sessionPresent: false, reasonCode: ReasonCode.unsupportedProtocolVersion });
       return;
     }
     try {
@@ -255,12 +255,12 @@ export class ClientConnection implements ClientPacketHandler {
 
   #end(why: string): void {
     if (this.#closedBecause !== undefined) return;
-    const error = this.#said ?? new BridgeError('UNREACHED', why);
+    const error = this.#disconnectError ?? new BridgeError('UNREACHED', why);
     this.#closedBecause = error;
     this.#keepAlive?.cancel();
     this.#stream.destroy();
-    this.#waiting?.reject(error);
-    this.#waiting = undefined;
+    this.#pending?.reject(error);
+    this.#pending = undefined;
     this.#events.onClosed(error);
   }
 
@@ -268,15 +268,15 @@ export class ClientConnection implements ClientPacketHandler {
 
   onConnack(packet: ConnackPacket): void {
     this.packetBytesMax = packet.properties?.maximumPacketSize ?? Number.POSITIVE_INFINITY;
-    this.#answer(packet);
+    this.#onResponse(packet);
   }
 
   onSuback(packet: SubscriptionAckPacket): void {
-    this.#answer(packet);
+    this.#onResponse(packet);
   }
 
   onUnsuback(packet: SubscriptionAckPacket): void {
-    this.#answer(packet);
+    this.#onResponse(packet);
   }
 
   onPublish(packet: PublishPacket): void {
@@ -306,7 +306,10 @@ export class ClientConnection implements ClientPacketHandler {
     const isTakenOver = reasonCode === ReasonCode.sessionTakenOver;
     const why = isTakenOver
       ? `another client has the client id (${code})`
-      : (properties?.reasonString ?? reasonInWords(reasonCode));
-    this.#said = new BridgeError(isTakenOver ? 'TAKEN_OVER' : 'UNREACHED', `${this.#peer} disconnects: ${why}`);
+      : (properties?.reasonString ?? describeReason(reasonCode));
+    this.#disconnectError = new BridgeError(
+      isTakenOver ? 'TAKEN_OVER' : 'UNREACHED',
+      `${this.#peer} disconnects: ${why}`,
+    );
   }
 }

@@ -4,13 +4,13 @@ import { ACK_BYTES, DUP, PacketType, type PublishFrame, writeAck } from '@robust
 
 const SLAB_BYTES = 64 * 1024;
 
-export class GatheredPackets {
+export class WriteBuffer {
   #slab: Buffer = Buffer.alloc(0);
   /** The start of the bytes in the slab that have not been taken yet. */
   #from = 0;
   #at = 0;
   /** Completed chunks that precede the bytes in the slab. */
-  #before: Buffer[] = [];
+  #chunks: Buffer[] = [];
 
   /** Adds an encoded packet. */
   add(bytes: Buffer): void {
@@ -29,21 +29,21 @@ export class GatheredPackets {
     frame.copyHead(this.#slab, at, packetId);
     if (dup) this.#slab[at] = (this.#slab[at] ?? 0) | DUP;
     if (frame.payload === undefined) return;
-    this.#close();
-    this.#before.push(frame.payload);
+    this.#sealChunk();
+    this.#chunks.push(frame.payload);
   }
 
   /** Returns the buffered bytes in order. The returned memory is never overwritten. */
   take(): readonly Buffer[] {
-    this.#close();
-    const all = this.#before;
-    this.#before = [];
+    this.#sealChunk();
+    const all = this.#chunks;
+    this.#chunks = [];
     return all;
   }
 
   #reserve(bytes: number): number {
     if (this.#at + bytes > this.#slab.length) {
-      this.#close();
+      this.#sealChunk();
       this.#slab = Buffer.allocUnsafeSlow(Math.max(SLAB_BYTES, bytes));
       this.#from = 0;
       this.#at = 0;
@@ -53,8 +53,8 @@ export class GatheredPackets {
     return at;
   }
 
-  #close(): void {
-    if (this.#at > this.#from) this.#before.push(this.#slab.subarray(this.#from, this.#at));
+  #sealChunk(): void {
+    if (this.#at > this.#from) this.#chunks.push(this.#slab.subarray(this.#from, this.#at));
     this.#from = this.#at;
   }
 }

@@ -1,5 +1,5 @@
 /** The counters of a bridge since the process started. */
-export interface BridgeNumbers {
+export interface BridgeStats {
   /** Messages that the target has acknowledged. */
   sent: number;
   /** Messages that were resent because they were not acknowledged. */
@@ -11,17 +11,17 @@ export interface BridgeNumbers {
   /** Messages dropped because they were older than `max_age`. */
   tooOld: number;
   /** Messages dropped by loop detection. */
-  circled: number;
+  looped: number;
   /** The time of the target's last acknowledgement, on the bridge's clock; undefined if there was none. */
   acknowledgedAtMs: number | undefined;
 }
 
-export const newBridgeNumbers = (): BridgeNumbers => ({
+export const newBridgeStats = (): BridgeStats => ({
   sent: 0,
   repeated: 0,
   received: 0,
   refused: 0,
   tooOld: 0,
-  circled: 0,
+  looped: 0,
   acknowledgedAtMs: undefined,
 });

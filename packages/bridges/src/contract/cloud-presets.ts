@@ -18,9 +18,9 @@ export interface Preset {
   readonly topicLevelsMax: number;
   /** The maximum number of subscriptions per connection. */
   readonly filtersMax: number;
-  readonly login: 'a user name' | 'anything';
+  readonly login: 'username' | 'any';
   /** Whether CONNECT may have user properties. */
-  readonly takesConnectProperties: boolean;
+  readonly acceptsConnectProperties: boolean;
   /** The ALPN protocol name for each authentication method. */
   readonly alpn?: { readonly certificate: string; readonly password: string };
 }
@@ -31,10 +31,10 @@ const NONE: Preset = {
   messageBytesMax: Number.POSITIVE_INFINITY,
   topicLevelsMax: Number.POSITIVE_INFINITY,
   filtersMax: Number.POSITIVE_INFINITY,
-  login: 'anything',
+  login: 'any',
   windowBytes: Number.POSITIVE_INFINITY,
   topicBytesMax: 65_535,
-  takesConnectProperties: true,
+  acceptsConnectProperties: true,
 };
 
 export const PRESETS = {
@@ -47,12 +47,12 @@ export const PRESETS = {
   'azure-event-grid': {
     ...{ ...NONE, window: 100, windowBytes: 64_000, messagesPerSecondMax: 1000 },
     ...{ messageBytesMax: 512 * KiB, topicBytesMax: 256, topicLevelsMax: 8, filtersMax: 50 },
-    ...{ login: 'a user name', takesConnectProperties: false },
+    ...{ login: 'username', acceptsConnectProperties: false },
   },
 } as const satisfies Readonly<Record<string, Preset>>;
 
 /** Returns the reason why the service would reject this topic, or undefined if it is acceptable. */
-export function whyNotTopic({ topicLevelsMax, topicBytesMax }: Preset, topicName: string): string | undefined {
+export function topicViolation({ topicLevelsMax, topicBytesMax }: Preset, topicName: string): string | undefined {
   if (Number.isFinite(topicLevelsMax) && topicName.split('/').length > topicLevelsMax)
     return `the other side takes topics of up to ${topicLevelsMax} levels`;
   // A UTF-16 code unit needs at most three bytes in UTF-8.
@@ -61,11 +61,11 @@ export function whyNotTopic({ topicLevelsMax, topicBytesMax }: Preset, topicName
 }
 
 /** Returns the reason why this configuration cannot work with the service, or undefined if none is known. */
-export function whyNever(
+export function presetViolation(
   { filtersMax, topicLevelsMax, login }: Preset,
   { username, filters }: { readonly username: string | undefined; readonly filters: readonly string[] },
 ): string | undefined {
-  if (login === 'a user name' && username === undefined) return 'the service wants a user name: set username';
+  if (login === 'username' && username === undefined) return 'the service wants a user name: set username';
   if (filters.length > filtersMax)
     return `the service takes ${filtersMax} subscriptions of a connection, and in names ${filters.length}`;
   const deep = filters.find((filter) => unshared(filter).split('/').length > topicLevelsMax);

@@ -15,7 +15,7 @@ const PUBLISHED_AT = 'published-at';
 /**
  * The reason prefix of inbound dead letters, which are never resent to the remote broker. Stored, so do not change it.
  */
-export const REFUSED_HERE = 'this broker does not take it';
+export const INBOUND_REASON_PREFIX = 'this broker does not take it';
 
 export interface DeadLetter {
   readonly packet: PublishPacket;
@@ -43,7 +43,7 @@ export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: Dea
 }
 
 export const isInbound = ({ properties }: Partial<Pick<StreamEntry, 'properties'>>): boolean =>
-  properties?.userProperties?.findLast(([name]) => name === REASON)?.[1].startsWith(REFUSED_HERE) === true;
+  properties?.userProperties?.findLast(([name]) => name === REASON)?.[1].startsWith(INBOUND_REASON_PREFIX) === true;
 
 /** Restores the original message from a dead letter, as the local broker would have delivered it. */
 export function fromDeadLetter(bridge: string, letter: PublishPacket): Resent {
@@ -51,13 +51,15 @@ export function fromDeadLetter(bridge: string, letter: PublishPacket): Resent {
   const reasonAt = all.findLastIndex(([name]) => name === REASON);
   const [before, acceptedAt] = all[reasonAt - 1] ?? [];
   const hasTime = before === ACCEPTED_AT && acceptedAt !== undefined && /^\d{1,15}$/.test(acceptedAt);
-  const ofLink = all.slice(reasonAt + 1);
-  const dated = ofLink.map(([name, value]) => [name, name === PUBLISHED_AT && hasTime ? acceptedAt : value] as const);
+  const addedByBroker = all.slice(reasonAt + 1);
+  const dated = addedByBroker.map(
+    ([name, value]) => [name, name === PUBLISHED_AT && hasTime ? acceptedAt : value] as const,
+  );
   return {
     ...letter,
     topicName: letter.topicName.slice(deadLetterPrefix(bridge).length),
     properties: { ...letter.properties, userProperties: [...all.slice(0, reasonAt - Number(hasTime)), ...dated] },
-    refusedAtMs: Number(ofLink.find(([name]) => name === PUBLISHED_AT)?.[1]),
+    refusedAtMs: Number(addedByBroker.find(([name]) => name === PUBLISHED_AT)?.[1]),
   };
 }
 

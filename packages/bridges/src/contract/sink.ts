@@ -38,7 +38,7 @@ export interface SinkWork {
    * Stores rejected messages as dead letters, given their batch indexes and reasons. A sink with checkpoints calls this
    * before it commits them. If it throws, the batch fails and no message counts as rejected.
    */
-  readonly keepRefused: (refused: ReadonlyMap<number, string>) => Promise<void>;
+  readonly storeRejected: (refused: ReadonlyMap<number, string>) => Promise<void>;
 }
 
 /** A temporary failure: the target has neither accepted nor rejected the message. */
@@ -83,7 +83,7 @@ export interface Sink {
    * target does not have. The bridge reads the stream of `filter` from there, which gives exactly-once delivery. For
    * `since`, see QueuedFilter.
    */
-  place?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
+  resumeOffset?(filter: string, read?: ReadStream, since?: number): Promise<number | undefined>;
   /** Called periodically while there is nothing to write. An exception ends the session. */
   probe?(signal: AbortSignal): Promise<void>;
   close(): Promise<void>;

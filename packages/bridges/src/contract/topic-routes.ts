@@ -23,7 +23,7 @@ import { BridgeError } from '../errors.js';
 /** Routes are matched linearly, so their number is limited. */
 export const ROUTES_MAX = 256;
 /** The size of the route cache. Most messages use a small number of topics. */
-const REMEMBERED_MAX = 1024;
+const CACHE_MAX = 1024;
 
 const SHARE = /^\$share\/[^/+#]+\//;
 
@@ -37,7 +37,7 @@ interface Route {
   /** The destination topic as written, with its placeholders. */
   readonly name: string;
   /** Undefined for an exclusion. */
-  readonly template: TopicTemplate | 'as it is' | undefined;
+  readonly template: TopicTemplate | 'unchanged' | undefined;
 }
 
 export interface Routed {
@@ -48,12 +48,12 @@ export interface Routed {
 }
 
 /** The rejection reason for a message for which hasInvalidDestination() is true. */
-export const NAMELESS = 'its route makes no valid topic name of it';
+export const INVALID_DESTINATION = 'its route makes no valid topic name of it';
 const NO_ROUTE = 'out has no route for its topic';
 
 export class Routes {
   readonly #routes: readonly Route[];
-  readonly #remembered = new Map<string, Routed | undefined>();
+  readonly #cache = new Map<string, Routed | undefined>();
 
   private constructor(routes: readonly Route[]) {
     this.#routes = routes;
@@ -83,7 +83,7 @@ export class Routes {
 
   /** Returns these routes, followed by `others`, followed by identity routes for `filters`. */
   followedBy(others: Routes, filters: readonly string[]): Routes {
-    const unchanged = filters.map((filter) => ({ filter, name: filter, template: 'as it is' }) as const);
+    const unchanged = filters.map((filter) => ({ filter, name: filter, template: 'unchanged' }) as const);
     return new Routes([...this.#routes, ...others.#routes, ...unchanged]);
   }
 
@@ -94,16 +94,16 @@ export class Routes {
 
   /** Returns the destination of a topic, or undefined if the topic is not forwarded. */
   find(topic: string): Routed | undefined {
-    const known = this.#remembered.get(topic);
-    if (known !== undefined || this.#remembered.has(topic)) return known;
-    const found = this.#look(topic);
-    if (this.#remembered.size >= REMEMBERED_MAX) this.#remembered.clear();
-    this.#remembered.set(topic, found);
+    const known = this.#cache.get(topic);
+    if (known !== undefined || this.#cache.has(topic)) return known;
+    const found = this.#resolve(topic);
+    if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
+    this.#cache.set(topic, found);
     return found;
   }
 
   /** Whether the route maps the topic to an invalid name, as `bar/# -> ${1}` does for `bar`. */
-  isNameless(topic: string): boolean {
+  hasInvalidDestination(topic: string): boolean {
     return this.#routeOf(topic)?.template !== undefined && this.find(topic) === undefined;
   }
 
@@ -111,8 +111,8 @@ export class Routes {
    * Returns the reason why an outbound message without a destination becomes a dead letter. Returns undefined if it is
    * discarded instead, because it is excluded or has QoS 0 and no route.
    */
-  whyRefused({ topicName, qos }: { readonly topicName: string; readonly qos: number }): string | undefined {
-    if (this.isNameless(topicName)) return NAMELESS;
+  rejectionReason({ topicName, qos }: { readonly topicName: string; readonly qos: number }): string | undefined {
+    if (this.hasInvalidDestination(topicName)) return INVALID_DESTINATION;
     return qos > 0 && this.#routeOf(topicName) === undefined ? NO_ROUTE : undefined;
   }
 
@@ -120,11 +120,11 @@ export class Routes {
     return this.#routes.find(({ filter }) => covers(filter, topic));
   }
 
-  #look(topic: string): Routed | undefined {
+  #resolve(topic: string): Routed | undefined {
     const route = this.#routeOf(topic);
     if (route?.template === undefined) return undefined;
     const wildcards = capturesOf(route.filter, topic);
-    if (route.template === 'as it is') return { topic, wildcards };
+    if (route.template === 'unchanged') return { topic, wildcards };
     const renamed = fillTemplate(route.template, wildcards, () => undefined);
     return renamed === undefined ? undefined : { topic: renamed, wildcards };
   }
@@ -147,7 +147,7 @@ const ROUTE: EntrySyntax<Route> = {
       filter,
       name,
       shared: filter === written ? undefined : written,
-      template: renamed === undefined ? 'as it is' : template,
+      template: renamed === undefined ? 'unchanged' : template,
     };
   },
 };

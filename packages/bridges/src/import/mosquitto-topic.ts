@@ -15,12 +15,12 @@ export function routesOf(line: string): TopicRoutes | string {
   const direction = way.toLowerCase();
   if (direction !== 'out' && direction !== 'in' && direction !== 'both') return `${way} is not out, in or both`;
   if (!/^[012]$/.test(qos)) return `${qos} is no QoS`;
-  const [here, there] = [localPrefix + pattern, remotePrefix + pattern];
-  if (here === '' || there === '') return 'an empty pattern needs a topic on both sides';
-  if ([here, there].some((topic) => topic.includes('${'))) return 'a route cannot name a topic that contains "${"';
+  const [local, remote] = [localPrefix + pattern, remotePrefix + pattern];
+  if (local === '' || remote === '') return 'an empty pattern needs a topic on both sides';
+  if ([local, remote].some((topic) => topic.includes('${'))) return 'a route cannot name a topic that contains "${"';
   return {
-    out: direction === 'in' ? [] : [routeFrom(here, there)],
-    in: direction === 'out' ? [] : [routeFrom(there, here)],
+    out: direction === 'in' ? [] : [routeFrom(local, remote)],
+    in: direction === 'out' ? [] : [routeFrom(remote, local)],
     qos: Number(qos),
   };
 }
@@ -28,7 +28,7 @@ export function routesOf(line: string): TopicRoutes | string {
 /** Splits on whitespace. `""` is an empty word, and a pattern that contains spaces is quoted. */
 function wordsOf(line: string): string[] {
   const words = [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
-  const comment = words.findIndex((word, place) => place > 0 && word.startsWith('#'));
+  const comment = words.findIndex((word, index) => index > 0 && word.startsWith('#'));
   return comment < 0 ? words : words.slice(0, comment);
 }
 

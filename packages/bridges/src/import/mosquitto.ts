@@ -43,17 +43,17 @@ export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImpor
     for (const [index, line] of text.split(/\r?\n/).entries()) {
       const [, option = '', value = ''] = /^\s*(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
       if (option === '' || option.startsWith('#') || option === 'include_dir') continue;
-      const place = `${file === undefined ? '' : `${file} `}line ${index + 1}`;
+      const location = `${file === undefined ? '' : `${file} `}line ${index + 1}`;
       if (option === 'connection') {
-        bridge = newBridge(value.replace(/\s+#.*/, ''), place, bridges);
+        bridge = newBridge(value.replace(/\s+#.*/, ''), location, bridges);
         bridges.push(bridge);
       } else if (bridge === undefined || !isBridgeOption(option)) {
-        others.push(`${place}: ${option}`);
+        others.push(`${location}: ${option}`);
       } else {
         const use = BRIDGE_OPTIONS.get(option);
         const remark = use === undefined ? 'has no counterpart' : use(value, bridge);
         const text = `${option}: ${remark}`;
-        if (remark !== undefined) bridge.remarks.set(text, [...(bridge.remarks.get(text) ?? []), place]);
+        if (remark !== undefined) bridge.remarks.set(text, [...(bridge.remarks.get(text) ?? []), location]);
       }
     }
   }
@@ -68,7 +68,7 @@ export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImpor
   };
 }
 
-function newBridge(connection: string, place: string, others: readonly Draft[]): Draft {
+function newBridge(connection: string, location: string, others: readonly Draft[]): Draft {
   const name = nameOf(connection, others);
   return {
     name,
@@ -79,7 +79,7 @@ function newBridge(connection: string, place: string, others: readonly Draft[]):
     isEncrypted: false,
     isNotifying: true,
     isSilent: false,
-    remarks: new Map(name === connection ? [] : [[`connection: ${connection} is named ${name} here`, [place]]]),
+    remarks: new Map(name === connection ? [] : [[`connection: ${connection} is named ${name} here`, [location]]]),
   };
 }
 
@@ -114,13 +114,13 @@ function printBridge(bridge: Draft): string[] {
     ...(isTlsPort
       ? [comment('no line turns TLS on, and 8883 is the usual port for it: write mqtts if it is needed')]
       : []),
-    ...Array.from(remarks, ([text, places]) => comment(`${linesInWords(places)}, ${text}`)),
+    ...Array.from(remarks, ([text, locations]) => comment(`${formatLines(locations)}, ${text}`)),
   ];
 }
 
 /** Formats `line 3` or `line 3, 4, 7`. All lines of a bridge are in one file. */
-const linesInWords = (places: readonly string[]): string =>
-  places.map((place, index) => (index === 0 ? place : place.replace(/^.* /, ''))).join(', ');
+const formatLines = (locations: readonly string[]): string =>
+  locations.map((location, index) => (index === 0 ? location : location.replace(/^.* /, ''))).join(', ');
 
 const comment = (text: string): string => `# ${text}`;
 

@@ -12,7 +12,7 @@ export const isUnwritable = (errorCode: number): boolean => [UNKNOWN_TOPIC, 17, 
 export const needsNewProducer = (errorCode: number): boolean => [45, 47, 49, 59].includes(errorCode);
 
 /** Errors caused by the records rather than by the state of the cluster. */
-const REFUSALS: ReadonlyMap<number, string> = new Map([
+const REJECTIONS: ReadonlyMap<number, string> = new Map([
   [10, 'the message is larger than the topic takes: see max.message.bytes of the topic'],
   [18, 'the message is larger than the topic takes: see segment.bytes of the topic'],
   [32, 'the topic does not take messages of that time: see message.timestamp.before.max.ms of the topic'],
@@ -31,7 +31,7 @@ const FAILURES: ReadonlyMap<number, string> = new Map([
 ]);
 
 /** Returns undefined if the error is not caused by the records. */
-export const whyRefused = (errorCode: number): string | undefined => REFUSALS.get(errorCode);
+export const rejectionReason = (errorCode: number): string | undefined => REJECTIONS.get(errorCode);
 
-export const whyFailed = (topic: string, errorCode: number): string =>
+export const describeTopicError = (topic: string, errorCode: number): string =>
   `the topic ${topic} of Kafka ${FAILURES.get(errorCode) ?? `answers with error ${errorCode}`}`;

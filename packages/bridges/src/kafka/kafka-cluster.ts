@@ -5,20 +5,20 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
-import { ClosedByServer, KafkaServer } from './kafka-connection.js';
+import { ClosedByServer, KafkaConnection } from './kafka-connection.js';
 import type { ProducerId } from './record-batch.js';
 import {
   type Address,
-  askForProducerId,
-  askForTopics,
+  initProducerIdRequest,
+  metadataRequest,
   type PartitionBatch,
-  sendBatches,
+  produceRequest,
   type Topic,
 } from './requests.js';
-import { logIn, MECHANISMS, type Mechanism, type User } from './sasl.js';
+import { authenticate, MECHANISMS, type Mechanism, type User } from './sasl.js';
 
 const CLUSTER_AUTHORIZATION_FAILED = 31;
-const MAY_NOT_WRITE =
+const NOT_AUTHORIZED =
   'the user of the bridge may write to no topic of Kafka; before Kafka 2.8 this user also needs the right IdempotentWrite';
 
 export interface KafkaClusterOptions {
@@ -39,7 +39,7 @@ const nameOf = ({ host, port }: Address): string => `${host} ${port}`;
 export class KafkaCluster {
   readonly #options: KafkaClusterOptions;
   readonly #deps: KafkaClusterDeps;
-  readonly #open = new Map<string, KafkaServer>();
+  readonly #open = new Map<string, KafkaConnection>();
   #servers: ReadonlyMap<number, Address> = new Map();
   /** SASL mechanisms, with the last successful one first. */
   #mechanisms: readonly Mechanism[] = MECHANISMS;
@@ -55,15 +55,15 @@ export class KafkaCluster {
 
   /** Errors: UNREACHED, REFUSED. */
   async topics(names: readonly string[]): Promise<readonly Topic[]> {
-    const ask = async (version: 1 | 4) => {
-      const view = await (await this.#any()).ask(askForTopics(names, version));
+    const fetchMetadata = async (version: 1 | 4) => {
+      const view = await (await this.#anyConnection()).request(metadataRequest(names, version));
       this.#metadataVersion = version;
       return view;
     };
     // Some Kafka-compatible servers lack version 4, and Kafka may remove earlier versions (KAFKA-18648).
-    const { servers, topics } = await ask(this.#metadataVersion).catch((error: unknown) => {
+    const { servers, topics } = await fetchMetadata(this.#metadataVersion).catch((error: unknown) => {
       if (!(error instanceof ClosedByServer)) throw error;
-      return ask(this.#metadataVersion === 1 ? 4 : 1);
+      return fetchMetadata(this.#metadataVersion === 1 ? 4 : 1);
     });
     this.#servers = servers;
     return topics;
@@ -71,9 +71,9 @@ export class KafkaCluster {
 
   /** Errors: UNREACHED, REFUSED. */
   async producerId(): Promise<ProducerId> {
-    const server = await this.#any();
-    const { errorCode, producer } = await server.ask(askForProducerId());
-    if (errorCode === CLUSTER_AUTHORIZATION_FAILED) throw new BridgeError('UNREACHED', MAY_NOT_WRITE);
+    const connection = await this.#anyConnection();
+    const { errorCode, producer } = await connection.request(initProducerIdRequest());
+    if (errorCode === CLUSTER_AUTHORIZATION_FAILED) throw new BridgeError('UNREACHED', NOT_AUTHORIZED);
     if (errorCode !== 0)
       throw new BridgeError('UNREACHED', `Kafka gives the bridge no producer id: error ${errorCode}`);
     return producer;
@@ -83,8 +83,8 @@ export class KafkaCluster {
   async send(leader: number, batches: readonly PartitionBatch[]): Promise<readonly number[]> {
     const address = this.#servers.get(leader);
     if (address === undefined) throw new BridgeError('UNREACHED', 'a partition of Kafka has no leader now');
-    const server = await this.#connected(address);
-    const { codes, throttleMs } = await server.ask(sendBatches(batches));
+    const connection = await this.#connected(address);
+    const { codes, throttleMs } = await connection.request(produceRequest(batches));
     this.#throttledUntilMs.set(nameOf(address), this.#deps.clock.now() + throttleMs);
     return codes;
   }
@@ -101,12 +101,13 @@ export class KafkaCluster {
 
   close(why: string): void {
     this.#closedBecause ??= why;
-    for (const server of this.#open.values()) server.close(why);
+    for (const connection of this.#open.values()) connection.close(why);
   }
 
   /** Returns an open connection, or connects to the first reachable broker. */
-  async #any(): Promise<KafkaServer> {
-    for (const [name, server] of this.#open) if (server.isOpen && this.#throttleMs(name) === 0) return server;
+  async #anyConnection(): Promise<KafkaConnection> {
+    for (const [name, connection] of this.#open)
+      if (connection.isOpen && this.#throttleMs(name) === 0) return connection;
     const failures = new Set<string>();
     for (const address of [...this.#options.addresses, ...this.#servers.values()]) {
       try {
@@ -121,37 +122,37 @@ export class KafkaCluster {
     throw new BridgeError('UNREACHED', [...failures].join(', '));
   }
 
-  async #connected(address: Address): Promise<KafkaServer> {
+  async #connected(address: Address): Promise<KafkaConnection> {
     const name = nameOf(address);
     const known = this.#open.get(name);
     if (known?.isOpen) return known;
-    const server = await this.#connect(address);
-    this.#open.set(name, server);
-    if (this.#closedBecause !== undefined) server.close(this.#closedBecause);
-    return server;
+    const connection = await this.#connect(address);
+    this.#open.set(name, connection);
+    if (this.#closedBecause !== undefined) connection.close(this.#closedBecause);
+    return connection;
   }
 
   /**
    * Connects and authenticates. All SASL mechanisms are tried, because a user may have credentials for only one. After
    * a failed SCRAM attempt, PLAIN is tried only over TLS, because it reveals the password.
    */
-  async #connect(address: Address): Promise<KafkaServer> {
+  async #connect(address: Address): Promise<KafkaConnection> {
     const { tls, user } = this.#options;
     const { clock, dial } = this.#deps;
-    if (user === undefined) return new KafkaServer(await dial(address, tls), clock);
+    if (user === undefined) return new KafkaConnection(await dial(address, tls), clock);
     let failure: unknown;
     for (const mechanism of this.#mechanisms) {
       if (mechanism === 'PLAIN' && tls === undefined && failure !== undefined) continue;
-      const server = new KafkaServer(await dial(address, tls), clock);
+      const connection = new KafkaConnection(await dial(address, tls), clock);
       try {
-        if (await logIn(server, user, mechanism)) {
+        if (await authenticate(connection, user, mechanism)) {
           this.#mechanisms = [mechanism, ...MECHANISMS.filter((one) => one !== mechanism)];
-          return server;
+          return connection;
         }
       } catch (error) {
         failure ??= error;
       }
-      server.close('another login is tried');
+      connection.close('another login is tried');
     }
     throw failure ?? new BridgeError('REFUSED', `Kafka takes none of the logins ${MECHANISMS.join(', ')}`);
   }

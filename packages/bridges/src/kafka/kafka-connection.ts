@@ -9,23 +9,23 @@ import { BridgeError } from '../errors.js';
 import { type KafkaRequest, writeText } from './requests.js';
 
 /** The request timeout. */
-const ANSWER_MS_MAX = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 /** Also detects a server that is not Kafka, whose first bytes decode to a larger length. */
-const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 const CLIENT_ID = 'robustmq';
 
 /** The broker closed the connection, which is how Kafka rejects a request that it cannot parse. */
 export class ClosedByServer extends BridgeError {}
 
-export class KafkaServer {
+export class KafkaConnection {
   readonly #stream: Duplex;
   readonly #clock: Clock;
-  #came: Buffer[] = [];
+  #chunks: Buffer[] = [];
   #bytes = 0;
-  #hasAnswered = false;
-  #waiting: { readonly resolve: (answer: Buffer) => void; readonly reject: (error: Error) => void } | undefined;
+  #hasResponded = false;
+  #pending: { readonly resolve: (response: Buffer) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: BridgeError | undefined;
-  #before: Promise<unknown> = Promise.resolve();
+  #previous: Promise<unknown> = Promise.resolve();
 
   constructor(stream: Duplex, clock: Clock) {
     this.#stream = stream;
@@ -34,7 +34,7 @@ export class KafkaServer {
     stream.on('error', (error) => this.#end(new ClosedByServer('UNREACHED', errorMessage(error))));
     stream.on('close', () =>
       this.#end(
-        new ClosedByServer('UNREACHED', this.#hasAnswered ? 'a server of Kafka has closed the connection' : NO_KAFKA),
+        new ClosedByServer('UNREACHED', this.#hasResponded ? 'a server of Kafka has closed the connection' : NOT_KAFKA),
       ),
     );
   }
@@ -44,16 +44,16 @@ export class KafkaServer {
   }
 
   /** Errors: UNREACHED. */
-  ask<Answer>(request: KafkaRequest<Answer>): Promise<Answer> {
-    const answer = this.#before.then(() => this.#ask(request));
-    this.#before = answer.catch(() => {}); // the caller receives the error
-    return answer;
+  request<Answer>(request: KafkaRequest<Answer>): Promise<Answer> {
+    const response = this.#previous.then(() => this.#send(request));
+    this.#previous = response.catch(() => {}); // the caller receives the error
+    return response;
   }
 
-  async #ask<Answer>({ api, version, body, read }: KafkaRequest<Answer>): Promise<Answer> {
+  async #send<Answer>({ api, version, body, read }: KafkaRequest<Answer>): Promise<Answer> {
     if (this.#closedBecause !== undefined) throw this.#closedBecause;
-    const answer = new Promise<Buffer>((resolve, reject) => {
-      this.#waiting = { resolve, reject };
+    const response = new Promise<Buffer>((resolve, reject) => {
+      this.#pending = { resolve, reject };
     });
     const head = writeText(new ByteWriter(32).u32(0).u16(api).u16(version).u32(0), CLIENT_ID).finish();
     head.writeUInt32BE(head.length - 4 + body.length);
@@ -61,13 +61,13 @@ export class KafkaServer {
     this.#stream.write(head);
     this.#stream.write(body);
     this.#stream.uncork();
-    const late = `a server of Kafka has not answered within ${ANSWER_MS_MAX / 1000} s`;
-    const timer = this.#clock.setTimer(ANSWER_MS_MAX, () => this.close(late));
+    const timeoutMessage = `a server of Kafka has not answered within ${REQUEST_TIMEOUT_MS / 1000} s`;
+    const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => this.close(timeoutMessage));
     try {
-      const bytes = await answer;
+      const bytes = await response;
       return read(new ByteReader(bytes, 8)); // skip the length and the correlation id
     } catch (cause) {
-      throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', NO_KAFKA, { cause });
+      throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', NOT_KAFKA, { cause });
     } finally {
       timer.cancel();
     }
@@ -81,24 +81,24 @@ export class KafkaServer {
     if (this.#closedBecause !== undefined) return;
     this.#closedBecause = why;
     this.#stream.destroy();
-    this.#waiting?.reject(this.#closedBecause);
+    this.#pending?.reject(this.#closedBecause);
   }
 
   #onBytes(chunk: Buffer): void {
-    this.#came.push(chunk);
+    this.#chunks.push(chunk);
     this.#bytes += chunk.length;
     if (this.#bytes < 4) return;
-    if ((this.#came[0]?.length ?? 0) < 4) this.#came = [Buffer.concat(this.#came)];
-    const wanted = 4 + (this.#came[0]?.readUInt32BE() ?? 0);
-    if (wanted > ANSWER_BYTES_MAX) this.close(NO_KAFKA);
+    if ((this.#chunks[0]?.length ?? 0) < 4) this.#chunks = [Buffer.concat(this.#chunks)];
+    const wanted = 4 + (this.#chunks[0]?.readUInt32BE() ?? 0);
+    if (wanted > RESPONSE_BYTES_MAX) this.close(NOT_KAFKA);
     if (this.#bytes < wanted) return;
-    const answer = Buffer.concat(this.#came);
-    this.#came = [];
+    const response = Buffer.concat(this.#chunks);
+    this.#chunks = [];
     this.#bytes = 0;
-    this.#hasAnswered = true;
-    this.#waiting?.resolve(answer);
+    this.#hasResponded = true;
+    this.#pending?.resolve(response);
   }
 }
 
-const NO_KAFKA =
+const NOT_KAFKA =
   'the server does not answer as Kafka does: it may want TLS, with an address that begins with kafkas, or a login';

@@ -10,12 +10,12 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { Deferral } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
-import { DUPLICATE, needsNewProducer, UNKNOWN_TOPIC, whyFailed, whyRefused } from './error-codes.js';
+import { DUPLICATE, describeTopicError, needsNewProducer, rejectionReason, UNKNOWN_TOPIC } from './error-codes.js';
 import type { KafkaCluster } from './kafka-cluster.js';
 import { ClosedByServer } from './kafka-connection.js';
 import { partitionOf } from './partitioner.js';
 import { encodeRecordBatch, type KafkaRecord, type ProducerId } from './record-batch.js';
-import type { KafkaTopics } from './topic-metadata.js';
+import type { TopicMetadata } from './topic-metadata.js';
 import { isTopicName } from './topic-names.js';
 
 type Outcome =
@@ -37,7 +37,7 @@ interface Batch {
   /** The number of send attempts. A batch is immutable after the first attempt. */
   attempts: number;
   /** How many times the broker closed the connection in response to this batch. */
-  closings: number;
+  disconnects: number;
 }
 
 interface Partition {
@@ -56,22 +56,22 @@ const REQUEST_BYTES_MAX = 1_000_000;
 /** The size of the batch header, the partition header and the topic name. */
 const BATCH_OVERHEAD_BYTES = 384;
 /** A record above REQUEST_BYTES_MAX is rejected after it has caused this many disconnects. */
-const CLOSINGS_MAX = 5;
+const DISCONNECTS_MAX = 5;
 /** A longer throttle time defers the records, so that other brokers are not delayed. */
 const THROTTLE_WAIT_MS_MAX = 1000;
 /** The limit on partitions with sequence state. Above it, sequences restart under a new producer id. */
-const NUMBERED_MAX = 100_000;
+const TRACKED_PARTITIONS_MAX = 100_000;
 
-export class KafkaWriter {
+export class KafkaProducer {
   readonly #cluster: KafkaCluster;
-  readonly #topics: KafkaTopics;
+  readonly #topics: TopicMetadata;
   readonly #clock: Clock;
   readonly #partitions = new Map<string, Partition>();
   /** The partition of each record that an earlier write() left queued. */
-  readonly #leftIn = new WeakMap<Outgoing, Partition>();
+  readonly #queuedIn = new WeakMap<Outgoing, Partition>();
   #producer: ProducerId | undefined;
 
-  constructor(cluster: KafkaCluster, topics: KafkaTopics, clock: Clock) {
+  constructor(cluster: KafkaCluster, topics: TopicMetadata, clock: Clock) {
     this.#cluster = cluster;
     this.#topics = topics;
     this.#clock = clock;
@@ -79,7 +79,7 @@ export class KafkaWriter {
 
   /** Errors: UNREACHED, REFUSED. */
   async producerId(): Promise<ProducerId> {
-    if (this.#producer !== undefined && this.#partitions.size <= NUMBERED_MAX) return this.#producer;
+    if (this.#producer !== undefined && this.#partitions.size <= TRACKED_PARTITIONS_MAX) return this.#producer;
     this.#producer = await this.#cluster.producerId();
     for (const [name, partition] of this.#partitions) {
       partition.sequence = 0;
@@ -103,7 +103,7 @@ export class KafkaWriter {
       }
       await Promise.all([...byLeader].map(([leader, some]) => this.#drain(leader, some, { producer, signal })));
     } catch (error) {
-      const why = whyUnreached(error);
+      const why = unreachedMessage(error);
       for (const record of open) record.outcome ??= { kind: 'deferred', why };
     }
     signal.throwIfAborted();
@@ -113,7 +113,7 @@ export class KafkaWriter {
   #enqueue(records: readonly Outgoing[], missing: ReadonlyMap<string, number>): Set<Partition> {
     const partitions = new Set<Partition>();
     for (const record of records) {
-      const partition = record.isQueued ? this.#leftIn.get(record) : this.#partitionFor(record);
+      const partition = record.isQueued ? this.#queuedIn.get(record) : this.#partitionFor(record);
       if (partition === undefined) {
         record.outcome = this.#withoutTopic(record.topic, missing.get(record.topic));
         continue;
@@ -143,7 +143,10 @@ export class KafkaWriter {
   #withoutTopic(topic: string, errorCode: number | undefined): Outcome {
     if (errorCode === undefined)
       return { kind: 'refused', why: `${topic} is no name of a topic in Kafka: a-z, A-Z, 0-9, . _ and -` };
-    return { kind: this.#topics.refuses(topic, errorCode) ? 'refused' : 'deferred', why: whyFailed(topic, errorCode) };
+    return {
+      kind: this.#topics.isPermanentError(topic, errorCode) ? 'refused' : 'deferred',
+      why: describeTopicError(topic, errorCode),
+    };
   }
 
   /** Sends requests to one broker until each of its partitions is empty or deferred. */
@@ -167,10 +170,10 @@ export class KafkaWriter {
           leader,
           sent.map((partition) => encode(partition, producer)),
         );
-        const again = sent.filter((partition, index) => this.#onResponse(partition, at(codes, index)) === 'go on');
+        const again = sent.filter((partition, index) => this.#onResponse(partition, at(codes, index)) === 'continue');
         left = [...left.slice(sent.length), ...again.filter(({ batches }) => batches.length > 0)];
       } catch (error) {
-        const why = whyUnreached(error);
+        const why = unreachedMessage(error);
         if (error instanceof ClosedByServer) this.#onClosed(at(sent, 0));
         for (const partition of left) {
           this.#topics.expire(partition.topic);
@@ -181,10 +184,10 @@ export class KafkaWriter {
     }
   }
 
-  #onResponse(partition: Partition, errorCode: number): 'go on' | 'stop' {
+  #onResponse(partition: Partition, errorCode: number): 'continue' | 'stop' {
     const { batches } = partition;
     const { records, attempts } = at(batches, 0);
-    const why = whyRefused(errorCode);
+    const why = rejectionReason(errorCode);
     if (errorCode === 0 || errorCode === DUPLICATE) {
       partition.sequence = (partition.sequence + records.length) % 2 ** 31;
       settle(batches.splice(0, 1), WRITTEN);
@@ -197,17 +200,18 @@ export class KafkaWriter {
       if (records.length === 1) settle(batches.splice(0, 1), { kind: 'refused', why });
       else batches.splice(0, 1, batchOf(records.slice(0, half)), batchOf(records.slice(half)));
     }
-    return 'go on';
+    return 'continue';
   }
 
   /** Handles an error that is not caused by the records. */
   #onError(partition: Partition, errorCode: number): void {
     const { topic, batches } = partition;
-    const why = whyFailed(topic, errorCode);
+    const why = describeTopicError(topic, errorCode);
     const leaders = this.#topics.leadersOf(topic);
     // A broker also reports a moved partition as unknown. Only the metadata shows that it no longer exists.
     const isGone = errorCode === UNKNOWN_TOPIC && leaders !== undefined && partition.partition >= leaders.length;
-    const isRefused = this.#topics.refuses(topic, errorCode) && (errorCode !== UNKNOWN_TOPIC || leaders === undefined);
+    const isRefused =
+      this.#topics.isPermanentError(topic, errorCode) && (errorCode !== UNKNOWN_TOPIC || leaders === undefined);
     if (needsNewProducer(errorCode)) this.#forgetProducer();
     if (isGone || isRefused) {
       if (at(batches, 0).attempts > (isGone || leaders === undefined ? 0 : 1)) this.#forgetProducer();
@@ -220,7 +224,7 @@ export class KafkaWriter {
 
   #onClosed({ batches }: Partition): void {
     const batch = at(batches, 0);
-    if (batch.bytes <= REQUEST_BYTES_MAX || ++batch.closings < CLOSINGS_MAX) return;
+    if (batch.bytes <= REQUEST_BYTES_MAX || ++batch.disconnects < DISCONNECTS_MAX) return;
     this.#forgetProducer();
     const why = 'the message is larger than a request may be: the server closes the connection when it comes';
     settle(batches.splice(0, 1), { kind: 'refused', why });
@@ -235,7 +239,7 @@ export class KafkaWriter {
     const outcome = { kind: 'deferred', ...deferral } as const;
     for (const record of partition.batches.flatMap(({ records }) => records)) {
       record.outcome = outcome;
-      this.#leftIn.set(record, partition);
+      this.#queuedIn.set(record, partition);
     }
   }
 }
@@ -244,7 +248,7 @@ const isOpen = ({ outcome }: Outgoing): boolean => outcome === undefined || outc
 
 function batchOf(records: Outgoing[]): Batch {
   const bytes = records.reduce((sum, record) => sum + record.bytes, BATCH_OVERHEAD_BYTES);
-  return { records, bytes, attempts: 0, closings: 0 };
+  return { records, bytes, attempts: 0, disconnects: 0 };
 }
 
 function settle(batches: readonly Batch[], outcome: Outcome): void {
@@ -273,7 +277,7 @@ function encode({ topic, partition, sequence, batches }: Partition, producer: Pr
 }
 
 /** Returns the message of an UNREACHED error, and rethrows any other error. */
-function whyUnreached(error: unknown): string {
+function unreachedMessage(error: unknown): string {
   if (error instanceof BridgeError && error.code === 'UNREACHED') return error.message;
   throw error;
 }

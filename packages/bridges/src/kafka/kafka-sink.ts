@@ -5,11 +5,11 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js';
 import { BridgeError } from '../errors.js';
-import { whyFailed } from './error-codes.js';
+import { describeTopicError } from './error-codes.js';
 import { KafkaCluster, type KafkaClusterDeps, type KafkaClusterOptions } from './kafka-cluster.js';
-import { KafkaWriter, type Outgoing } from './kafka-producer.js';
+import { KafkaProducer, type Outgoing } from './kafka-producer.js';
 import { type KafkaRecord, recordBytesMax } from './record-batch.js';
-import { KafkaTopics } from './topic-metadata.js';
+import { TopicMetadata } from './topic-metadata.js';
 
 export interface KafkaOptions extends KafkaClusterOptions {
   /**
@@ -28,16 +28,16 @@ export class KafkaSink implements Sink {
   readonly window: number = WINDOW;
   readonly #configured: readonly string[];
   readonly #cluster: KafkaCluster;
-  readonly #topics: KafkaTopics;
-  readonly #writer: KafkaWriter;
+  readonly #topics: TopicMetadata;
+  readonly #producer: KafkaProducer;
   /** The records of deferred messages. The producer recognizes a retried record by object identity. */
   readonly #deferred = new Map<SinkMessage, Outgoing>();
 
   constructor({ topics, ...options }: KafkaOptions, deps: KafkaClusterDeps) {
     this.#configured = topics;
     this.#cluster = new KafkaCluster(options, deps);
-    this.#topics = new KafkaTopics(this.#cluster, { configured: topics, clock: deps.clock });
-    this.#writer = new KafkaWriter(this.#cluster, this.#topics, deps.clock);
+    this.#topics = new TopicMetadata(this.#cluster, { configured: topics, clock: deps.clock });
+    this.#producer = new KafkaProducer(this.#cluster, this.#topics, deps.clock);
   }
 
   /** Errors: UNREACHED, REFUSED. */
@@ -45,7 +45,10 @@ export class KafkaSink implements Sink {
     await this.connect();
     const missing = await this.#topics.find(this.#configured);
     if (missing.size > 0)
-      throw new BridgeError('UNREACHED', Array.from(missing, ([topic, code]) => whyFailed(topic, code)).join(', '));
+      throw new BridgeError(
+        'UNREACHED',
+        Array.from(missing, ([topic, code]) => describeTopicError(topic, code)).join(', '),
+      );
     const found = this.#configured.map((topic) => `${topic} has ${this.#topics.leadersOf(topic)?.length} partitions`);
     return ['Kafka lets the bridge in', ...new Set(found)];
   }
@@ -53,16 +56,16 @@ export class KafkaSink implements Sink {
   /** Errors: UNREACHED, REFUSED. */
   async connect(): Promise<void> {
     await this.#cluster.topics([]);
-    await this.#writer.producerId();
+    await this.#producer.producerId();
   }
 
   /** Errors: REFUSED. */
-  async write(batch: readonly SinkMessage[], { signal, keepRefused }: SinkWork): Promise<Deferrals> {
+  async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
     const end = (): void => this.#cluster.close('the bridge ends');
     signal.addEventListener('abort', end, { once: true });
     const records = batch.map((message) => this.#deferred.get(message) ?? outgoingOf(message));
     try {
-      await this.#writer.write(records, signal);
+      await this.#producer.write(records, signal);
     } finally {
       signal.removeEventListener('abort', end);
     }
@@ -77,7 +80,7 @@ export class KafkaSink implements Sink {
         this.#deferred.set(at(batch, index), record);
       } else this.#deferred.delete(at(batch, index));
     }
-    await keepRefused(refused);
+    await storeRejected(refused);
     return deferrals;
   }
 

@@ -12,7 +12,7 @@ export interface KafkaRequest<Answer> {
   readonly api: number;
   readonly version: number;
   readonly body: Buffer;
-  readonly read: (answer: ByteReader) => Answer;
+  readonly read: (response: ByteReader) => Answer;
 }
 
 const NULL_TEXT = 0xffff;
@@ -39,43 +39,43 @@ export interface ClusterView {
 }
 
 /** A Metadata request. It auto-creates missing topics if the cluster allows that. */
-export function askForTopics(names: readonly string[], version: 1 | 4): KafkaRequest<ClusterView> {
+export function metadataRequest(names: readonly string[], version: 1 | 4): KafkaRequest<ClusterView> {
   const body = new ByteWriter().u32(names.length);
   for (const name of names) writeText(body, name);
   if (version === 4) body.u8(1); // allow_auto_topic_creation
   return {
     ...{ api: 3, version, body: body.finish() },
-    read: (answer) => {
-      if (version === 4) answer.u32(); // throttle_time_ms
+    read: (response) => {
+      if (version === 4) response.u32(); // throttle_time_ms
       const servers = new Map(
-        readList(answer, () => {
-          const server = [answer.u32(), { host: readText(answer), port: answer.u32() }] as const;
-          readText(answer); // rack
+        readList(response, () => {
+          const server = [response.u32(), { host: readText(response), port: response.u32() }] as const;
+          readText(response); // rack
           return server;
         }),
       );
-      if (version === 4) readText(answer); // cluster_id
-      answer.u32(); // controller_id
-      return { servers, topics: readList(answer, () => readTopic(answer)) };
+      if (version === 4) readText(response); // cluster_id
+      response.u32(); // controller_id
+      return { servers, topics: readList(response, () => readTopic(response)) };
     },
   };
 }
 
-function readTopic(answer: ByteReader): Topic {
-  const errorCode = answer.u16();
-  const name = readText(answer);
-  answer.u8(); // is_internal
+function readTopic(response: ByteReader): Topic {
+  const errorCode = response.u16();
+  const name = readText(response);
+  response.u8(); // is_internal
   const leaders: number[] = [];
-  for (const [partition, leader] of readList(answer, () => readPartition(answer))) leaders[partition] = leader;
+  for (const [partition, leader] of readList(response, () => readPartition(response))) leaders[partition] = leader;
   return { errorCode, name, leaders };
 }
 
-function readPartition(answer: ByteReader): readonly [partition: number, leader: number] {
-  answer.u16(); // error_code; an error also shows in the leader id
-  const partition = answer.u32();
-  const leader = answer.u32() | 0;
-  readList(answer, () => answer.u32()); // replica_nodes
-  readList(answer, () => answer.u32()); // isr_nodes
+function readPartition(response: ByteReader): readonly [partition: number, leader: number] {
+  response.u16(); // error_code; an error also shows in the leader id
+  const partition = response.u32();
+  const leader = response.u32() | 0;
+  readList(response, () => response.u32()); // replica_nodes
+  readList(response, () => response.u32()); // isr_nodes
   return [partition, leader];
 }
 
@@ -92,7 +92,7 @@ export interface Produced {
   readonly throttleMs: number;
 }
 
-export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<Produced> {
+export function produceRequest(batches: readonly PartitionBatch[]): KafkaRequest<Produced> {
   const topics = new Map<string, PartitionBatch[]>(); // Kafka ignores a topic that is listed twice
   for (const batch of batches) topics.set(batch.topic, [...(topics.get(batch.topic) ?? []), batch]);
   const bytes = batches.reduce((sum, { records }) => sum + records.length + 256, 64);
@@ -103,18 +103,18 @@ export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<Pr
   }
   return {
     ...{ api: 0, version: 3, body: body.finish() },
-    read: (answer) => {
+    read: (response) => {
       const codes = new Map<string, number>();
-      readList(answer, () => {
-        const topic = readText(answer);
-        readList(answer, () => {
-          codes.set(`${topic} ${answer.u32()}`, answer.u16());
-          answer.raw(16); // base_offset, log_append_time_ms
+      readList(response, () => {
+        const topic = readText(response);
+        readList(response, () => {
+          codes.set(`${topic} ${response.u32()}`, response.u16());
+          response.raw(16); // base_offset, log_append_time_ms
         });
       });
       return {
         codes: batches.map(({ topic, partition }) => codes.get(`${topic} ${partition}`) ?? UNKNOWN_ERROR),
-        throttleMs: Math.max(0, answer.u32() | 0),
+        throttleMs: Math.max(0, response.u32() | 0),
       };
     },
   };
@@ -122,24 +122,27 @@ export function sendBatches(batches: readonly PartitionBatch[]): KafkaRequest<Pr
 
 const UNKNOWN_ERROR = 0xffff;
 
-export const askForProducerId = (): KafkaRequest<{ readonly errorCode: number; readonly producer: ProducerId }> => ({
+export const initProducerIdRequest = (): KafkaRequest<{
+  readonly errorCode: number;
+  readonly producer: ProducerId;
+}> => ({
   ...{ api: 22, version: 0, body: new ByteWriter().u16(NULL_TEXT).u32(0).finish() },
-  read: (answer) => {
-    answer.u32(); // throttle_time_ms
-    return { errorCode: answer.u16(), producer: { id: Buffer.from(answer.raw(8)), epoch: answer.u16() } };
+  read: (response) => {
+    response.u32(); // throttle_time_ms
+    return { errorCode: response.u16(), producer: { id: Buffer.from(response.raw(8)), epoch: response.u16() } };
   },
 });
 
-export const beginLogin = (mechanism: string): KafkaRequest<{ readonly errorCode: number }> => ({
+export const saslHandshakeRequest = (mechanism: string): KafkaRequest<{ readonly errorCode: number }> => ({
   ...{ api: 17, version: 1, body: writeText(new ByteWriter(), mechanism).finish() },
-  read: (answer) => ({ errorCode: answer.u16() }),
+  read: (response) => ({ errorCode: response.u16() }),
 });
 
-export const sendLogin = (
-  words: string,
-): KafkaRequest<{ readonly errorCode: number; readonly why: string; readonly words: string }> => ({
-  ...{ api: 36, version: 0, body: new ByteWriter().string(words).finish() },
-  read: (answer) => ({ errorCode: answer.u16(), why: readText(answer), words: answer.string() }),
+export const saslAuthenticateRequest = (
+  authBytes: string,
+): KafkaRequest<{ readonly errorCode: number; readonly why: string; readonly authBytes: string }> => ({
+  ...{ api: 36, version: 0, body: new ByteWriter().string(authBytes).finish() },
+  read: (response) => ({ errorCode: response.u16(), why: readText(response), authBytes: response.string() }),
 });
 
 export function writeText(writer: ByteWriter, text: string): ByteWriter {

@@ -4,8 +4,8 @@ import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { BridgeError } from '../errors.js';
-import type { KafkaServer } from './kafka-connection.js';
-import { beginLogin, sendLogin } from './requests.js';
+import type { KafkaConnection } from './kafka-connection.js';
+import { saslAuthenticateRequest, saslHandshakeRequest } from './requests.js';
 
 /** Strongest first. */
 export const MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const;
@@ -20,32 +20,36 @@ const derive = promisify(pbkdf2);
 type ScramHash = 'sha256' | 'sha512';
 
 const UNSUPPORTED_MECHANISM = 33;
-const NO_LOGIN_WANTED = 34;
+const ILLEGAL_SASL_STATE = 34;
 /** RFC 7677 requires at least 4,096 iterations. This many take about one second of CPU time. */
 const ITERATIONS_MAX = 1_000_000;
 
 /** Resolves with false if the broker does not offer the mechanism. Errors: REFUSED, UNREACHED. */
-export async function logIn(server: KafkaServer, user: User, mechanism: Mechanism): Promise<boolean> {
-  const { errorCode } = await server.ask(beginLogin(mechanism));
+export async function authenticate(connection: KafkaConnection, user: User, mechanism: Mechanism): Promise<boolean> {
+  const { errorCode } = await connection.request(saslHandshakeRequest(mechanism));
   if (errorCode === UNSUPPORTED_MECHANISM) return false;
-  if (errorCode === NO_LOGIN_WANTED) throw refused('this address of Kafka takes no login: leave username out');
+  if (errorCode === ILLEGAL_SASL_STATE) throw refused('this address of Kafka takes no login: leave username out');
   if (errorCode !== 0) throw refused(`Kafka refuses the login with error ${errorCode}`);
-  if (mechanism === 'PLAIN') await say(server, `\0${user.name}\0${user.password}`);
-  else await logInWithScram(server, user, mechanism === 'SCRAM-SHA-512' ? 'sha512' : 'sha256');
+  if (mechanism === 'PLAIN') await exchange(connection, `\0${user.name}\0${user.password}`);
+  else await authenticateWithScram(connection, user, mechanism === 'SCRAM-SHA-512' ? 'sha512' : 'sha256');
   return true;
 }
 
-async function logInWithScram(server: KafkaServer, { name, password }: User, hash: ScramHash): Promise<void> {
+async function authenticateWithScram(
+  connection: KafkaConnection,
+  { name, password }: User,
+  hash: ScramHash,
+): Promise<void> {
   const nonce = randomBytes(18).toString('base64');
   const first = `n=${name.replaceAll('=', '=3D').replaceAll(',', '=2C')},r=${nonce}`;
-  const challenge = await say(server, `n,,${first}`);
-  const { answer, serverProof } = await answerScram({ first, challenge, password }, hash);
-  if (fieldsOf(await say(server, answer)).v !== serverProof)
+  const challenge = await exchange(connection, `n,,${first}`);
+  const { answer, serverProof } = await scramFinalMessage({ first, challenge, password }, hash);
+  if (fieldsOf(await exchange(connection, answer)).v !== serverProof)
     throw refused('the server does not know the password either: it is not the Kafka that it claims to be');
 }
 
 /** Computes the SCRAM client-final message and the expected server signature (RFC 5802). Errors: REFUSED. */
-export async function answerScram(
+export async function scramFinalMessage(
   { first, challenge, password }: { readonly first: string; readonly challenge: string; readonly password: string },
   hash: ScramHash,
 ): Promise<{ readonly answer: string; readonly serverProof: string }> {
@@ -67,12 +71,14 @@ export async function answerScram(
 }
 
 /** Sends a SASL message and resolves with the response. Some servers just close the connection on a wrong password. */
-async function say(server: KafkaServer, text: string): Promise<string> {
-  const { errorCode, why, words } = await server.ask(sendLogin(text)).catch((cause: unknown) => {
-    throw new BridgeError('UNREACHED', `${errorMessage(cause)} at the login: check username and password`, { cause });
-  });
+async function exchange(connection: KafkaConnection, text: string): Promise<string> {
+  const { errorCode, why, authBytes } = await connection
+    .request(saslAuthenticateRequest(text))
+    .catch((cause: unknown) => {
+      throw new BridgeError('UNREACHED', `${errorMessage(cause)} at the login: check username and password`, { cause });
+    });
   if (errorCode !== 0) throw refused(`Kafka refuses the login${why && `: ${why}`}`);
-  return words;
+  return authBytes;
 }
 
 /** Parses `a=1,b=2`. */

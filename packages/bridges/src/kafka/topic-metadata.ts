@@ -6,13 +6,13 @@ import { isUnwritable, UNKNOWN_TOPIC } from './error-codes.js';
 import type { KafkaCluster } from './kafka-cluster.js';
 
 /** Retry delays for an unknown topic, which Kafka may be auto-creating. */
-const CREATED_MS = [100, 250, 500, 1000];
+const AUTO_CREATE_RETRY_MS = [100, 250, 500, 1000];
 /** The default `metadata.max.age.ms` of the Java client. A refresh discovers added partitions. */
 const AGE_MS_MAX = 300_000;
-const REMEMBERED_MAX = 1000;
+const CACHE_MAX = 1000;
 const NO_LEADER = 5;
 
-export class KafkaTopics {
+export class TopicMetadata {
   readonly #cluster: KafkaCluster;
   readonly #clock: Clock;
   readonly #configured: ReadonlySet<string>;
@@ -40,7 +40,7 @@ export class KafkaTopics {
   /**
    * Whether the error rejects messages permanently: the topic is not writable, and its name came from an MQTT topic.
    */
-  refuses(topic: string, errorCode: number): boolean {
+  isPermanentError(topic: string, errorCode: number): boolean {
     return isUnwritable(errorCode) && !this.#configured.has(topic);
   }
 
@@ -52,7 +52,7 @@ export class KafkaTopics {
   /** Resolves with the error codes of the topics that were not found. Errors: UNREACHED, REFUSED. */
   async find(topics: readonly string[], signal?: AbortSignal): Promise<ReadonlyMap<string, number>> {
     const nowMs = this.#clock.now();
-    if (this.#leaders.size + this.#awaited.size > REMEMBERED_MAX || nowMs - this.#clearedAtMs >= AGE_MS_MAX) {
+    if (this.#leaders.size + this.#awaited.size > CACHE_MAX || nowMs - this.#clearedAtMs >= AGE_MS_MAX) {
       this.#leaders.clear();
       this.#awaited.clear();
       this.#clearedAtMs = nowMs;
@@ -63,7 +63,7 @@ export class KafkaTopics {
       const failed = await this.#fetch([...new Set(topics)].filter((topic) => !this.#leaders.has(topic)));
       const mayAppear = ([topic, code]: [string, number]) =>
         (code === UNKNOWN_TOPIC || code === NO_LEADER) && !this.#awaited.has(topic);
-      const waitMs = [...failed].some(mayAppear) ? CREATED_MS[attempt] : undefined;
+      const waitMs = [...failed].some(mayAppear) ? AUTO_CREATE_RETRY_MS[attempt] : undefined;
       if (waitMs === undefined) {
         for (const topic of failed.keys()) this.#awaited.add(topic);
         return failed;

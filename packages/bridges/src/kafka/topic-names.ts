@@ -9,4 +9,4 @@ export const isTopicName = (name: string): boolean => NAME.test(name);
 export const mayBeTopicName = (name: string): boolean => isTopicName(name.replace(PLACEHOLDER, 'x'));
 
 /** Returns the names without placeholders, which are known before any message arrives. */
-export const fixedNames = (names: readonly string[]): string[] => names.filter(isTopicName);
+export const literalNames = (names: readonly string[]): string[] => names.filter(isTopicName);

@@ -2,10 +2,10 @@
 
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import { reasonInWords } from '../client/client-connection.js';
+import { describeReason } from '../client/client-connection.js';
 import { type Routes, unshared } from '../contract/topic-routes.js';
 import { IGNORED } from '../queue/local-session.js';
-import { type LineOptions, openLine } from './connect-remote.js';
+import { connectRemote, type RemoteOptions } from './connect-remote.js';
 import type { Dial } from './dial.js';
 import { requestFor } from './remote-subscriptions.js';
 
@@ -13,13 +13,13 @@ import { requestFor } from './remote-subscriptions.js';
  * Connects with a clean session and a separate client id, so that a running bridge is not disturbed. Returns one line
  * per finding. Errors: UNREACHED, REFUSED, INVALID_URL.
  */
-export async function checkLine(
-  options: LineOptions & { readonly in: Routes },
+export async function checkConnection(
+  options: RemoteOptions & { readonly in: Routes },
   { clock, dial }: { readonly clock: Clock; readonly dial: Dial },
 ): Promise<string[]> {
   const events = { ...IGNORED, onUnreadable: () => {} };
-  const { connection, connack } = await openLine(
-    { ...options, clientId: `${options.clientId}-check`, isTransient: true, notify: false },
+  const { connection, connack } = await connectRemote(
+    { ...options, clientId: `${options.clientId}-check`, isCleanSession: true, notify: false },
     { clock, dial, events },
   );
   const { maximumQoS = 2, maximumPacketSize, receiveMaximum, retainAvailable } = connack.properties ?? {};
@@ -37,7 +37,7 @@ export async function checkLine(
     const [code = ReasonCode.unspecifiedError] = await connection.subscribe([requestFor(topicFilter, 'none')]);
     const isAllowed = code < ReasonCode.unspecifiedError;
     found.push(
-      `it ${isAllowed ? 'allows' : 'refuses'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${reasonInWords(code)}`}`,
+      `it ${isAllowed ? 'allows' : 'refuses'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${describeReason(code)}`}`,
     );
   }
   connection.close('the check has ended');

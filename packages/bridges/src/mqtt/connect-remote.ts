@@ -10,14 +10,14 @@ import {
 } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
-import { ClientConnection, type ConnectionEvents, reasonInWords } from '../client/client-connection.js';
+import { ClientConnection, type ConnectionEvents, describeReason } from '../client/client-connection.js';
 import type { Preset } from '../contract/cloud-presets.js';
 import { BridgeError } from '../errors.js';
 import { IGNORED } from '../queue/local-session.js';
 import type { Dial, TlsOptions } from './dial.js';
 import { stateWill } from './state-topic.js';
 
-export interface LineOptions {
+export interface RemoteOptions {
   /** Tried in order until one responds. */
   readonly urls: readonly string[];
   /** The client id on the remote broker. */
@@ -27,7 +27,7 @@ export interface LineOptions {
   readonly tls: TlsOptions;
   readonly preset: Preset;
   /** Whether to use a clean session. */
-  readonly isTransient?: boolean;
+  readonly isCleanSession?: boolean;
   readonly keepAliveSeconds: number;
   /** Whether to publish the connection state on the remote broker; see state-topic.ts. */
   readonly notify: boolean;
@@ -35,12 +35,12 @@ export interface LineOptions {
   readonly clusterId: string;
 }
 
-export interface Line {
+export interface RemoteConnection {
   readonly connection: ClientConnection;
   readonly connack: ConnackPacket;
 }
 
-interface LineDeps {
+interface RemoteDeps {
   readonly clock: Clock;
   readonly dial: Dial;
   readonly events: ConnectionEvents;
@@ -51,21 +51,21 @@ const RECEIVE_MAXIMUM = 1024;
 /** The session expiry interval on the remote broker. */
 const SESSION_SECONDS = 7 * 24 * 3600;
 
-interface Spoken {
+interface ProtocolVariant {
   readonly version: ProtocolVersion;
   /** Sets the bridge flag, which stops the remote broker from echoing messages, like No Local in MQTT 5. */
   readonly bridge: boolean;
 }
 
-const MQTT_5: Spoken = { version: 5, bridge: false };
+const MQTT_5: ProtocolVariant = { version: 5, bridge: false };
 /** Tried in order, because some brokers, such as NATS, do not support the bridge flag. */
-const MQTT_311: readonly Spoken[] = [
+const MQTT_311: readonly ProtocolVariant[] = [
   { version: 4, bridge: true },
   { version: 4, bridge: false },
 ];
 
 /** Permanent refusals. Mosquitto reports a wrong password as "not authorized". */
-const FINAL: ReadonlyMap<ReasonCode, string> = new Map([
+const PERMANENT_REFUSALS: ReadonlyMap<ReasonCode, string> = new Map([
   [ReasonCode.badUserNameOrPassword, 'the user name or password is wrong'],
   [ReasonCode.notAuthorized, 'the user name or password is wrong, or this client may not connect'],
   [ReasonCode.clientIdentifierNotValid, 'it does not take the client id; set client_id'],
@@ -73,10 +73,10 @@ const FINAL: ReadonlyMap<ReasonCode, string> = new Map([
 ]);
 
 /** The remote broker rejected the protocol version, or closed the connection without a CONNACK. */
-type NotLetIn = 'unsupported' | BridgeError;
+type ConnectFailure = 'unsupported' | BridgeError;
 
 /** Errors: UNREACHED, REFUSED, INVALID_URL. */
-export async function openLine(options: LineOptions, deps: LineDeps): Promise<Line> {
+export async function connectRemote(options: RemoteOptions, deps: RemoteDeps): Promise<RemoteConnection> {
   let failure: unknown;
   for (const url of options.urls) {
     try {
@@ -89,51 +89,56 @@ export async function openLine(options: LineOptions, deps: LineDeps): Promise<Li
   throw failure;
 }
 
-async function negotiate(url: string, options: LineOptions, deps: LineDeps): Promise<Line> {
-  const first = await letIn(url, MQTT_5, { options, deps });
-  if (isLine(first)) return first;
+async function negotiate(url: string, options: RemoteOptions, deps: RemoteDeps): Promise<RemoteConnection> {
+  const first = await tryConnect(url, MQTT_5, { options, deps });
+  if (isConnected(first)) return first;
   if (first !== 'unsupported') {
     // RabbitMQ 3 closes the connection on an MQTT 5 CONNECT, but so does a network failure. MQTT 3.1.1 has neither
     // properties nor negative acknowledgements, so retry MQTT 5 once the remote broker is known to be reachable.
-    const probe = await letInOld(url, { options, deps: { ...deps, events: IGNORED } });
+    const probe = await connectMqtt311(url, { options, deps: { ...deps, events: IGNORED } });
     probe.connection.close('the other side is reachable');
-    const second = await letIn(url, MQTT_5, { options, deps });
-    if (isLine(second)) return second;
+    const second = await tryConnect(url, MQTT_5, { options, deps });
+    if (isConnected(second)) return second;
   }
-  return await letInOld(url, { options, deps });
+  return await connectMqtt311(url, { options, deps });
 }
 
 interface Attempt {
-  readonly options: LineOptions;
-  readonly deps: LineDeps;
+  readonly options: RemoteOptions;
+  readonly deps: RemoteDeps;
 }
 
-const isLine = (outcome: Line | NotLetIn): outcome is Line => outcome !== 'unsupported' && 'connack' in outcome;
+const isConnected = (outcome: RemoteConnection | ConnectFailure): outcome is RemoteConnection =>
+  outcome !== 'unsupported' && 'connack' in outcome;
 
-async function letInOld(url: string, attempt: Attempt): Promise<Line> {
-  let outcome: Line | NotLetIn = 'unsupported';
-  for (const how of MQTT_311) {
-    outcome = await letIn(url, how, attempt);
-    if (isLine(outcome)) return outcome;
+async function connectMqtt311(url: string, attempt: Attempt): Promise<RemoteConnection> {
+  let outcome: RemoteConnection | ConnectFailure = 'unsupported';
+  for (const variant of MQTT_311) {
+    outcome = await tryConnect(url, variant, attempt);
+    if (isConnected(outcome)) return outcome;
   }
   if (outcome === 'unsupported') throw new BridgeError('REFUSED', `${maskUrl(url)} speaks neither MQTT 5 nor 3.1.1`);
   const advice = 'if it is running, check the port, whether it wants TLS (mqtts), and whether it wants a certificate';
   throw new BridgeError('UNREACHED', `${outcome.message}, before CONNACK in MQTT 5 and 3.1.1: ${advice}`);
 }
 
-async function letIn(url: string, how: Spoken, { options, deps }: Attempt): Promise<Line | NotLetIn> {
+async function tryConnect(
+  url: string,
+  variant: ProtocolVariant,
+  { options, deps }: Attempt,
+): Promise<RemoteConnection | ConnectFailure> {
   const stream = await deps.dial(url, options.tls);
-  let isLetIn = false;
+  let isAccepted = false;
   const onClosed = (why: BridgeError) => {
-    if (isLetIn) deps.events.onClosed(why);
+    if (isAccepted) deps.events.onClosed(why);
   };
-  const connection = new ClientConnection(stream, how.version, {
+  const connection = new ClientConnection(stream, variant.version, {
     clock: deps.clock,
     events: { ...deps.events, onClosed },
   });
   let connack: ConnackPacket;
   try {
-    connack = await connection.connect(connectPacket(options, how));
+    connack = await connection.connect(connectPacket(options, variant));
   } catch (error) {
     if (connection.hasTimedOut || !(error instanceof BridgeError)) throw error;
     return error;
@@ -144,28 +149,28 @@ async function letIn(url: string, how: Spoken, { options, deps }: Attempt): Prom
     const why = `${maskUrl(url)} is this server itself, or a node of its cluster: name another broker`;
     throw new BridgeError('REFUSED', why);
   }
-  isLetIn = reasonCode === ReasonCode.success;
-  if (isLetIn) return { connection, connack };
+  isAccepted = reasonCode === ReasonCode.success;
+  if (isAccepted) return { connection, connack };
   connection.close('the other side has refused the bridge');
   if (reasonCode === ReasonCode.unsupportedProtocolVersion) return 'unsupported';
-  const final = FINAL.get(reasonCode);
-  const reason = final === undefined ? reasonInWords(reasonCode) : `${final} (0x${reasonCode.toString(16)})`;
-  const said = properties?.reasonString === undefined ? '' : `; it says: ${properties.reasonString}`;
+  const permanent = PERMANENT_REFUSALS.get(reasonCode);
+  const reason = permanent === undefined ? describeReason(reasonCode) : `${permanent} (0x${reasonCode.toString(16)})`;
+  const detail = properties?.reasonString === undefined ? '' : `; it says: ${properties.reasonString}`;
   throw new BridgeError(
-    final === undefined ? 'UNREACHED' : 'REFUSED',
-    `the other side refuses the bridge: ${reason}${said}`,
+    permanent === undefined ? 'UNREACHED' : 'REFUSED',
+    `the other side refuses the bridge: ${reason}${detail}`,
   );
 }
 
-function connectPacket(options: LineOptions, { version, bridge }: Spoken): ConnectPacket {
-  const { clientId, username, password, keepAliveSeconds, notify, clusterId, preset, isTransient = false } = options;
-  const named = preset.takesConnectProperties && { userProperties: [[BRIDGE_PATH, clusterId] as const] };
-  const kept = !isTransient && { sessionExpiryInterval: SESSION_SECONDS };
-  const properties = { ...kept, receiveMaximum: RECEIVE_MAXIMUM, ...named };
+function connectPacket(options: RemoteOptions, { version, bridge }: ProtocolVariant): ConnectPacket {
+  const { clientId, username, password, keepAliveSeconds, notify, clusterId, preset, isCleanSession = false } = options;
+  const named = preset.acceptsConnectProperties && { userProperties: [[BRIDGE_PATH, clusterId] as const] };
+  const expiry = !isCleanSession && { sessionExpiryInterval: SESSION_SECONDS };
+  const properties = { ...expiry, receiveMaximum: RECEIVE_MAXIMUM, ...named };
   return {
     protocolVersion: version,
     clientId,
-    cleanStart: isTransient,
+    cleanStart: isCleanSession,
     keepAlive: keepAliveSeconds,
     will: notify ? stateWill(clientId) : undefined,
     username,

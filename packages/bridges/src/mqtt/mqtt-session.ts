@@ -4,29 +4,29 @@
 import { clusterNamedIn, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ClientConnection } from '../client/client-connection.js';
-import { whyNever } from '../contract/cloud-presets.js';
+import { presetViolation } from '../contract/cloud-presets.js';
 import type { QueueRecords } from '../contract/queue-records.js';
 import { BridgeError } from '../errors.js';
 import { isStray, type Queue } from '../queue/bridge-queue.js';
-import { clientIdOf, connectToOwnSession, type OwnBroker } from '../queue/local-session.js';
-import { type Line, type LineOptions, openLine } from './connect-remote.js';
+import { clientIdOf, connectLocal, type LocalBroker } from '../queue/local-session.js';
+import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import type { Dial } from './dial.js';
 import { needsPublishedAt, Relay, type RelayDeps, type RelayOptions } from './relay.js';
 import { RemoteSubscriptions } from './remote-subscriptions.js';
 import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';
-import { sayConnected, sayLeaving } from './state-topic.js';
+import { publishConnected, publishDisconnected } from './state-topic.js';
 
-export type MqttSessionOptions = LineOptions & RelayOptions & { readonly queue: Queue };
+export type MqttSessionOptions = RemoteOptions & RelayOptions & { readonly queue: Queue };
 
 export interface MqttSessionDeps extends Omit<RelayDeps, 'onHeld'> {
-  readonly broker: OwnBroker;
+  readonly broker: LocalBroker;
   readonly records: QueueRecords;
   readonly history: RelayDeps['history'] & { readonly retained: RetainedHistory };
   readonly dial: Dial;
 }
 
 /** The session reconnects if messages are in flight and none is acknowledged for this long. */
-const STUCK_MS = 60_000;
+const STALL_MS = 60_000;
 
 export class MqttSession {
   readonly #options: MqttSessionOptions;
@@ -34,7 +34,7 @@ export class MqttSession {
   readonly #connections: ClientConnection[] = [];
   readonly #stop = new AbortController();
   #relay: Relay | undefined;
-  #remote: RemoteSubscriptions | undefined;
+  #subscriptions: RemoteSubscriptions | undefined;
   #sync: RetainedSync | undefined;
   /** Events that arrive before both sides are subscribed, bounded by the in-flight windows. */
   #early: ((relay: Relay) => void)[] = [];
@@ -72,7 +72,7 @@ export class MqttSession {
     });
   }
 
-  get isWaiting(): boolean {
+  get hasPending(): boolean {
     return this.#relay?.oldest !== undefined;
   }
 
@@ -82,47 +82,60 @@ export class MqttSession {
 
   async #open(): Promise<void> {
     const { queue, preset, username, in: wanted } = this.#options;
-    const never = whyNever(preset, { username, filters: wanted.filters });
-    if (never !== undefined) throw new BridgeError('REFUSED', never);
-    const line = await this.#openLine();
-    const { properties: { receiveMaximum = preset.window } = {} } = line.connack;
+    const violation = presetViolation(preset, { username, filters: wanted.filters });
+    if (violation !== undefined) throw new BridgeError('REFUSED', violation);
+    const remote = await this.#connectRemote();
+    const { properties: { receiveMaximum = preset.window } = {} } = remote.connack;
     const window = Math.min(receiveMaximum, preset.window);
-    const link = await connectToOwnSession(
+    const local = await connectLocal(
       { name: queue.name, window, publishedAt: needsPublishedAt(this.#options) },
       {
         ...this.#deps,
         events: {
           onPublish: (packet) => {
-            if (!isStray(queue, packet)) this.#pass((relay) => this.#send(relay, packet));
+            if (!isStray(queue, packet)) this.#withRelay((relay) => this.#send(relay, packet));
           },
-          onPuback: (packetId, reasonCode) => this.#pass((relay) => relay.onKept(packetId, reasonCode)),
+          onPuback: (packetId, reasonCode) => this.#withRelay((relay) => relay.onLocalAck(packetId, reasonCode)),
           onClosed: (why) => this.#end(why),
         },
       },
     );
-    this.#add(link);
-    const here = (await this.#deps.broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
-    const filters = here.map(({ filter }) => filter);
-    const remote = new RemoteSubscriptions({ link, line: line.connection }, wanted.filters, filters);
-    this.#remote = remote;
-    await remote.open(line.connack);
-    await (clusterNamedIn(line.connack.properties) === undefined ? remote.unsubscribe() : remote.retire());
-    const relay = this.#newRelay(link, line);
-    this.#followUp(relay, remote, line).catch((error: unknown) =>
+    this.#add(local);
+    const existing = (await this.#deps.broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
+    const filters = existing.map(({ filter }) => filter);
+    const subscriptions = new RemoteSubscriptions({ local, remote: remote.connection }, wanted.filters, filters);
+    this.#subscriptions = subscriptions;
+    await subscriptions.open(remote.connack);
+    await (clusterNamedIn(remote.connack.properties) === undefined
+      ? subscriptions.unsubscribe()
+      : subscriptions.retire());
+    const relay = this.#newRelay(local, remote);
+    this.#followUp(relay, subscriptions, remote).catch((error: unknown) =>
       this.#end(error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error))),
     );
-    this.#begin(relay, line);
+    this.#start(relay, remote);
   }
 
   /** Sends local retained messages before resubscribing, so that the retained messages sent back are up to date. */
-  async #followUp(relay: Relay, remote: RemoteSubscriptions, { connection: line, connack }: Line): Promise<void> {
+  async #followUp(
+    relay: Relay,
+    subscriptions: RemoteSubscriptions,
+    { connection: remote, connack }: RemoteConnection,
+  ): Promise<void> {
     const { name, queue } = this.#options;
     const { clock, broker, records, history } = this.#deps;
     const { signal } = this.#stop;
     if (queue.name !== name)
       history.retained.record = NOTHING_SYNCED; // an assigned queue has stale states
     else if (queue.active.length > 0) {
-      const deps = { clock, records, line, signal, sessions: broker.insight.bridges, history: history.retained };
+      const deps = {
+        clock,
+        records,
+        remote,
+        signal,
+        sessions: broker.insight.bridges,
+        history: history.retained,
+      };
       this.#sync = new RetainedSync(
         name,
         queue.active.map(({ filter }) => filter),
@@ -131,36 +144,36 @@ export class MqttSession {
       await this.#sync.catchUp(relay, connack);
       void this.#sync.follow();
     }
-    await remote.refresh();
-    await remote.untilDrained(clock, signal);
-    await remote.end();
+    await subscriptions.refresh();
+    await subscriptions.untilDrained(clock, signal);
+    await subscriptions.end();
   }
 
-  async #openLine(): Promise<Line> {
-    const line = await openLine(this.#options, {
+  async #connectRemote(): Promise<RemoteConnection> {
+    const remote = await connectRemote(this.#options, {
       ...this.#deps,
       events: {
-        onPublish: (packet) => this.#pass((relay) => this.#receive(relay, packet)),
-        onUnreadable: (packet) => this.#pass((relay) => relay.skip(packet)),
-        onPuback: (packetId, reasonCode) => this.#pass((relay) => relay.onAnswer(packetId, reasonCode)),
+        onPublish: (packet) => this.#withRelay((relay) => this.#receive(relay, packet)),
+        onUnreadable: (packet) => this.#withRelay((relay) => relay.skip(packet)),
+        onPuback: (packetId, reasonCode) => this.#withRelay((relay) => relay.onRemoteAck(packetId, reasonCode)),
         onClosed: (why) => {
-          if (this.#closedBecause === undefined) this.#relay?.onLineClosed();
+          if (this.#closedBecause === undefined) this.#relay?.onRemoteClosed();
           this.#end(why);
         },
       },
     });
-    this.#add(line.connection);
-    return line;
+    this.#add(remote.connection);
+    return remote;
   }
 
   #send(relay: Relay, packet: PublishPacket): void {
-    if (packet.retain) this.#sync?.note(packet, 'out');
+    if (packet.retain) this.#sync?.record(packet, 'out');
     relay.send(packet);
   }
 
   #receive(relay: Relay, packet: PublishPacket): void {
-    if (packet.retain) this.#sync?.note(packet, 'in');
-    relay.receive(packet, { isBacklog: this.#remote?.isBacklog(packet) === true });
+    if (packet.retain) this.#sync?.record(packet, 'in');
+    relay.receive(packet, { isBacklog: this.#subscriptions?.isBacklog(packet) === true });
   }
 
   #add(connection: ClientConnection): void {
@@ -170,27 +183,27 @@ export class MqttSession {
     throw this.#closedBecause;
   }
 
-  #newRelay(link: ClientConnection, { connection: line, connack: { properties = {} } }: Line): Relay {
-    const terms = {
+  #newRelay(local: ClientConnection, { connection: remote, connack: { properties = {} } }: RemoteConnection): Relay {
+    const limits = {
       maximumPacketSize: Math.min(
         properties.maximumPacketSize ?? Number.POSITIVE_INFINITY,
         this.#options.preset.messageBytesMax,
       ),
       maximumQoS: properties.maximumQoS ?? 2,
-      takesRetained: properties.retainAvailable !== 0,
+      acceptsRetained: properties.retainAvailable !== 0,
       clusterId: clusterNamedIn(properties),
     } as const;
-    const onHeld = (why: string) => this.#end(new BridgeError('REFUSED', why));
-    return new Relay(this.#options, { link, line, terms }, { ...this.#deps, onHeld });
+    const onMisconfigured = (why: string) => this.#end(new BridgeError('REFUSED', why));
+    return new Relay(this.#options, { local, remote, limits }, { ...this.#deps, onMisconfigured });
   }
 
-  #begin(relay: Relay, { connection: line, connack: { properties = {} } }: Line): void {
+  #start(relay: Relay, { connection: remote, connack: { properties = {} } }: RemoteConnection): void {
     this.#relay = relay;
     const { clientId, keepAliveSeconds, notify } = this.#options;
-    line.keepAlive(properties.serverKeepAlive ?? keepAliveSeconds);
+    remote.keepAlive(properties.serverKeepAlive ?? keepAliveSeconds);
     if (notify) {
-      sayConnected(line, clientId, this.#deps.clock);
-      this.#beforeEnd = () => sayLeaving(line, clientId);
+      publishConnected(remote, clientId, this.#deps.clock);
+      this.#beforeEnd = () => publishDisconnected(remote, clientId);
     }
     const early = this.#early;
     this.#early = [];
@@ -198,17 +211,17 @@ export class MqttSession {
     this.#watch(relay);
   }
 
-  #pass(work: (relay: Relay) => void): void {
+  #withRelay(work: (relay: Relay) => void): void {
     if (this.#relay === undefined) this.#early.push(work);
     else if (this.#closedBecause === undefined) work(this.#relay);
   }
 
   #watch(relay: Relay): void {
     const { oldest } = relay;
-    this.#deps.clock.setTimer(STUCK_MS, () => {
+    this.#deps.clock.setTimer(STALL_MS, () => {
       if (this.#closedBecause !== undefined) return;
       if (oldest !== undefined && relay.oldest === oldest)
-        this.close(`the other side has not acknowledged a message for ${STUCK_MS / 1000} seconds`);
+        this.close(`the other side has not acknowledged a message for ${STALL_MS / 1000} seconds`);
       else this.#watch(relay);
     });
   }

@@ -10,13 +10,13 @@
 //     rejected.
 
 /** The number of disconnects that each stage requires. */
-const ENDINGS_MAX = 3;
-const LEFT_OUT_MAX = 20;
+const DISCONNECTS_MAX = 3;
+const SKIPPED_MAX = 20;
 
-interface LeftOut {
+interface Skipped {
   readonly topicName: string;
   /** The disconnects it has caused since a later message was acknowledged; undefined until one is. */
-  endings: number | undefined;
+  disconnects: number | undefined;
   /** Whether a later retained message on the same topic has been acknowledged. */
   isSuperseded: boolean;
 }
@@ -27,67 +27,67 @@ interface Message {
   readonly retain: boolean;
 }
 
-export class ClosingMessages {
+export class PoisonDetector {
   #packetId: number | undefined;
-  #endings = 0;
+  #disconnects = 0;
   /** By packet id, oldest first. */
-  readonly #leftOut = new Map<number, LeftOut>();
+  readonly #skipped = new Map<number, Skipped>();
 
   /** Whether messages must be sent one at a time, to isolate the poison message. */
   get isSuspected(): boolean {
-    return this.#endings >= ENDINGS_MAX || this.#leftOut.size > 0;
+    return this.#disconnects >= DISCONNECTS_MAX || this.#skipped.size > 0;
   }
 
   /** Whether the remote broker has disconnected on many messages without accepting any. */
-  get isEvery(): boolean {
-    return this.#leftOut.size > LEFT_OUT_MAX;
+  get isRemoteAtFault(): boolean {
+    return this.#skipped.size > SKIPPED_MAX;
   }
 
-  verdictOn(packetId: number): 'send' | 'left out' | 'refused' {
-    const leftOut = this.#leftOut.get(packetId);
-    if (leftOut === undefined) return 'send';
-    return (leftOut.endings ?? 0) < ENDINGS_MAX ? 'left out' : 'refused';
+  verdictOn(packetId: number): 'send' | 'skipped' | 'refused' {
+    const skipped = this.#skipped.get(packetId);
+    if (skipped === undefined) return 'send';
+    return (skipped.disconnects ?? 0) < DISCONNECTS_MAX ? 'skipped' : 'refused';
   }
 
   /** Whether the message would overwrite a newer retained message. */
   isSuperseded(packetId: number): boolean {
-    return this.#leftOut.get(packetId)?.isSuperseded === true;
+    return this.#skipped.get(packetId)?.isSuperseded === true;
   }
 
   /** Records a disconnect by the remote broker, given the oldest in-flight message. */
-  closedWith({ packetId, topicName }: Message): void {
-    const leftOut = this.#leftOut.get(packetId);
-    if (leftOut !== undefined) {
-      if (leftOut.endings !== undefined) leftOut.endings++;
+  onDisconnect({ packetId, topicName }: Message): void {
+    const skipped = this.#skipped.get(packetId);
+    if (skipped !== undefined) {
+      if (skipped.disconnects !== undefined) skipped.disconnects++;
       return;
     }
     // After a skipped message, messages are already sent one at a time, so the first stage does not apply.
-    if (packetId !== this.#packetId) this.#endings = this.#leftOut.size > 0 ? ENDINGS_MAX : 0;
+    if (packetId !== this.#packetId) this.#disconnects = this.#skipped.size > 0 ? DISCONNECTS_MAX : 0;
     this.#packetId = packetId;
-    this.#endings++;
-    if (this.#endings < 2 * ENDINGS_MAX) return;
-    this.#leftOut.set(packetId, { topicName, endings: undefined, isSuperseded: false });
-    this.#endings = 0;
+    this.#disconnects++;
+    if (this.#disconnects < 2 * DISCONNECTS_MAX) return;
+    this.#skipped.set(packetId, { topicName, disconnects: undefined, isSuperseded: false });
+    this.#disconnects = 0;
   }
 
   /** Records an acknowledgement from the remote broker. */
-  answered({ packetId, topicName, retain }: Message): void {
-    for (const [id, earlier] of this.#leftOut) {
+  onAcknowledged({ packetId, topicName, retain }: Message): void {
+    for (const [id, earlier] of this.#skipped) {
       if (id === packetId) break;
-      earlier.endings ??= 0;
+      earlier.disconnects ??= 0;
       earlier.isSuperseded ||= retain && earlier.topicName === topicName;
     }
-    this.settled(packetId);
+    this.forget(packetId);
   }
 
   /** Forgets a message that the bridge will not send again. */
-  settled(packetId: number): void {
-    this.#leftOut.delete(packetId);
-    if (packetId === this.#packetId) this.#endings = 0;
+  forget(packetId: number): void {
+    this.#skipped.delete(packetId);
+    if (packetId === this.#packetId) this.#disconnects = 0;
   }
 
-  beginAnew(): void {
-    this.#leftOut.clear();
-    this.#endings = 0;
+  reset(): void {
+    this.#skipped.clear();
+    this.#disconnects = 0;
   }
 }

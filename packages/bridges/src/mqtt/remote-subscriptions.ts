@@ -4,10 +4,10 @@
 import { covers, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { type ClientConnection, reasonInWords } from '../client/client-connection.js';
+import { type ClientConnection, describeReason } from '../client/client-connection.js';
 import { unshared } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
-import { ASKED_FOR, subscribeHere } from '../queue/local-session.js';
+import { INBOUND_MARKER, subscribeLocal } from '../queue/local-session.js';
 
 const RETAIN_HANDLING = { all: 0, none: 2 } as const;
 /** A backlog counts as drained after `quietMs` without a message, or after `longestMs` in total. */
@@ -20,8 +20,8 @@ export function requestFor(topicFilter: string, retained: keyof typeof RETAIN_HA
 }
 
 interface Sides {
-  readonly link: ClientConnection;
-  readonly line: ClientConnection;
+  readonly local: ClientConnection;
+  readonly remote: ClientConnection;
 }
 
 /** Errors of all calls: UNREACHED, REFUSED. */
@@ -38,7 +38,9 @@ export class RemoteSubscriptions {
   constructor(sides: Sides, wanted: readonly string[], subscribed: readonly string[]) {
     this.#sides = sides;
     this.#wanted = wanted;
-    this.#marked = subscribed.flatMap((filter) => (filter.startsWith(ASKED_FOR) ? filter.slice(ASKED_FOR.length) : []));
+    this.#marked = subscribed.flatMap((filter) =>
+      filter.startsWith(INBOUND_MARKER) ? filter.slice(INBOUND_MARKER.length) : [],
+    );
     this.#removed = this.#marked.filter((filter) => !wanted.includes(filter));
   }
 
@@ -47,7 +49,7 @@ export class RemoteSubscriptions {
     this.#resumed = sessionPresent ? this.#wanted.filter((filter) => this.#marked.includes(filter)) : [];
     for (const filter of this.#wanted.filter((one) => !this.#resumed.includes(one))) {
       if (!this.#marked.includes(filter))
-        await subscribeHere(this.#sides.link, { topicFilter: `${ASKED_FOR}${filter}` });
+        await subscribeLocal(this.#sides.local, { topicFilter: `${INBOUND_MARKER}${filter}` });
       await this.#subscribe(filter);
     }
   }
@@ -71,7 +73,7 @@ export class RemoteSubscriptions {
    */
   async retire(): Promise<void> {
     const plain = this.#removed.filter((filter) => unshared(filter) === filter);
-    for (const filter of plain) await this.#sides.line.subscribe([{ ...requestFor(filter, 'none'), qos: 0 }]);
+    for (const filter of plain) await this.#sides.remote.subscribe([{ ...requestFor(filter, 'none'), qos: 0 }]);
   }
 
   async untilDrained(clock: Clock, signal: AbortSignal): Promise<void> {
@@ -85,18 +87,18 @@ export class RemoteSubscriptions {
 
   /** Unsubscribes from removed filters. Their markers stay until end(), to recognize a backlog after a reconnect. */
   async unsubscribe(): Promise<void> {
-    if (this.#removed.length > 0) await this.#sides.line.unsubscribe(this.#removed);
+    if (this.#removed.length > 0) await this.#sides.remote.unsubscribe(this.#removed);
   }
 
   async end(): Promise<void> {
     if (this.#removed.length === 0) return;
     await this.unsubscribe();
-    await this.#sides.link.unsubscribe(this.#removed.map((filter) => `${ASKED_FOR}${filter}`));
+    await this.#sides.local.unsubscribe(this.#removed.map((filter) => `${INBOUND_MARKER}${filter}`));
   }
 
   async #subscribe(filter: string): Promise<void> {
-    const [code = ReasonCode.unspecifiedError] = await this.#sides.line.subscribe([requestFor(filter, 'all')]);
+    const [code = ReasonCode.unspecifiedError] = await this.#sides.remote.subscribe([requestFor(filter, 'all')]);
     if (code >= ReasonCode.unspecifiedError)
-      throw new BridgeError('REFUSED', `the other side refuses the subscription to ${filter}: ${reasonInWords(code)}`);
+      throw new BridgeError('REFUSED', `the other side refuses the subscription to ${filter}: ${describeReason(code)}`);
   }
 }

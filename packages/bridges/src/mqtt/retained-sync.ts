@@ -26,20 +26,20 @@ export interface RetainedSyncDeps {
   readonly sessions: BridgeSessions;
   readonly records: QueueRecords;
   readonly history: RetainedHistory;
-  readonly line: ClientConnection;
+  readonly remote: ClientConnection;
   readonly signal: AbortSignal;
 }
 
 /** The destination of the retained messages. */
 export interface RetainedSink {
-  readonly hasRoom: boolean;
+  readonly hasCapacity: boolean;
   sendRetained(state: RetainedState): void;
 }
 
 export const NOTHING_SYNCED: RetainedRecord = { syncedMs: 0, filters: [] };
 
-const LOOK_MS = 1000;
-const ROOM_MS = 20;
+const POLL_MS = 1000;
+const BACKPRESSURE_POLL_MS = 20;
 /** A message is assumed to reach the bridge within this time after it is published. */
 const ARRIVED_MS = 250;
 const STORE_MS = 60_000;
@@ -60,7 +60,7 @@ export class RetainedSync {
   readonly #deps: RetainedSyncDeps;
   /** A digest of the last retained payload in the backlog, by topic; undefined once the sync is complete. */
   #sent: Map<string, string> | undefined = new Map();
-  #hasPassed = false;
+  #hasRelayed = false;
 
   constructor(name: string, filters: readonly string[], deps: RetainedSyncDeps) {
     this.#name = name;
@@ -69,9 +69,9 @@ export class RetainedSync {
   }
 
   /** Records a retained message that is relayed in either direction. */
-  note(packet: PublishPacket, way: 'out' | 'in'): void {
-    this.#hasPassed = true;
-    if (way === 'out' && this.#sent !== undefined && this.#sent.size < SENT_MAX)
+  record(packet: PublishPacket, direction: 'out' | 'in'): void {
+    this.#hasRelayed = true;
+    if (direction === 'out' && this.#sent !== undefined && this.#sent.size < SENT_MAX)
       this.#sent.set(packet.topicName, digestOf(packet));
   }
 
@@ -80,20 +80,20 @@ export class RetainedSync {
     const { clock, sessions, records, history, signal } = this.#deps;
     if (!sessionPresent) history.record = NOTHING_SYNCED;
     const connectedMs = clock.wallTime();
-    do await pause(clock, LOOK_MS, signal);
+    do await pause(clock, POLL_MS, signal);
     while (!signal.aborted && ((await sessions.oldestQueuedMs(clientIdOf(this.#name))) ?? connectedMs) < connectedMs);
     if (signal.aborted) return;
     const stored = await records.getRetained(this.#name);
     // Another node may have owned the bridge in the meantime.
     const known = history.record === undefined || isNewer(stored, history.record) ? stored : history.record;
-    const beganMs = clock.wallTime();
+    const startMs = clock.wallTime();
     if (history.failures < FAILURES_MAX && (await this.#sendAll(sink, known)) > 0) {
       history.failures++;
       await this.#confirmed();
     }
     if (signal.aborted) return;
     history.failures = 0;
-    history.record = { syncedMs: beganMs - ARRIVED_MS, filters: this.#filters };
+    history.record = { syncedMs: startMs - ARRIVED_MS, filters: this.#filters };
     this.#sent = undefined;
     await this.#store();
   }
@@ -104,10 +104,10 @@ export class RetainedSync {
     let storedMs = clock.now();
     let isStored = true;
     while (!signal.aborted) {
-      await pause(clock, LOOK_MS, signal);
+      await pause(clock, POLL_MS, signal);
       const syncedMs = clock.wallTime() - ARRIVED_MS;
-      if (this.#hasPassed) {
-        this.#hasPassed = isStored = false;
+      if (this.#hasRelayed) {
+        this.#hasRelayed = isStored = false;
         await this.#confirmed();
       }
       if (!signal.aborted) history.record = { syncedMs, filters: this.#filters };
@@ -129,7 +129,7 @@ export class RetainedSync {
           sink.sendRetained(state);
           count++;
         }
-        while (!signal.aborted && !sink.hasRoom) await pause(clock, ROOM_MS, signal);
+        while (!signal.aborted && !sink.hasCapacity) await pause(clock, BACKPRESSURE_POLL_MS, signal);
         if (signal.aborted) return count;
       }
     }
@@ -143,7 +143,7 @@ export class RetainedSync {
   }
 
   #confirmed(): Promise<void> {
-    const { line, signal } = this.#deps;
+    const { remote, signal } = this.#deps;
     return new Promise((resolve) => {
       if (signal.aborted) return resolve();
       const done = () => {
@@ -151,7 +151,7 @@ export class RetainedSync {
         resolve();
       };
       signal.addEventListener('abort', done);
-      line.ping(done);
+      remote.ping(done);
     });
   }
 

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientConnection } from '../client/client-connection.js';
 
 /** The state is published again after this delay, because the will of the previous connection may overwrite it. */
-const AGAIN_MS = 5_000;
+const REPUBLISH_MS = 5_000;
 
 const messageOf = (clientId: string, state: '0' | '1') => ({
   topicName: `$SYS/broker/connection/${clientId}/state`,
@@ -17,15 +17,16 @@ const messageOf = (clientId: string, state: '0' | '1') => ({
 /** The will that the remote broker publishes if the connection is lost. */
 export const stateWill = (clientId: string): ConnectPacket['will'] => ({ ...messageOf(clientId, '0'), qos: 1 });
 
-export function sayConnected(line: ClientConnection, clientId: string, clock: Clock): void {
-  say(line, clientId, '1');
-  clock.setTimer(AGAIN_MS, () => say(line, clientId, '1'));
+export function publishConnected(remote: ClientConnection, clientId: string, clock: Clock): void {
+  publishState(remote, clientId, '1');
+  clock.setTimer(REPUBLISH_MS, () => publishState(remote, clientId, '1'));
 }
 
 /** Must be called before the connection is closed. */
-export const sayLeaving = (line: ClientConnection, clientId: string): void => say(line, clientId, '0');
+export const publishDisconnected = (remote: ClientConnection, clientId: string): void =>
+  publishState(remote, clientId, '0');
 
-function say(line: ClientConnection, clientId: string, state: '0' | '1'): void {
+function publishState(remote: ClientConnection, clientId: string, state: '0' | '1'): void {
   const packet: PublishPacket = { ...messageOf(clientId, state), qos: 0, packetId: 0, dup: false };
-  if (line.isOpen) line.publish(packet);
+  if (remote.isOpen) remote.publish(packet);
 }

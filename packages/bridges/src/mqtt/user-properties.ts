@@ -9,23 +9,23 @@ const PUBLISHED_AT = 'published-at';
 const STORED_AT = 'stored-at';
 
 /** A message with the properties that the broker added split off. */
-export interface TakenMessage {
+export interface StrippedMessage {
   readonly message: PublishPacket;
   readonly publishedAtMs: number;
   /** The position of the message in the log; undefined if it is not stored. */
-  readonly place: string | undefined;
+  readonly position: string | undefined;
 }
 
-export function takePublishedAt(packet: PublishPacket): TakenMessage {
+export function stripBrokerProperties(packet: PublishPacket): StrippedMessage {
   const { userProperties = [], ...properties } = packet.properties ?? {};
   const [name, value] = userProperties.at(-1) ?? [];
-  if (name !== PUBLISHED_AT) return { message: packet, publishedAtMs: Number.NaN, place: undefined };
-  const [before, place] = userProperties.at(-2) ?? [];
+  if (name !== PUBLISHED_AT) return { message: packet, publishedAtMs: Number.NaN, position: undefined };
+  const [before, position] = userProperties.at(-2) ?? [];
   const isStored = before === STORED_AT;
   const given = userProperties.slice(0, isStored ? -2 : -1);
   const others = given.length === 0 ? properties : { ...properties, userProperties: given };
   const message = { ...packet, properties: others };
-  return { message, publishedAtMs: Number(value), place: isStored ? place : undefined };
+  return { message, publishedAtMs: Number(value), position: isStored ? position : undefined };
 }
 
 export function hasPassed({ properties }: PublishPacket, clusterId: string): boolean {
@@ -34,8 +34,8 @@ export function hasPassed({ properties }: PublishPacket, clusterId: string): boo
 
 /** Adds the publish time, unless an upstream bridge has already added the original one. */
 export function withPublishedAt(packet: PublishPacket, publishedAtMs: number): PublishPacket {
-  const isSaid = packet.properties?.userProperties?.some(([name]) => name === PUBLISHED_AT) === true;
-  return isSaid ? packet : withAddedTime(packet, publishedAtMs);
+  const hasTime = packet.properties?.userProperties?.some(([name]) => name === PUBLISHED_AT) === true;
+  return hasTime ? packet : withAddedTime(packet, publishedAtMs);
 }
 
 /** Appends the publish time in the same way as the broker. */

@@ -29,10 +29,10 @@ const MARKED_NUMBER = /"\\u0000(-?\d[\d.eE+-]*)"/g;
 /** A path step: `.name`, `[0]`, `["name"]` or `['name']`. Other brackets are part of the name. */
 const STEP = /\[(\d+)\]|\["([^"]*)"\]|\['([^']*)'\]|\.?((?:(?!\[(?:\d+|"[^"]*"|'[^']*')\])[^.])+)|\.(?!\[)/g;
 const MISSPELLED = /\$\{.*|(?:\$\(?|%?\{+ *)(?:\d\d?|time|topic|payload|bytes|json[\w.]*)\b(?![":])[ )}]*/;
-const NO_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
+const INVALID_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
 
 /** The message cannot be converted to a row. */
-export class NoRow extends Error {}
+export class RowConversionError extends Error {}
 
 export class Columns {
   readonly names: readonly string[];
@@ -41,7 +41,7 @@ export class Columns {
   /** Errors: INVALID_COLUMN. */
   constructor(columns: Readonly<Record<string, string>>) {
     this.names = Object.keys(columns);
-    this.#values = Object.entries(columns).map(([name, text]) => [JSON.stringify(name), fillingOf(name, text)]);
+    this.#values = Object.entries(columns).map(([name, text]) => [JSON.stringify(name), compileTemplate(name, text)]);
   }
 
   /** Returns the row as a JSON object. Throws RowConversionError if the payload does not fit the templates. */
@@ -51,7 +51,9 @@ export class Columns {
       const values = this.#values.map(([name, value]) => `${name}:${value(fields) ?? 'null'}`);
       return `{${values.join(',')}}`;
     } catch (error) {
-      throw error instanceof NoRow ? error : new NoRow('the payload is too large or too deeply nested for a row');
+      throw error instanceof RowConversionError
+        ? error
+        : new RowConversionError('the payload is too large or too deeply nested for a row');
     }
   }
 }
@@ -59,28 +61,28 @@ export class Columns {
 /** Returns warnings about text that looks like a placeholder or an index but is treated literally. */
 export function columnWarnings(columns: Readonly<Record<string, string>>): string[] {
   return Object.entries(columns).flatMap(([column, text]) =>
-    text.split(PLACEHOLDER).flatMap((part, place) => {
-      const [found] = (place % 2 === 0 ? MISSPELLED : NO_INDEX).exec(part) ?? [];
+    text.split(PLACEHOLDER).flatMap((part, index) => {
+      const [found] = (index % 2 === 0 ? MISSPELLED : INVALID_INDEX).exec(part) ?? [];
       if (found === undefined) return [];
-      return place % 2 === 0
+      return index % 2 === 0
         ? `${column}: ${found} is written to the column as text; a placeholder has the form \${1} or \${json.field}`
         : `${column}: ${found} is read as part of a field name; an index has the form [0], and counts from the start`;
     }),
   );
 }
 
-function fillingOf(column: string, text: string): Value {
+function compileTemplate(column: string, text: string): Value {
   // Text and placeholders alternate.
-  const parts = text.split(PLACEHOLDER).map((part, place) => (place % 2 === 0 ? part : placeholder(column, part)));
+  const parts = text.split(PLACEHOLDER).map((part, index) => (index % 2 === 0 ? part : placeholder(column, part)));
   const [before, only, after] = parts;
   if (parts.length === 3 && typeof only === 'function' && before === '' && after === '') return only;
   return (message) => {
-    const words = parts.map((part) => (typeof part === 'string' ? part : wordOf(part(message))));
-    return JSON.stringify(words.join(''));
+    const texts = parts.map((part) => (typeof part === 'string' ? part : toText(part(message))));
+    return JSON.stringify(texts.join(''));
   };
 }
 
-function wordOf(json: string | undefined): string {
+function toText(json: string | undefined): string {
   if (json === undefined) return '';
   return json.startsWith('"') ? String(JSON.parse(json)) : json;
 }
@@ -124,7 +126,8 @@ class MessageFields {
   }
 
   get text(): string {
-    if (this.#text === undefined && !isUtf8(this.message.payload)) throw new NoRow('the payload is no text in UTF-8');
+    if (this.#text === undefined && !isUtf8(this.message.payload))
+      throw new RowConversionError('the payload is no text in UTF-8');
     this.#text ??= String(this.message.payload);
     return this.#text;
   }
@@ -146,6 +149,6 @@ function parseJson(text: string): unknown {
       ),
     );
   } catch {
-    throw new NoRow('the payload is no JSON');
+    throw new RowConversionError('the payload is no JSON');
   }
 }

@@ -19,9 +19,9 @@ export interface Rejection {
 /**
  * SQLSTATE classes for connection, transaction state, rollback, resource, lock, operator, system and internal errors.
  */
-const OF_THE_SERVER = /^(08|25|40|53|55|57|58|F0|XX)/;
+const SERVER_ERRORS = /^(08|25|40|53|55|57|58|F0|XX)/;
 /** SQLSTATEs for values that violate a type, a constraint, a view check or a size limit, and for RAISE and ASSERT. */
-const OF_THE_ROW = /^(22|23|44|54|P0001|P0004)/;
+const ROW_ERRORS = /^(22|23|44|54|P0001|P0004)/;
 /** Names of the PostgreSQL routines that raise an error. Unlike messages, they do not depend on the locale. */
 const RAISE = 'exec_stmt_raise';
 const ROW_SECURITY = 'ExecWithCheckOptions';
@@ -68,7 +68,7 @@ export class RowInserter {
       return undefined;
     } catch (thrown) {
       const error = thrown as DatabaseError; // other errors have no severity
-      if (error.severity === undefined || (OF_THE_SERVER.test(error.code ?? '') && error.routine !== RAISE))
+      if (error.severity === undefined || (SERVER_ERRORS.test(error.code ?? '') && error.routine !== RAISE))
         throw error;
       await this.#client.query('ROLLBACK TO rows; RELEASE rows');
       return error;
@@ -94,6 +94,6 @@ export class RowInserter {
 }
 
 function isAboutRow({ code = '', routine }: DatabaseError): boolean {
-  if (routine === NO_PARTITION || OF_THE_SERVER.test(code)) return false;
-  return OF_THE_ROW.test(code) || routine === RAISE || routine === ROW_SECURITY;
+  if (routine === NO_PARTITION || SERVER_ERRORS.test(code)) return false;
+  return ROW_ERRORS.test(code) || routine === RAISE || routine === ROW_SECURITY;
 }

@@ -20,19 +20,19 @@ import type { Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
-import { Columns, NoRow } from './column-mapping.js';
+import { Columns, RowConversionError } from './column-mapping.js';
 import { connectionOptions } from './connection-options.js';
 import { type Row, RowInserter } from './insert-rows.js';
 
 /** The connect and query timeouts. */
 const CONNECT_MS_MAX = 10_000;
-const ANSWER_MS_MAX = 60_000;
+const QUERY_TIMEOUT_MS = 60_000;
 /** How long PostgreSQL keeps the locks of a node that has failed in the middle of a transaction. */
 const IDLE_MS_MAX = 5_000;
 const BATCH = 1000;
 /** Constraints are checked immediately, because a failure at COMMIT cannot be attributed to a row. */
 const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; SET CONSTRAINTS ALL IMMEDIATE;
-  SET LOCAL lock_timeout = ${ANSWER_MS_MAX / 2}; SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX};`;
+  SET LOCAL lock_timeout = ${QUERY_TIMEOUT_MS / 2}; SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX};`;
 const PACKAGE = { name: 'pg', range: '^8.11', neededBy: 'this bridge' };
 
 export interface PostgresOptions extends TlsFiles {
@@ -100,32 +100,34 @@ export class PostgresSink implements Sink {
   }
 
   /** Errors: UNREACHED. */
-  async write(batch: readonly SinkMessage[], { signal, keepRefused }: SinkWork): Promise<Deferrals> {
-    return await this.#ask(signal, async (client) => {
+  async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
+    return await this.#withClient(signal, async (client) => {
       const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
-      const { numbered, others, unreadable } = this.#rowsOf(batch);
+      const { streamRows, otherRows, unreadable } = this.#rowsOf(batch);
       await client.query(`${BEGIN} ${this.#checkpoints.lock(client, filters)}`);
       if (filters.size > 0) await this.#verify(client, filters);
       const isNew = (index: number) => !this.#has(at(batch, index));
       const inserter = new RowInserter(client, this.#table);
       await inserter.insert(
         this.#insert,
-        numbered.filter(({ index }) => isNew(index)),
+        streamRows.filter(({ index }) => isNew(index)),
       );
-      await inserter.insert(`${this.#insert} ON CONFLICT DO NOTHING`, others);
+      await inserter.insert(`${this.#insert} ON CONFLICT DO NOTHING`, otherRows);
       const rejected = [...inserter.rejected].sort(([a], [b]) => a - b);
       const doubtful = rejected.find(([index, { isAboutRow }]) => !isAboutRow && index > inserter.lastInserted);
       const [end = batch.length, { why = '' } = {}] = doubtful ?? [];
       const refused = [...unreadable, ...rejected.map(([index, { why }]) => [index, why] as const)];
-      await keepRefused(new Map(refused.filter(([index]) => index < end && isNew(index))));
+      await storeRejected(new Map(refused.filter(([index]) => index < end && isNew(index))));
       await this.#commit(client, batch.slice(0, end));
       return new Map(batch.slice(end).map((_, after) => [end + after, { why }]));
     });
   }
 
   /** Errors: UNREACHED. */
-  async place(filter: string, read?: ReadStream, since?: number): Promise<number | undefined> {
-    const checkpoints = await this.#ask(new AbortController().signal, (client) => this.#checkpoints.read(client));
+  async resumeOffset(filter: string, read?: ReadStream, since?: number): Promise<number | undefined> {
+    const checkpoints = await this.#withClient(new AbortController().signal, (client) =>
+      this.#checkpoints.read(client),
+    );
     const checkpoint = checkpoints.get(filter);
     // A bare offset comes from an earlier version, so it cannot refer to a stream that the filter was given later.
     const usable = since === undefined || checkpoint?.last ? checkpoint : undefined;
@@ -137,7 +139,7 @@ export class PostgresSink implements Sink {
   /** Detects a restored backup while the bridge is idle. Errors: UNREACHED. */
   async probe(signal: AbortSignal): Promise<void> {
     const written = [...this.#progress].flatMap(([filter, { checkpoint }]) => (checkpoint ? [filter] : []));
-    if (written.length > 0) await this.#ask(signal, (client) => this.#verify(client, written));
+    if (written.length > 0) await this.#withClient(signal, (client) => this.#verify(client, written));
   }
 
   async close(): Promise<void> {
@@ -147,18 +149,18 @@ export class PostgresSink implements Sink {
   }
 
   #rowsOf(batch: readonly SinkMessage[]) {
-    const numbered: Row[] = [];
-    const others: Row[] = [];
+    const streamRows: Row[] = [];
+    const otherRows: Row[] = [];
     const unreadable = new Map<number, string>();
     for (const [index, message] of batch.entries()) {
       try {
-        (message.offset === undefined ? others : numbered).push({ index, json: this.#columns.rowOf(message) });
+        (message.offset === undefined ? otherRows : streamRows).push({ index, json: this.#columns.rowOf(message) });
       } catch (error) {
-        if (!(error instanceof NoRow)) throw error;
+        if (!(error instanceof RowConversionError)) throw error;
         unreadable.set(index, error.message);
       }
     }
-    return { numbered, others, unreadable };
+    return { streamRows, otherRows, unreadable };
   }
 
   #has(message: SinkMessage): boolean {
@@ -207,7 +209,7 @@ export class PostgresSink implements Sink {
     }
   }
 
-  async #ask<T>(signal: AbortSignal, act: (client: Client) => Promise<T>): Promise<T> {
+  async #withClient<T>(signal: AbortSignal, act: (client: Client) => Promise<T>): Promise<T> {
     const end = (): void => void this.#client?.end();
     try {
       const client = await this.#connected();
@@ -244,7 +246,7 @@ export class PostgresSink implements Sink {
     const client = new Client({
       ...(await connectionOptions(this.#options.url, this.#options)),
       connectionTimeoutMillis: CONNECT_MS_MAX,
-      query_timeout: ANSWER_MS_MAX,
+      query_timeout: QUERY_TIMEOUT_MS,
       keepAlive: true,
       application_name: 'robustmq',
     });

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { QueuedFilter, QueueRecord } from '../contract/queue-records.js';
 import { ROUTES_MAX, Routes } from '../contract/topic-routes.js';
-import { clientIdOf, connectToOwnSession, IGNORED } from './local-session.js';
+import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
 import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
 import { countDeadLetters, queueDeadLetters, type ResendDeps } from './resend-dead-letters.js';
 
@@ -109,19 +109,19 @@ async function subscribeTo(
     await beforeChanges(known);
     return known;
   }
-  const link = await connectToOwnSession({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
-  const look = async () => (await find()) ?? [];
+  const local = await connectLocal({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
+  const listSubscriptions = async () => (await find()) ?? [];
   try {
     for (let round = 0; ; round++) {
-      const all = await look();
-      link.assertOpen(); // if another node took the session, the result is empty and invalid
+      const all = await listSubscriptions();
+      local.assertOpen(); // if another node took the session, the result is empty and invalid
       if (round === 0) await beforeChanges(all);
       const changes = round < ROUNDS_MAX ? changesOf(all, wanted) : undefined;
       if (changes === undefined) return all;
-      await applyChanges(changes, { link, look, isIdentified });
+      await applyChanges(changes, { local, listSubscriptions, isIdentified });
     }
   } finally {
-    link.close('the queue is prepared');
+    local.close('the queue is prepared');
   }
 }
 

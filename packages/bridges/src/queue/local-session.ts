@@ -10,13 +10,13 @@ import type { Duplex } from 'node:stream';
 import { type BridgeSessions, type PublishPacket, ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
-import { ClientConnection, type ConnectionEvents, reasonInWords } from '../client/client-connection.js';
+import { ClientConnection, type ConnectionEvents, describeReason } from '../client/client-connection.js';
 import { deadLetterPrefix, fromDeadLetter, isInbound } from '../contract/dead-letter.js';
 import type { ReadStream, StreamEntry } from '../contract/read-stream.js';
 import { BridgeError } from '../errors.js';
 
 /** The part of the local broker's API that bridges use. */
-export interface OwnBroker {
+export interface LocalBroker {
   /**
    * Opens an in-process connection, or returns undefined while the broker accepts no clients. With `publishedAt`, each
    * message carries its publish time in a user property.
@@ -32,7 +32,7 @@ export interface OwnBroker {
   };
 }
 
-export interface OwnSessionOptions {
+export interface LocalSessionOptions {
   readonly name: string;
   /** The maximum number of messages in flight. */
   readonly window: number;
@@ -40,13 +40,13 @@ export interface OwnSessionOptions {
   readonly publishedAt: boolean;
 }
 
-export interface OwnSessionDeps {
-  readonly broker: OwnBroker;
+export interface LocalSessionDeps {
+  readonly broker: LocalBroker;
   readonly clock: Clock;
   readonly events: ConnectionEvents;
 }
 
-export interface OwnSubscription {
+export interface LocalSubscription {
   readonly topicFilter: string;
   readonly qos?: 0 | 1;
   /** Whether its messages carry a subscription identifier, computed by identifierOf(). */
@@ -54,7 +54,7 @@ export interface OwnSubscription {
   readonly noLocal?: boolean;
 }
 
-export const ASKED_FOR = '$bridge/in/';
+export const INBOUND_MARKER = '$bridge/in/';
 export const IGNORED: ConnectionEvents = { onPublish: () => {}, onPuback: () => {}, onClosed: () => {} };
 const NEVER_EXPIRES = 0xffff_ffff;
 const IDENTIFIER_MAX = 0x0fff_ffff;
@@ -66,14 +66,14 @@ export const identifierOf = (topicFilter: string): number => (hash32(topicFilter
 export const replayFrom = (start: string, filter: string): string => `$replay/${start},acknowledged/${filter}`;
 
 export const streamsOf =
-  (broker: OwnBroker): ReadStream =>
+  (broker: LocalBroker): ReadStream =>
   (filter, from) =>
     broker.consume(filter, { from, until: 'now' });
 
 /** Connects to the session, which starts the delivery of its messages. Errors: UNREACHED. */
-export async function connectToOwnSession(
-  { name, window, publishedAt }: OwnSessionOptions,
-  deps: OwnSessionDeps,
+export async function connectLocal(
+  { name, window, publishedAt }: LocalSessionOptions,
+  deps: LocalSessionDeps,
 ): Promise<ClientConnection> {
   const stream = deps.broker.openLink({ publishedAt });
   if (stream === undefined) throw new BridgeError('UNREACHED', 'this broker takes no clients now');
@@ -98,16 +98,16 @@ export async function connectToOwnSession(
     bridge: false,
   });
   if (reasonCode !== ReasonCode.success)
-    throw new BridgeError('UNREACHED', `this broker refuses the bridge: ${reasonInWords(reasonCode)}`);
+    throw new BridgeError('UNREACHED', `this broker refuses the bridge: ${describeReason(reasonCode)}`);
   return connection;
 }
 
 /** Subscribes on the local broker. An existing subscription resumes at its cursor. Errors: UNREACHED. */
-export async function subscribeHere(
-  link: ClientConnection,
-  { topicFilter, qos = 1, isIdentified = false, noLocal = true }: OwnSubscription,
+export async function subscribeLocal(
+  local: ClientConnection,
+  { topicFilter, qos = 1, isIdentified = false, noLocal = true }: LocalSubscription,
 ): Promise<void> {
-  const [code = ReasonCode.unspecifiedError] = await link.subscribe(
+  const [code = ReasonCode.unspecifiedError] = await local.subscribe(
     [{ topicFilter, qos, noLocal, retainAsPublished: true, retainHandling: 1 }],
     isIdentified ? { subscriptionIdentifiers: [identifierOf(topicFilter)] } : undefined,
   );

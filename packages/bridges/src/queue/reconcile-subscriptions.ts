@@ -7,7 +7,7 @@
 import type { BridgeSubscription } from '@robustmq/mqtt-broker/client';
 import type { ClientConnection } from '../client/client-connection.js';
 import type { QueuedFilter } from '../contract/queue-records.js';
-import { ASKED_FOR, replayFrom, subscribeHere } from './local-session.js';
+import { INBOUND_MARKER, replayFrom, subscribeLocal } from './local-session.js';
 
 export interface QueueChanges {
   readonly added: readonly QueuedFilter[];
@@ -28,7 +28,7 @@ export function changesOf(
 ): QueueChanges | undefined {
   const current = wanted.flatMap((one) => activeFor(all, one) ?? []);
   const added = wanted.filter((one) => activeFor(all, one) === undefined);
-  const others = all.filter((one) => !current.includes(one) && !one.filter.startsWith(ASKED_FOR));
+  const others = all.filter((one) => !current.includes(one) && !one.filter.startsWith(INBOUND_MARKER));
   const changes = {
     added,
     unpinned: current.filter(({ replay }) => replay?.isPinned === false),
@@ -39,8 +39,8 @@ export function changesOf(
 }
 
 interface ChangeDeps {
-  readonly link: ClientConnection;
-  readonly look: () => Promise<readonly BridgeSubscription[]>;
+  readonly local: ClientConnection;
+  readonly listSubscriptions: () => Promise<readonly BridgeSubscription[]>;
   readonly isIdentified: boolean;
 }
 
@@ -49,41 +49,41 @@ export async function applyChanges(
   { added, unpinned, retired, drained }: QueueChanges,
   deps: ChangeDeps,
 ): Promise<void> {
-  const { link, look, isIdentified } = deps;
-  if (drained.length > 0) await link.unsubscribe(drained.map(({ topicFilter }) => topicFilter));
-  for (const { topicFilter } of unpinned) await subscribeHere(link, { topicFilter, isIdentified });
+  const { local, listSubscriptions, isIdentified } = deps;
+  if (drained.length > 0) await local.unsubscribe(drained.map(({ topicFilter }) => topicFilter));
+  for (const { topicFilter } of unpinned) await subscribeLocal(local, { topicFilter, isIdentified });
   // Add plain subscriptions first. A backlog ends where a new replay starts, and they must cover everything after it.
   const plain = added.filter(({ shard }) => shard === undefined);
-  for (const { filter } of plain) await subscribeHere(link, { topicFilter: filter, isIdentified });
+  for (const { filter } of plain) await subscribeLocal(local, { topicFilter: filter, isIdentified });
   const left = new Set(retired);
   const replays = added.filter(({ shard }) => shard !== undefined);
   for (const { filter } of replays) {
     const topicFilter = replayFrom('latest', filter);
     const inOtherStream = retired.find((one) => one.topicFilter === topicFilter);
-    if (inOtherStream !== undefined && left.delete(inOtherStream)) await retire(link, inOtherStream, []);
-    await subscribeHere(link, { topicFilter, isIdentified });
+    if (inOtherStream !== undefined && left.delete(inOtherStream)) await retire(local, inOtherStream, []);
+    await subscribeLocal(local, { topicFilter, isIdentified });
   }
-  const now = await look();
+  const now = await listSubscriptions();
   const successors = replays.flatMap((one) => activeFor(now, one) ?? []);
   for (const { topicFilter } of left) {
     const subscription = now.find((one) => one.topicFilter === topicFilter);
-    if (subscription !== undefined) await retire(link, subscription, successors);
+    if (subscription !== undefined) await retire(local, subscription, successors);
   }
 }
 
 async function retire(
-  link: ClientConnection,
+  local: ClientConnection,
   { topicFilter, filter, replay }: BridgeSubscription,
   successors: readonly BridgeSubscription[],
 ): Promise<void> {
-  if (replay === undefined) return await subscribeHere(link, { topicFilter, qos: 0, isIdentified: true });
+  if (replay === undefined) return await subscribeLocal(local, { topicFilter, qos: 0, isIdentified: true });
   const { shard, cursor, end } = replay;
   const starts = successors.flatMap((one) => (one.replay?.shard === shard ? one.replay.cursor : []));
   const until = starts.length === 0 ? end : Math.max(...starts);
   if (cursor < until)
-    await subscribeHere(link, {
+    await subscribeLocal(local, {
       topicFilter: replayFrom(`range-${shard}-${cursor}-${until}`, filter),
       isIdentified: true,
     });
-  await link.unsubscribe([topicFilter]);
+  await local.unsubscribe([topicFilter]);
 }

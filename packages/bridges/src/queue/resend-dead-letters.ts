@@ -8,10 +8,10 @@ import { deadLetterPrefix, isInbound } from '../contract/dead-letter.js';
 import type { QueueRecords } from '../contract/queue-records.js';
 import type { StreamEntry } from '../contract/read-stream.js';
 import type { Routes } from '../contract/topic-routes.js';
-import { connectToOwnSession, IGNORED, type OwnBroker, replayFrom, streamsOf, subscribeHere } from './local-session.js';
+import { connectLocal, IGNORED, type LocalBroker, replayFrom, streamsOf, subscribeLocal } from './local-session.js';
 
 export interface ResendDeps {
-  readonly broker: OwnBroker;
+  readonly broker: LocalBroker;
   readonly clock: Clock;
   readonly records: QueueRecords;
 }
@@ -48,7 +48,7 @@ export class Resend {
   }
 
   /** Errors: those of queueDeadLetters(). */
-  async begin(): Promise<void> {
+  async enqueue(): Promise<void> {
     this.isRequested = false;
     try {
       await queueDeadLetters(this.#name, this.#deps);
@@ -82,12 +82,12 @@ export async function queueDeadLetters(name: string, deps: ResendDeps): Promise<
   if (first === undefined || last === undefined || record === undefined || shard === undefined) return;
   const next = last.position + 1;
   const topicFilter = replayFrom(`range-${shard}-${first.position}-${next}`, filterOf(name));
-  const link = await connectToOwnSession({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
+  const local = await connectLocal({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
   try {
     // No Local must be off, because the bridge published these messages itself.
-    await subscribeHere(link, { topicFilter, isIdentified: true, noLocal: false });
+    await subscribeLocal(local, { topicFilter, isIdentified: true, noLocal: false });
   } finally {
-    link.close('the dead letters are queued');
+    local.close('the dead letters are queued');
   }
   await records.put(name, { ...record, resent: { next, last: { shard, publishedAtMs: last.publishedAtMs } } });
 }

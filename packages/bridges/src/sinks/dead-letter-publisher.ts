@@ -3,62 +3,62 @@ import type { ClientConnection } from '../client/client-connection.js';
 import { type DeadLetter, toDeadLetter } from '../contract/dead-letter.js';
 import { BridgeError } from '../errors.js';
 
-interface Answer {
+interface PendingAck {
   readonly resolve: (reasonCode: ReasonCode) => void;
   readonly reject: (error: BridgeError) => void;
 }
 
 /** Temporary failures of the local broker, which are not caused by the message. */
-const LATER: ReadonlySet<ReasonCode> = new Set([ReasonCode.quotaExceeded, ReasonCode.serverBusy]);
+const RETRYABLE: ReadonlySet<ReasonCode> = new Set([ReasonCode.quotaExceeded, ReasonCode.serverBusy]);
 /** Exceeds the number of messages in all in-flight batches. */
 const PACKET_IDS = 65_535;
 
 /** Publishes rejected messages to `$refused/<bridge>/<topic>` on the local broker. */
-export class DeadLetters {
+export class DeadLetterPublisher {
   readonly #bridge: string;
-  readonly #link: ClientConnection;
-  readonly #underWay = new Map<number, Answer>();
+  readonly #local: ClientConnection;
+  readonly #inFlight = new Map<number, PendingAck>();
   #lastId = 0;
   #closedBecause: BridgeError | undefined;
 
-  constructor(bridge: string, link: ClientConnection) {
+  constructor(bridge: string, local: ClientConnection) {
     this.#bridge = bridge;
-    this.#link = link;
+    this.#local = local;
   }
 
   /** Whether acknowledgements from the local broker are outstanding. */
-  get isWaiting(): boolean {
-    return this.#underWay.size > 0;
+  get hasPending(): boolean {
+    return this.#inFlight.size > 0;
   }
 
   /** Publishes dead letters and resolves with those that the local broker rejected. Errors: UNREACHED. */
-  async keep(letters: readonly DeadLetter[]): Promise<ReadonlySet<DeadLetter>> {
+  async store(letters: readonly DeadLetter[]): Promise<ReadonlySet<DeadLetter>> {
     const codes = await Promise.all(letters.map((letter) => this.#publish(letter)));
-    const failed = codes.find((code) => LATER.has(code));
+    const failed = codes.find((code) => RETRYABLE.has(code));
     if (failed !== undefined)
       throw new BridgeError('UNREACHED', `this broker could not keep a dead letter (0x${failed.toString(16)})`);
     return new Set(letters.filter((_, index) => (codes[index] ?? 0) >= ReasonCode.unspecifiedError));
   }
 
-  onAnswer(packetId: number, reasonCode: ReasonCode): void {
-    const answer = this.#underWay.get(packetId);
-    this.#underWay.delete(packetId);
-    answer?.resolve(reasonCode);
+  onAck(packetId: number, reasonCode: ReasonCode): void {
+    const pending = this.#inFlight.get(packetId);
+    this.#inFlight.delete(packetId);
+    pending?.resolve(reasonCode);
   }
 
   /** Fails all pending publishes when the connection closes. */
   end(why: BridgeError): void {
     this.#closedBecause = why;
-    for (const { reject } of this.#underWay.values()) reject(why);
-    this.#underWay.clear();
+    for (const { reject } of this.#inFlight.values()) reject(why);
+    this.#inFlight.clear();
   }
 
   #publish(letter: DeadLetter): Promise<ReasonCode> {
     if (this.#closedBecause !== undefined) return Promise.reject(this.#closedBecause);
     do this.#lastId = (this.#lastId % PACKET_IDS) + 1;
-    while (this.#underWay.has(this.#lastId));
+    while (this.#inFlight.has(this.#lastId));
     const packetId = this.#lastId;
-    this.#link.publish({ ...toDeadLetter(this.#bridge, letter), packetId });
-    return new Promise((resolve, reject) => this.#underWay.set(packetId, { resolve, reject }));
+    this.#local.publish({ ...toDeadLetter(this.#bridge, letter), packetId });
+    return new Promise((resolve, reject) => this.#inFlight.set(packetId, { resolve, reject }));
   }
 }

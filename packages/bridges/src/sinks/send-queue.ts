@@ -38,7 +38,7 @@ export class SendQueue<Item extends Queued> {
   readonly #inFlight = new Set<string>();
   readonly #retries = new Map<string, Retry<Item>>();
   #items: Item[] = [];
-  #failedInARow = 0;
+  #consecutiveFailures = 0;
   #noRetryBeforeMs = 0;
 
   constructor(batchMax: number) {
@@ -82,7 +82,7 @@ export class SendQueue<Item extends Queued> {
       this.#inFlight.add(lane);
       this.bytes -= bytes;
     }
-    if (this.#failedInARow >= OUTAGE.batches) this.#noRetryBeforeMs = nowMs + OUTAGE.intervalMs;
+    if (this.#consecutiveFailures >= OUTAGE.batches) this.#noRetryBeforeMs = nowMs + OUTAGE.intervalMs;
     return batch;
   }
 
@@ -93,8 +93,8 @@ export class SendQueue<Item extends Queued> {
 
   /** Completes a batch and requeues its deferred messages. */
   settle(batch: readonly Item[], deferrals: Deferrals, nowMs: number): void {
-    this.#failedInARow = deferrals.size === batch.length ? this.#failedInARow + 1 : 0;
-    if (this.#failedInARow === 0) this.#noRetryBeforeMs = 0;
+    this.#consecutiveFailures = deferrals.size === batch.length ? this.#consecutiveFailures + 1 : 0;
+    if (this.#consecutiveFailures === 0) this.#noRetryBeforeMs = 0;
     const failed = new Set<string>();
     for (const [index, item] of batch.entries()) {
       const { lane } = item;

@@ -10,14 +10,14 @@ import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
 import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { BridgeNumbers } from '../contract/bridge-stats.js';
+import type { BridgeStats } from '../contract/bridge-stats.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink.js';
 import type { Routed, Routes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
 import type { Queue } from '../queue/bridge-queue.js';
-import type { OwnBroker } from '../queue/local-session.js';
-import { DeadLetters } from './dead-letter-publisher.js';
+import type { LocalBroker } from '../queue/local-session.js';
+import { DeadLetterPublisher } from './dead-letter-publisher.js';
 import { type Queued, SendQueue } from './send-queue.js';
 import { type SourceMessage, StreamSource } from './stream-source.js';
 
@@ -31,29 +31,29 @@ export interface SinkSessionOptions {
 
 export interface SinkSessionDeps {
   readonly clock: Clock;
-  readonly numbers: BridgeNumbers;
+  readonly stats: BridgeStats;
   /** Called for each rejected message. */
-  readonly onRefused: (topicName: string, why: string) => void;
+  readonly onRejected: (topicName: string, why: string) => void;
   /** Called when a message has been deferred several times. */
   readonly onStalled: (why: string) => void;
-  readonly broker: OwnBroker;
+  readonly broker: LocalBroker;
   readonly sink: Sink;
 }
 
 /** The limit on queued messages, excluding in-flight batches. It is the only bound on QoS 0 messages. */
-const WAITING_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
+const QUEUED_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
 /** The minimum in-flight window for the local broker, unless the sink specifies its own. */
 const WINDOW_MIN = 1024;
 /** A message is reported as stalled after this many deferrals. */
 const STALLED_AFTER = 3;
 const PROBE_MS = 10_000;
 /** This many consecutive rejections indicate a configuration error. */
-const REFUSED_MAX = 20;
+const REJECTIONS_MAX = 20;
 /** The grace period for in-flight batches when the session closes. */
 const LAST_BATCH_MS = 5_000;
 
 /** A queued message and the packet that delivered it. */
-interface Passing extends Queued {
+interface QueuedMessage extends Queued {
   readonly packet: PublishPacket;
   readonly source: SourceMessage;
   readonly message: SinkMessage;
@@ -66,15 +66,15 @@ export class SinkSession {
   readonly #deps: SinkSessionDeps;
   readonly #stop = new AbortController();
   #source: StreamSource | undefined;
-  #letters: DeadLetters | undefined;
+  #deadLetters: DeadLetterPublisher | undefined;
   /** Messages that arrive before the subscriptions are set up. */
   #early: PublishPacket[] = [];
-  readonly #queue: SendQueue<Passing>;
+  readonly #queue: SendQueue<QueuedMessage>;
   readonly #inFlight = new Set<Promise<void>>();
   #sequence = 0;
   #probeAtMs: number;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
-  #refusedInARow = 0;
+  #consecutiveRejections = 0;
   #closedBecause: BridgeError | undefined;
   /** Wakes the send loop when there may be work, or when the session must end. */
   #wake: () => void = () => {};
@@ -110,7 +110,7 @@ export class SinkSession {
     return session;
   }
 
-  get isWaiting(): boolean {
+  get hasPending(): boolean {
     return this.#inFlight.size + this.#queue.length > 0;
   }
 
@@ -145,56 +145,56 @@ export class SinkSession {
       {
         ...this.#deps,
         events: {
-          onPublish: (packet) => this.#take(packet),
-          onPuback: (packetId, reasonCode) => this.#letters?.onAnswer(packetId, reasonCode),
-          onClosed: (why) => this.#onLinkClosed(why),
+          onPublish: (packet) => this.#enqueue(packet),
+          onPuback: (packetId, reasonCode) => this.#deadLetters?.onAck(packetId, reasonCode),
+          onClosed: (why) => this.#onLocalClosed(why),
         },
       },
     );
     this.#source = source;
-    this.#letters = new DeadLetters(name, source.connection);
-    for (const packet of this.#early) this.#take(packet);
+    this.#deadLetters = new DeadLetterPublisher(name, source.connection);
+    for (const packet of this.#early) this.#enqueue(packet);
     this.#early = [];
   }
 
-  #onLinkClosed(why: BridgeError): void {
+  #onLocalClosed(why: BridgeError): void {
     this.#end(why);
-    this.#letters?.end(why);
+    this.#deadLetters?.end(why);
     this.#stop.abort();
   }
 
-  #take(packet: PublishPacket): void {
+  #enqueue(packet: PublishPacket): void {
     if (this.#source === undefined) {
       this.#early.push(packet);
       return;
     }
     const { out, clusterId } = this.#options;
-    const { numbers, sink } = this.#deps;
+    const { stats, sink } = this.#deps;
     const source = this.#source.read(packet);
     const routed = out.find(packet.topicName);
     const isTooOld = source && this.#isTooOld(source);
-    if (isTooOld) numbers.tooOld++;
-    const why = routed === undefined && !isTooOld ? out.whyRefused(packet) : undefined;
+    if (isTooOld) stats.tooOld++;
+    const why = routed === undefined && !isTooOld ? out.rejectionReason(packet) : undefined;
     if (source !== undefined && why !== undefined) {
-      this.#refuseUnrouted(packet, source, why).catch((error: unknown) => this.close(errorMessage(error)));
+      this.#rejectUnrouted(packet, source, why).catch((error: unknown) => this.close(errorMessage(error)));
       return;
     }
     if (source === undefined || routed === undefined || isTooOld) {
       this.#acknowledge(packet);
       return;
     }
-    if (packet.dup) numbers.repeated++;
+    if (packet.dup) stats.repeated++;
     const message = new RoutedMessage(source, routed, clusterId);
     const lane = sink.concurrency === undefined ? '' : packet.topicName;
     this.#queue.add({ packet, source, message, lane, sequence: this.#sequence++, bytes: packet.payload.length });
-    if (this.#isFull && !this.#letters?.isWaiting) this.#source.connection.pause();
+    if (this.#isFull && !this.#deadLetters?.hasPending) this.#source.connection.pause();
     this.#wake();
   }
 
-  async #refuseUnrouted(packet: PublishPacket, { message, publishedAtMs }: SourceMessage, why: string): Promise<void> {
-    await this.#letters?.keep([{ packet: message, why, publishedAtMs }]);
-    this.#deps.numbers.refused++;
-    this.#deps.onRefused(message.topicName, why);
+  async #rejectUnrouted(packet: PublishPacket, { message, publishedAtMs }: SourceMessage, why: string): Promise<void> {
+    await this.#deadLetters?.store([{ packet: message, why, publishedAtMs }]);
+    this.#deps.stats.refused++;
+    this.#deps.onRejected(message.topicName, why);
     this.#acknowledge(packet);
   }
 
@@ -204,7 +204,7 @@ export class SinkSession {
   }
 
   get #isFull(): boolean {
-    return this.#queue.length > WAITING_MAX.messages || this.#queue.bytes > WAITING_MAX.bytes;
+    return this.#queue.length > QUEUED_MAX.messages || this.#queue.bytes > QUEUED_MAX.bytes;
   }
 
   async #run(): Promise<void> {
@@ -215,9 +215,9 @@ export class SinkSession {
         this.#dispatch();
       });
     this.#alarm?.timer.cancel();
-    const late = clock.setTimer(LAST_BATCH_MS, () => this.#stop.abort());
+    const timeout = clock.setTimer(LAST_BATCH_MS, () => this.#stop.abort());
     await Promise.all(this.#inFlight);
-    late.cancel();
+    timeout.cancel();
     this.#source?.connection.close(this.#closedBecause.message);
     this.#stop.abort();
     await sink.close().catch(() => {}); // the sink is discarded anyway
@@ -264,28 +264,28 @@ export class SinkSession {
     this.#alarm = { atMs, timer };
   }
 
-  async #write(batch: readonly Passing[]): Promise<void> {
-    const { clock, numbers, sink, onStalled } = this.#deps;
+  async #write(batch: readonly QueuedMessage[]): Promise<void> {
+    const { clock, stats, sink, onStalled } = this.#deps;
     let refused = 0;
-    const keepRefused = async (reasons: ReadonlyMap<number, string>) => {
+    const storeRejected = async (reasons: ReadonlyMap<number, string>) => {
       refused += reasons.size;
-      await this.#keepRefused(batch, reasons);
+      await this.#storeRejected(batch, reasons);
     };
     const messages = batch.map(({ message }) => message);
     const deferrals = new Map<number, Deferral>(
-      (await sink.write(messages, { signal: this.#stop.signal, keepRefused })) ?? [],
+      (await sink.write(messages, { signal: this.#stop.signal, storeRejected })) ?? [],
     );
     for (const [index, deferral] of deferrals) {
       if (!this.#queue.isFinal(at(batch, index), deferral)) continue;
-      await keepRefused(new Map([[index, deferral.why]]));
+      await storeRejected(new Map([[index, deferral.why]]));
       deferrals.delete(index);
     }
     const sent = batch.length - deferrals.size - refused;
-    if (sent > 0) this.#refusedInARow = 0;
-    numbers.sent += sent;
-    numbers.refused += refused;
-    numbers.repeated += deferrals.size;
-    if (deferrals.size < batch.length) numbers.acknowledgedAtMs = clock.now();
+    if (sent > 0) this.#consecutiveRejections = 0;
+    stats.sent += sent;
+    stats.refused += refused;
+    stats.repeated += deferrals.size;
+    if (deferrals.size < batch.length) stats.acknowledgedAtMs = clock.now();
     for (const [index, { packet }] of batch.entries()) if (!deferrals.has(index)) this.#acknowledge(packet);
     this.#queue.settle(batch, deferrals, clock.now());
     const stalled = deferrals.size > 0 && this.stalled;
@@ -294,7 +294,7 @@ export class SinkSession {
     for (const [index, { why }] of deferrals) if (this.#isTooOld(at(batch, index).source)) this.close(why);
   }
 
-  async #keepRefused(batch: readonly Passing[], reasons: ReadonlyMap<number, string>): Promise<void> {
+  async #storeRejected(batch: readonly QueuedMessage[], reasons: ReadonlyMap<number, string>): Promise<void> {
     if (reasons.size === 0) return;
     const letters = batch.flatMap(({ source }, index): DeadLetter[] => {
       const why = reasons.get(index);
@@ -302,14 +302,14 @@ export class SinkSession {
     });
     // Resent dead letters that are rejected again do not indicate a configuration error.
     if (letters.length === batch.length)
-      this.#refusedInARow += letters.filter(({ packet }) => refusedAtMsOf(packet) === undefined).length;
-    if (this.#refusedInARow >= REFUSED_MAX)
+      this.#consecutiveRejections += letters.filter(({ packet }) => refusedAtMsOf(packet) === undefined).length;
+    if (this.#consecutiveRejections >= REJECTIONS_MAX)
       throw new BridgeError('REFUSED', `the other side refuses all it is sent: ${letters.at(-1)?.why}`);
     this.#source?.connection.resume(); // the acknowledgements arrive on this connection
-    const lost = await this.#letters?.keep(letters);
+    const lost = await this.#deadLetters?.store(letters);
     for (const letter of letters) {
       const end = lost?.has(letter) ? '; this broker does not take it as a dead letter either: it is lost' : '';
-      this.#deps.onRefused(letter.packet.topicName, `${letter.why}${end}`);
+      this.#deps.onRejected(letter.packet.topicName, `${letter.why}${end}`);
     }
   }
 
@@ -349,7 +349,7 @@ class RoutedMessage implements SinkMessage {
     this.properties = message.properties ?? {};
     this.publishedAtMs = publishedAtMs;
     this.offset = offset;
-    this.shard = from.place === undefined ? undefined : Number.parseInt(from.place, 10);
+    this.shard = from.position === undefined ? undefined : Number.parseInt(from.position, 10);
     this.storedAtMs = refusedAtMsOf(message);
     this.isRepeated = message.dup;
     this.#from = from;
@@ -365,8 +365,8 @@ class RoutedMessage implements SinkMessage {
  * Derives the id from the log position, because packet ids change after a restart. A QoS 0 message outside a stream has
  * no position, and is sent only once.
  */
-function idOf({ message, publishedAtMs, place }: SourceMessage, clusterId: string): string {
-  if (place !== undefined) return `${clusterId}-${place}-${publishedAtMs.toString(36)}`;
+function idOf({ message, publishedAtMs, position }: SourceMessage, clusterId: string): string {
+  if (position !== undefined) return `${clusterId}-${position}-${publishedAtMs.toString(36)}`;
   const where = Buffer.from(`${clusterId} ${publishedAtMs} ${message.topicName}\0`);
   return hash('sha256', Buffer.concat([where, message.payload]), 'hex').slice(0, 32);
 }

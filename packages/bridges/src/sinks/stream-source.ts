@@ -9,15 +9,15 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ClientConnection } from '../client/client-connection.js';
 import type { QueuedFilter } from '../contract/queue-records.js';
 import type { Sink } from '../contract/sink.js';
-import { takePublishedAt } from '../mqtt/user-properties.js';
+import { stripBrokerProperties } from '../mqtt/user-properties.js';
 import type { Queue } from '../queue/bridge-queue.js';
 import {
-  connectToOwnSession,
+  connectLocal,
   identifierOf,
-  type OwnSessionDeps,
+  type LocalSessionDeps,
   replayFrom,
   streamsOf,
-  subscribeHere,
+  subscribeLocal,
 } from '../queue/local-session.js';
 
 export interface SourceOptions {
@@ -34,7 +34,7 @@ export interface SourceMessage {
   readonly filter: string;
   readonly offset: number | undefined;
   /** The position in the log, which distinguishes identical messages; undefined if the message is not stored. */
-  readonly place: string | undefined;
+  readonly position: string | undefined;
 }
 
 interface Subscription {
@@ -61,19 +61,19 @@ export class StreamSource {
   /** Errors: UNREACHED. */
   static async open(
     { queue, window }: SourceOptions,
-    { sink, ...deps }: OwnSessionDeps & { readonly sink: Sink },
+    { sink, ...deps }: LocalSessionDeps & { readonly sink: Sink },
   ): Promise<StreamSource> {
     await (sink.connect?.() ?? sink.check?.());
     const active: Subscription[] = [];
     for (const { filter, shard, since, topicFilter: asBefore } of queue.active) {
-      const place = shard === undefined ? undefined : await sink.place?.(filter, streamsOf(deps.broker), since);
+      const offset = shard === undefined ? undefined : await sink.resumeOffset?.(filter, streamsOf(deps.broker), since);
       const topicFilter =
-        place === undefined ? asBefore : replayFrom(startAfter(asBefore, Math.max(place, since ?? 0)), filter);
+        offset === undefined ? asBefore : replayFrom(startAfter(asBefore, Math.max(offset, since ?? 0)), filter);
       active.push({ topicFilter, filter, shard, isRetired: false });
     }
-    const connection = await connectToOwnSession({ name: queue.name, window, publishedAt: true }, deps);
+    const connection = await connectLocal({ name: queue.name, window, publishedAt: true }, deps);
     try {
-      for (const { topicFilter } of active) await subscribeHere(connection, { topicFilter, isIdentified: true });
+      for (const { topicFilter } of active) await subscribeLocal(connection, { topicFilter, isIdentified: true });
       const replaced = queue.active.filter((one) => active.every(({ topicFilter }) => topicFilter !== one.topicFilter));
       if (replaced.length > 0) await connection.unsubscribe(replaced.map(({ topicFilter }) => topicFilter));
     } catch (error) {
@@ -86,16 +86,16 @@ export class StreamSource {
 
   /** Returns undefined for a duplicate that a former or overlapping subscription delivered. */
   read(packet: PublishPacket): SourceMessage | undefined {
-    const { message, publishedAtMs, place } = takePublishedAt(packet);
+    const { message, publishedAtMs, position } = stripBrokerProperties(packet);
     const { subscriptionIdentifiers, ...properties } = message.properties ?? {};
     // Among overlapping filters the oldest one is used, because only it has the whole backlog.
     const oldest = this.#active.find(({ filter }) => covers(filter, packet.topicName));
     const filter = oldest?.filter ?? packet.topicName;
-    const plain = { message: { ...message, properties }, publishedAtMs, place, filter, offset: undefined };
+    const plain = { message: { ...message, properties }, publishedAtMs, position, filter, offset: undefined };
     if (subscriptionIdentifiers === undefined) return plain; // sent before the subscription had an identifier
     const source = subscriptionIdentifiers
       .map((identifier) => this.#subscriptions.get(identifier))
-      .find((one) => one !== undefined && counts(one, oldest, packet));
+      .find((one) => one !== undefined && isForwarded(one, oldest, packet));
     if (source === undefined) return undefined;
     if (source.shard === undefined) return plain;
     const { userProperties = [] } = properties;
@@ -121,7 +121,11 @@ function startAfter(before: string, offset: number): string {
 }
 
 /** Whether the copy delivered by this subscription is the one to forward. All plain subscriptions share one copy. */
-function counts({ filter, shard, isRetired }: Subscription, oldest: QueuedFilter | undefined, { qos }: PublishPacket) {
+function isForwarded(
+  { filter, shard, isRetired }: Subscription,
+  oldest: QueuedFilter | undefined,
+  { qos }: PublishPacket,
+) {
   if (isRetired) return qos > 0;
   return filter === oldest?.filter || (shard === undefined && oldest?.shard === undefined);
 }

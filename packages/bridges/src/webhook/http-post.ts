@@ -13,9 +13,9 @@ import { readTlsFiles, type TlsFiles } from '../contract/tls-files.js';
 import type { WebhookRequest } from './webhook-body.js';
 
 /** How much of a response body is retained, for use as the rejection reason. */
-const ANSWER_BYTES_MAX = 1024;
+const RESPONSE_BYTES_MAX = 1024;
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   /** The Retry-After header. */
   readonly retryAfter: string | undefined;
@@ -39,7 +39,7 @@ export class HttpPost {
   }
 
   /** Throws NoResponse if the connection is reset, and other errors if connecting fails or the signal aborts. */
-  async send({ headers, body }: WebhookRequest, signal: AbortSignal): Promise<HttpAnswer> {
+  async send({ headers, body }: WebhookRequest, signal: AbortSignal): Promise<HttpResponse> {
     const options = { ...(await readTlsFiles(this.#tls)), signal };
     try {
       return await this.#once(headers, body(), options);
@@ -51,7 +51,7 @@ export class HttpPost {
   }
 
   /** Sends a HEAD request. Rejects if there is no response. */
-  async head(headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<HttpAnswer> {
+  async head(headers: OutgoingHttpHeaders, signal: AbortSignal): Promise<HttpResponse> {
     return await this.#once(headers, [], { ...(await readTlsFiles(this.#tls)), signal, method: 'HEAD' });
   }
 
@@ -59,25 +59,25 @@ export class HttpPost {
     this.#agent.destroy();
   }
 
-  #once(headers: OutgoingHttpHeaders, body: Iterable<Buffer | string>, more: object): Promise<HttpAnswer> {
+  #once(headers: OutgoingHttpHeaders, body: Iterable<Buffer | string>, more: object): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       const open = this.#url.protocol === 'https:' ? requestHttps : requestHttp;
       const request = open(this.#url, { method: 'POST', ...more, headers, agent: this.#agent });
-      request.on('response', (response) => answerOf(response).then(resolve, reject));
+      request.on('response', (response) => readResponse(response).then(resolve, reject));
       request.on('error', (error: NodeJS.ErrnoException) => {
-        const isCut = error.code === 'ECONNRESET' || error.code === 'EPIPE';
-        reject(isCut ? new NoResponse(error.message, { wasIdle: request.reusedSocket }) : error);
+        const isReset = error.code === 'ECONNRESET' || error.code === 'EPIPE';
+        reject(isReset ? new NoResponse(error.message, { wasIdle: request.reusedSocket }) : error);
       });
       this.#write(request, body[Symbol.iterator]());
     });
   }
 
   /** Writes one chunk per event-loop iteration, respecting backpressure. */
-  #write(request: ClientRequest, body: Iterator<Buffer | string>, portion = body.next()): void {
-    const next = portion.done ? portion : body.next();
-    if (next.done) request.end(portion.value);
+  #write(request: ClientRequest, body: Iterator<Buffer | string>, chunk = body.next()): void {
+    const next = chunk.done ? chunk : body.next();
+    if (next.done) request.end(chunk.value);
     else
-      request.write(portion.value, (error) => {
+      request.write(chunk.value, (error) => {
         if (!error) this.#clock.setImmediate(() => this.#write(request, body, next));
       });
   }
@@ -93,14 +93,14 @@ export class NoResponse extends Error {
   }
 }
 
-async function answerOf(response: IncomingMessage): Promise<HttpAnswer> {
+async function readResponse(response: IncomingMessage): Promise<HttpResponse> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   const body = response as AsyncIterable<Buffer>; // no encoding was set
   for await (const chunk of body) {
-    if (bytes < ANSWER_BYTES_MAX) chunks.push(chunk);
+    if (bytes < RESPONSE_BYTES_MAX) chunks.push(chunk);
     bytes += chunk.length;
   }
-  const text = Buffer.concat(chunks).subarray(0, ANSWER_BYTES_MAX).toString('utf8');
+  const text = Buffer.concat(chunks).subarray(0, RESPONSE_BYTES_MAX).toString('utf8');
   return { status: response.statusCode ?? 0, retryAfter: response.headers['retry-after'], text };
 }

@@ -1,6 +1,6 @@
 // Validates JSON [RFC 8259] incrementally, so that a large payload does not block the event loop.
 
-const PORTION_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 const LITERAL = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
 const ESCAPE = /^(?:["\\/bfnrt]|u[\da-fA-F]{4})/;
 const LITERAL_CHARACTER = /[\w.+-]/;
@@ -18,9 +18,9 @@ export function* scanJson(payload: Buffer): Generator<undefined, boolean> {
   const closers: string[] = [];
   let expected: Expected | undefined = 'value';
   let isInString = false;
-  for (let at = 0, yieldAt = PORTION_BYTES; at < payload.length; at++) {
+  for (let at = 0, yieldAt = CHUNK_BYTES; at < payload.length; at++) {
     if (at >= yieldAt) {
-      yieldAt += PORTION_BYTES;
+      yieldAt += CHUNK_BYTES;
       yield;
     }
     const byte = payload[at] as number;

@@ -20,7 +20,7 @@ export interface WebhookRequest {
 type Format = 'application/json' | 'text/plain' | 'application/octet-stream';
 
 /** A multiple of 3, so that base64 chunks have no padding. */
-const PORTION_BYTES = 48 * 1024;
+const CHUNK_BYTES = 48 * 1024;
 
 /** Builds a request with the payload as its body and the message metadata in headers. */
 export async function singleRequest(message: SinkMessage, clock: Clock): Promise<WebhookRequest> {
@@ -38,15 +38,15 @@ export async function singleRequest(message: SinkMessage, clock: Clock): Promise
 /** Builds a request with an array of `{"id", "topic", "time", "payload"}`. Binary payloads use `base64` instead. */
 export async function batchRequest(batch: readonly SinkMessage[], clock: Clock): Promise<WebhookRequest> {
   const formats = await formatsOf(batch, clock);
-  const portions = () => gathered(arrayOf(batch, formats));
+  const chunks = () => toChunks(arrayOf(batch, formats));
   let bytes = 0;
   const firstTwo: string[] = [];
-  await inPortions(clock, portions(), (portion) => {
-    bytes += Buffer.byteLength(portion);
-    if (firstTwo.length < 2) firstTwo.push(portion);
+  await inPortions(clock, chunks(), (chunk) => {
+    bytes += Buffer.byteLength(chunk);
+    if (firstTwo.length < 2) firstTwo.push(chunk);
   });
   const headers = { 'content-type': 'application/json', 'content-length': bytes };
-  return { headers, body: firstTwo.length < 2 ? () => firstTwo : portions };
+  return { headers, body: firstTwo.length < 2 ? () => firstTwo : chunks };
 }
 
 function* arrayOf(batch: readonly SinkMessage[], formats: readonly Format[]): Generator<string> {
@@ -58,8 +58,8 @@ function* arrayOf(batch: readonly SinkMessage[], formats: readonly Format[]): Ge
     const quote = format === 'application/json' ? '' : '"';
     yield `${index === 0 ? '' : ',\n'}${known},"${isBytes ? 'base64' : 'payload'}":${quote}`;
     const decoder = new StringDecoder(isBytes ? 'base64' : 'utf8');
-    for (let at = 0; at < payload.length; at += PORTION_BYTES) {
-      const text = decoder.write(payload.subarray(at, at + PORTION_BYTES));
+    for (let at = 0; at < payload.length; at += CHUNK_BYTES) {
+      const text = decoder.write(payload.subarray(at, at + CHUNK_BYTES));
       // JSON is embedded verbatim, so that numbers keep all their digits.
       yield format === 'text/plain' ? JSON.stringify(text).slice(1, -1) : text;
     }
@@ -68,15 +68,15 @@ function* arrayOf(batch: readonly SinkMessage[], formats: readonly Format[]): Ge
   yield ']';
 }
 
-function* gathered(parts: Iterable<string>): Generator<string> {
-  let portion = '';
+function* toChunks(parts: Iterable<string>): Generator<string> {
+  let chunk = '';
   for (const part of parts) {
-    portion += part;
-    if (portion.length < PORTION_BYTES) continue;
-    yield portion;
-    portion = '';
+    chunk += part;
+    if (chunk.length < CHUNK_BYTES) continue;
+    yield chunk;
+    chunk = '';
   }
-  if (portion !== '') yield portion;
+  if (chunk !== '') yield chunk;
 }
 
 async function formatsOf(batch: readonly SinkMessage[], clock: Clock): Promise<Format[]> {

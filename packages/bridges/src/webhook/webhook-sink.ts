@@ -15,16 +15,16 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
-import { type HttpAnswer, HttpPost, NoResponse } from './http-post.js';
+import { HttpPost, type HttpResponse, NoResponse } from './http-post.js';
 import { batchRequest, singleRequest } from './webhook-body.js';
 
 /** The request timeout. */
-const ANSWER_MS_MAX = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 /** The upper limit on a Retry-After delay. */
 const RETRY_AFTER_MS_MAX = 600_000;
 /** How long a request whose response was lost is assumed to be in progress. */
 const IN_PROGRESS_MS_MAX = 300_000;
-const ABOUT_THE_BRIDGE = new Set([401, 407, 429]);
+const SESSION_ERRORS = new Set([401, 407, 429]);
 const TRANSIENT = new Set([408, 425]);
 const CONFLICT = 409;
 
@@ -73,19 +73,21 @@ export class WebhookSink implements Sink {
    * authentication error counts as success. Errors: UNREACHED.
    */
   async check(): Promise<string[]> {
-    const answer = await this.#inTime(this.#closed.signal, (signal) => this.#post.head(this.#options.headers, signal));
-    if (answer instanceof NoResponse) throw new BridgeError('UNREACHED', answer.message);
-    const { status } = answer;
+    const response = await this.#withTimeout(this.#closed.signal, (signal) =>
+      this.#post.head(this.#options.headers, signal),
+    );
+    if (response instanceof NoResponse) throw new BridgeError('UNREACHED', response.message);
+    const { status } = response;
     if (status >= 200 && status < 300) return ['the service answers'];
-    if (status === 401 || status === 407) throw this.#later(answer);
+    if (status === 401 || status === 407) throw this.#sessionError(response);
     return [`the service answers: to HEAD with status ${status}, and perhaps otherwise to POST`];
   }
 
   /** Errors: UNREACHED. */
-  async write(batch: readonly SinkMessage[], { signal, keepRefused }: SinkWork): Promise<Deferrals> {
+  async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
     const outcomes: Outcomes = { refused: new Map(), deferred: new Map() };
     await this.#send(batch, { from: 0, outcomes, signal });
-    await keepRefused(outcomes.refused);
+    await storeRejected(outcomes.refused);
     return outcomes.deferred;
   }
 
@@ -100,10 +102,10 @@ export class WebhookSink implements Sink {
   ): Promise<void> {
     const { from, outcomes, signal } = state;
     const [ofFirstHalf] = outcomes.deferred.values();
-    const answer = ofFirstHalf ? undefined : await this.#ask(batch, signal);
-    const outcome = answer === undefined ? ofFirstHalf : this.#outcomeOf(answer, at(batch, 0));
+    const response = ofFirstHalf ? undefined : await this.#request(batch, signal);
+    const outcome = response === undefined ? ofFirstHalf : this.#outcomeOf(response, at(batch, 0));
     if (outcome === undefined) return;
-    const mayBeOneMessage = typeof outcome === 'string' || (answer && 'status' in answer && outcome.isSuspect);
+    const mayBeOneMessage = typeof outcome === 'string' || (response && 'status' in response && outcome.isSuspect);
     if (mayBeOneMessage && batch.length > 1) {
       const half = Math.ceil(batch.length / 2);
       await this.#send(batch.slice(0, half), state);
@@ -113,23 +115,23 @@ export class WebhookSink implements Sink {
   }
 
   /** Returns undefined for success, a Deferral, or the reason for a rejection. Errors: UNREACHED. */
-  #outcomeOf(answer: HttpAnswer | NoResponse, first: SinkMessage): Deferral | string | undefined {
-    if (answer instanceof NoResponse) {
-      this.#doubt(first);
-      return { why: answer.message, isSuspect: true };
+  #outcomeOf(response: HttpResponse | NoResponse, first: SinkMessage): Deferral | string | undefined {
+    if (response instanceof NoResponse) {
+      this.#markInDoubt(first);
+      return { why: response.message, isSuspect: true };
     }
-    const { status, text, retryAfter, isRepeated } = answer;
+    const { status, text, retryAfter, isRepeated } = response;
     if (status >= 200 && status < 300) return undefined;
     const isTransient = status >= 500 || TRANSIENT.has(status);
-    if (status < 400 || ABOUT_THE_BRIDGE.has(status) || (isTransient && retryAfter !== undefined))
-      throw this.#later(answer);
+    if (status < 400 || SESSION_ERRORS.has(status) || (isTransient && retryAfter !== undefined))
+      throw this.#sessionError(response);
     const why = `status ${status}${text === '' ? '' : `: ${text}`}`;
-    if (isTransient || isRepeated) this.#doubt(first);
+    if (isTransient || isRepeated) this.#markInDoubt(first);
     if (isTransient) return { why, isSuspect: status === 500 };
     return status === CONFLICT && this.#mayBeInProgress(first) ? { why } : why;
   }
 
-  #doubt(message: SinkMessage): void {
+  #markInDoubt(message: SinkMessage): void {
     this.#inDoubtSinceMs.set(message, this.#clock.now());
   }
 
@@ -139,26 +141,26 @@ export class WebhookSink implements Sink {
     return this.#options.batch === 1 && sinceMs !== undefined && this.#clock.now() - sinceMs < IN_PROGRESS_MS_MAX;
   }
 
-  async #ask(batch: readonly SinkMessage[], signal: AbortSignal): Promise<HttpAnswer | NoResponse> {
+  async #request(batch: readonly SinkMessage[], signal: AbortSignal): Promise<HttpResponse | NoResponse> {
     const { headers, body } = await (this.#options.batch === 1
       ? singleRequest(at(batch, 0), this.#clock)
       : batchRequest(batch, this.#clock));
     const all = { ...headers, ...this.#options.headers, 'content-length': headers['content-length'] };
-    return await this.#inTime(signal, (either) => this.#post.send({ headers: all, body }, either));
+    return await this.#withTimeout(signal, (either) => this.#post.send({ headers: all, body }, either));
   }
 
   /** Errors: UNREACHED. */
-  async #inTime(
+  async #withTimeout(
     signal: AbortSignal,
-    ask: (signal: AbortSignal) => Promise<HttpAnswer>,
-  ): Promise<HttpAnswer | NoResponse> {
-    const isLate = new AbortController();
-    const timer = this.#clock.setTimer(ANSWER_MS_MAX, () => isLate.abort());
+    send: (signal: AbortSignal) => Promise<HttpResponse>,
+  ): Promise<HttpResponse | NoResponse> {
+    const timeout = new AbortController();
+    const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => timeout.abort());
     try {
-      return await ask(AbortSignal.any([signal, isLate.signal]));
+      return await send(AbortSignal.any([signal, timeout.signal]));
     } catch (cause) {
-      if (isLate.signal.aborted)
-        return new NoResponse(`no answer within ${ANSWER_MS_MAX / 1000} s`, { wasIdle: false });
+      if (timeout.signal.aborted)
+        return new NoResponse(`no answer within ${REQUEST_TIMEOUT_MS / 1000} s`, { wasIdle: false });
       if (cause instanceof NoResponse) return cause;
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause });
     } finally {
@@ -166,7 +168,7 @@ export class WebhookSink implements Sink {
     }
   }
 
-  #later({ status, retryAfter, text }: HttpAnswer): BridgeError {
+  #sessionError({ status, retryAfter, text }: HttpResponse): BridgeError {
     const advice =
       status < 400
         ? ': the server sends to another address: name that as url'

@@ -8,7 +8,7 @@ import { setting } from './setting.js';
 const NAME = /^(?=.{1,32}$)[a-z0-9]+(_[a-z0-9]+)*$/;
 
 /** A list of strings. A single string is accepted as a list of one. */
-const texts = () =>
+const stringList = () =>
   z.preprocess(
     (given) => (typeof given === 'string' ? [given] : given),
     z.array(z.string().min(1, 'must not be empty')).max(256).prefault([]),
@@ -24,7 +24,7 @@ const text = () => z.string().min(1, 'must not be empty').optional();
 
 const bridge = z.strictObject({
   url: setting(
-    texts(),
+    stringList(),
     'The other side, such as mqtts://mqtt.example.com. Of several addresses the first that answers is taken.',
   ),
   username: setting(text(), 'Who logs in at the other side.'),
@@ -56,11 +56,11 @@ const bridge = z.strictObject({
     defaultText: 'all nodes',
   }),
   out: setting(
-    texts(),
+    stringList(),
     `Topics that are sent there, such as "sensors/#", or "sensors/# -> plant7/\${1}" to send them under another name, where \${1} is what the first wildcard stands for; "-sensors/debug/#" leaves topics out. The first that fits decides.`,
   ),
   in: setting(
-    texts(),
+    stringList(),
     `Topics of the other side that are published here, written as in out: "plant7/commands/# -> commands/\${1}". A filter that begins with $share/GROUP/ is a shared subscription there.`,
   ),
   preset: setting(
@@ -118,13 +118,13 @@ export const bridges = z
 export type BridgeSettings = z.output<typeof bridge>;
 
 /** Reports required bridge settings that are missing. */
-export function* bridgeContradictions(
+export function* bridgeConflicts(
   all: Readonly<Record<string, BridgeSettings>>,
 ): Iterable<{ readonly path: readonly string[]; readonly message: string }> {
-  for (const [name, { url, out, in: wanted, cert, key }] of Object.entries(all)) {
+  for (const [name, { url, out, in: inbound, cert, key }] of Object.entries(all)) {
     const at = (setting: string, message: string) => ({ path: ['bridges', name, setting], message });
     if (url.length === 0) yield at('url', 'is required: name the other side, such as mqtts://mqtt.example.com');
-    if (out.length + wanted.length === 0)
+    if (out.length + inbound.length === 0)
       yield at('out', 'is required where in names nothing: name topics that are sent there, such as "sensors/#"');
     if ((cert === undefined) !== (key === undefined))
       yield at(cert === undefined ? 'cert' : 'key', 'is required because the other of cert and key is given');

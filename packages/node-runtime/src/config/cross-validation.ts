@@ -1,7 +1,7 @@
 // Cross-field validation: finds settings that are valid individually but conflict with each other.
 
 import { type Address, isLoopback } from './address.js';
-import { otherStorages, takesOneWriter } from './storage-settings.js';
+import { otherStorages, singleWriterReason } from './storage-settings.js';
 
 /** The settings that depend on each other. */
 interface DependentSettings {
@@ -75,14 +75,14 @@ interface TlsSettings {
   readonly psk_file?: string | undefined;
 }
 
-export interface Contradiction {
+export interface Conflict {
   readonly path: readonly string[];
   readonly message: string;
 }
 
-export function* contradictions(config: DependentSettings): Iterable<Contradiction> {
+export function* settingConflicts(config: DependentSettings): Iterable<Conflict> {
   const { grpc, http, meta } = config;
-  yield* rpcTlsContradictions(grpc.tls);
+  yield* rpcTlsConflicts(grpc.tls);
   for (const [name, other] of [
     ['cert', 'key'],
     ['key', 'cert'],
@@ -107,8 +107,8 @@ export function* contradictions(config: DependentSettings): Iterable<Contradicti
       message: 'is set beside meta.join: a node without data either founds a cluster of its own or joins one',
     };
   }
-  yield* storageContradictions(config);
-  yield* clusterContradictions(config);
+  yield* storageConflicts(config);
+  yield* clusterConflicts(config);
   const { bytes_per_second: bytesPerSecond } = config.mqtt.limits;
   if (bytesPerSecond > 0 && bytesPerSecond < 1024)
     yield { path: ['mqtt', 'limits', 'bytes_per_second'], message: 'must be 0 for no bound, or at least 1024' };
@@ -131,31 +131,31 @@ export function* contradictions(config: DependentSettings): Iterable<Contradicti
       message: hasKeys ? 'must name what tokens may be signed with, such as RS256' : 'needs a jwks_url or a key_file',
     };
   }
-  yield* tlsContradictions('tls', config.mqtt.listeners.tls);
-  yield* tlsContradictions('wss', config.mqtt.listeners.wss);
-  yield* quicContradictions(config.mqtt.listeners.quic);
-  if (meta.backend === 'etcd') yield* etcdContradictions(config);
-  else yield* embeddedContradictions(config);
+  yield* tlsConflicts('tls', config.mqtt.listeners.tls);
+  yield* tlsConflicts('wss', config.mqtt.listeners.wss);
+  yield* quicConflicts(config.mqtt.listeners.quic);
+  if (meta.backend === 'etcd') yield* etcdConflicts(config);
+  else yield* embeddedConflicts(config);
 }
 
-function* storageContradictions(config: DependentSettings): Iterable<Contradiction> {
+function* storageConflicts(config: DependentSettings): Iterable<Conflict> {
   const { storage } = config;
   const others = otherStorages(config);
   const needed = { redis: storage.redis.url, postgres: storage.postgres.url, s3: storage.s3.bucket };
-  for (const [engine, place] of Object.entries(needed)) {
+  for (const [engine, location] of Object.entries(needed)) {
     // a key of `needed`
     const isOther = others.has(engine as keyof typeof needed) && !storage.rules.includes(`-${engine}`);
-    if (place !== undefined || (storage.type !== engine && !isOther)) continue;
+    if (location !== undefined || (storage.type !== engine && !isOther)) continue;
     const because =
       storage.type === engine ? `storage.type is ${engine}` : `a storage rule or a stream names ${engine}`;
     yield { path: ['storage', engine, engine === 's3' ? 'bucket' : 'url'], message: `is required because ${because}` };
   }
 }
 
-function* clusterContradictions(config: DependentSettings): Iterable<Contradiction> {
+function* clusterConflicts(config: DependentSettings): Iterable<Conflict> {
   const { grpc, mqtt } = config;
   const { brokers, bind } = mqtt.cluster;
-  const because = brokers === 'many' ? takesOneWriter(config) : undefined;
+  const because = brokers === 'many' ? singleWriterReason(config) : undefined;
   if (because !== undefined)
     yield {
       path: ['mqtt', 'cluster', 'brokers'],
@@ -168,7 +168,7 @@ function* clusterContradictions(config: DependentSettings): Iterable<Contradicti
     };
 }
 
-function* rpcTlsContradictions(tls: RpcTlsSettings): Iterable<Contradiction> {
+function* rpcTlsConflicts(tls: RpcTlsSettings): Iterable<Conflict> {
   const names = ['cert', 'key', 'ca'] as const;
   const missing = names.filter((name) => tls[name] === undefined);
   if (missing.length === 0 || missing.length === names.length) return;
@@ -178,7 +178,7 @@ function* rpcTlsContradictions(tls: RpcTlsSettings): Iterable<Contradiction> {
   }
 }
 
-function* tlsContradictions(kind: 'tls' | 'wss', tls: TlsSettings): Iterable<Contradiction> {
+function* tlsConflicts(kind: 'tls' | 'wss', tls: TlsSettings): Iterable<Conflict> {
   if (tls.bind === 'off') return;
   const path = ['mqtt', 'listeners', kind];
   if (tls.cert.length === 0 && tls.psk_file === undefined) {
@@ -193,7 +193,7 @@ function* tlsContradictions(kind: 'tls' | 'wss', tls: TlsSettings): Iterable<Con
   }
 }
 
-function* quicContradictions(quic: QuicSettings): Iterable<Contradiction> {
+function* quicConflicts(quic: QuicSettings): Iterable<Conflict> {
   if (quic.bind === 'off') return;
   for (const name of ['cert', 'key'] as const) {
     if (quic[name] !== undefined) continue;
@@ -204,7 +204,7 @@ function* quicContradictions(quic: QuicSettings): Iterable<Contradiction> {
   }
 }
 
-function* embeddedContradictions({ roles, meta, node_id }: DependentSettings): Iterable<Contradiction> {
+function* embeddedConflicts({ roles, meta, node_id }: DependentSettings): Iterable<Conflict> {
   if (!meta.groups.includes('metadata')) {
     yield { path: ['meta', 'groups'], message: 'must name metadata, which has the members of the cluster' };
   }
@@ -229,20 +229,20 @@ function* embeddedContradictions({ roles, meta, node_id }: DependentSettings): I
   }
 }
 
-function* etcdContradictions({ roles, meta }: DependentSettings): Iterable<Contradiction> {
+function* etcdConflicts({ roles, meta }: DependentSettings): Iterable<Conflict> {
   const { endpoints, username, password, ca, cert, key } = meta.etcd;
-  const at = (name: string, message: string): Contradiction => ({ path: ['meta', 'etcd', name], message });
+  const at = (name: string, message: string): Conflict => ({ path: ['meta', 'etcd', name], message });
   if (roles.includes('meta')) {
     const message = 'contains meta, and meta.backend is etcd, which keeps the metadata instead: take the role away';
     yield { path: ['roles'], message };
   }
-  const idle = {
+  const inapplicable = {
     peers: meta.peers.size > 0,
     join: meta.join,
     bootstrap: meta.bootstrap,
     groups: meta.groups.length > 1,
   };
-  for (const [name, given] of Object.entries(idle)) {
+  for (const [name, given] of Object.entries(inapplicable)) {
     const message = 'means nothing with meta.backend etcd, where no node carries metadata: take it away';
     if (given) yield { path: ['meta', name], message };
   }

@@ -20,7 +20,7 @@ export const ENVIRONMENT_PREFIX = 'ROBUSTMQ_';
 const NOT_SETTINGS = new Set(['ROBUSTMQ_NODE', 'ROBUSTMQ_NODE_OPTIONS', 'ROBUSTMQ_DEBUG']);
 
 /** Variables that Kubernetes and Docker links inject into every container if a service is named robustmq. */
-const OF_SERVICES =
+const SERVICE_VARIABLES =
   /^ROBUSTMQ_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/;
 
 export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Environment {
@@ -29,7 +29,7 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
   for (const [name, value] of Object.entries(variables)) {
     if (value === undefined || !name.startsWith(ENVIRONMENT_PREFIX)) continue;
     if (NOT_SETTINGS.has(name)) continue;
-    if (!OF_SERVICES.test(name)) settings[name] = value;
+    if (!SERVICE_VARIABLES.test(name)) settings[name] = value;
     else if (!/SERVICE_|PORT_\d/.test(name) && !/^(tcp|udp|sctp):\/\//.test(value)) ignored.push(name);
   }
   const debug = variables['ROBUSTMQ_DEBUG'] ?? '';

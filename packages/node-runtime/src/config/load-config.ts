@@ -10,7 +10,7 @@ import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
 import { type Environment, readEnvironment, settingOfVariable } from './environment.js';
-import { withIntendedPaths } from './path-expansion.js';
+import { expandPaths } from './path-expansion.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
 import type { Assignment } from './setting-assignment.js';
 import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './setting-tree.js';
@@ -74,18 +74,18 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     ...environmentAssignments(variables, warn),
     ...flagAssignments(sources.set ?? [], sources.dataPath),
     ...programAssignments(sources.program ?? {}),
-  ].map((assignment) => withIntendedPaths(assignment, warn));
-  refuse(unknownKeys(assignments));
+  ].map((assignment) => expandPaths(assignment, warn));
+  throwIfAny(unknownKeys(assignments));
   warnings.push(...assignments.flatMap((assignment) => literalValueWarning(assignment) ?? []));
 
   const { tree, given, origins } = merge(assignments);
   // runs only once
   const checked = configSchema.safeParse(withDefaultRoles(tree), { reportInput: true, jitless: true });
   if (!checked.success) {
-    refuse(checked.error.issues.map((issue) => explainIssue(issue, (path) => originOf(origins, path))));
+    throwIfAny(checked.error.issues.map((issue) => explainIssue(issue, (path) => originOf(origins, path))));
   }
   const settings = checked.data as Settings; // validation succeeded, otherwise the call above has thrown
-  const configuredHost = settings.advertise_host ?? ownHost(settings);
+  const configuredHost = settings.advertise_host ?? derivedHost(settings);
   const hostName = sources.hostName ?? hostname();
   const config: Config = {
     ...settings,
@@ -93,7 +93,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     data_path: resolve(settings.data_path),
     journal: {
       ...settings.journal,
-      replication_factor: settings.journal.replication_factor ?? usualReplication(settings),
+      replication_factor: settings.journal.replication_factor ?? defaultReplication(settings),
     },
   };
   const file = sources.file === undefined ? undefined : resolve(sources.file);
@@ -116,26 +116,27 @@ function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonl
     const key = path.join('.');
     if (isTable(path)) return [`${origin}: ${key} is a table of settings and takes no value itself`];
     const keys = allSettings().map(({ path: own }) => namedAs(own, path).join('.'));
-    const meant = meantKeys(path, keys);
-    const hint = meant.length > 0 ? `did you mean ${meant.join(', or ')}?` : '`config print` lists all settings';
+    const suggestions = suggestKeys(path, keys);
+    const hint =
+      suggestions.length > 0 ? `did you mean ${suggestions.join(', or ')}?` : '`config print` lists all settings';
     return [`${origin}: unknown setting ${key}; ${hint}`];
   });
 }
 
 /** The maximum number of suggestions for an unknown key. */
-const MEANT_MAX = 3;
+const SUGGESTIONS_MAX = 3;
 /** Names that other servers use for their bind address. */
-const CALLED_BIND = new Set(['port', 'host', 'address', 'listen', 'listener']);
+const BIND_SYNONYMS = new Set(['port', 'host', 'address', 'listen', 'listener']);
 
 /**
  * Suggests settings for an unknown key. Prefers settings that contain all its segments in order, so `tcp.bind` suggests
  * only `mqtt.listeners.tcp.bind`. Falls back to the closest spelling.
  */
-function meantKeys(path: readonly string[], keys: readonly string[]): readonly string[] {
+function suggestKeys(path: readonly string[], keys: readonly string[]): readonly string[] {
   const last = path.at(-1) ?? '';
-  const names = CALLED_BIND.has(last) ? [...path.slice(0, -1), 'bind'] : path;
+  const names = BIND_SYNONYMS.has(last) ? [...path.slice(0, -1), 'bind'] : path;
   const found = keys.filter((key) => hasInOrder(key.split('.'), names));
-  if (found.length > 0) return found.slice(0, MEANT_MAX);
+  if (found.length > 0) return found.slice(0, SUGGESTIONS_MAX);
   const nearest = nearestKey(path.join('.'), keys);
   return nearest === undefined ? [] : [nearest];
 }
@@ -146,7 +147,7 @@ function hasInOrder(all: readonly string[], names: readonly string[]): boolean {
   return at === names.length && all.at(-1) === names.at(-1);
 }
 
-function refuse(problems: readonly string[]): void {
+function throwIfAny(problems: readonly string[]): void {
   if (problems.length === 0) return;
   const [only] = problems;
   const text =
@@ -197,12 +198,12 @@ function isPlainTable(value: unknown): value is Record<string, unknown> {
 }
 
 /** Returns the default replication factor. A cluster of three or more nodes should survive the loss of any one node. */
-function usualReplication({ meta }: Settings): number {
+function defaultReplication({ meta }: Settings): number {
   return meta.peers.size >= 3 ? 3 : 1;
 }
 
 /** Derives the advertised host from the other settings, if possible. */
-function ownHost({ grpc, meta, node_id }: Settings): string | undefined {
+function derivedHost({ grpc, meta, node_id }: Settings): string | undefined {
   const { host } = grpc.bind;
   return isWildcard(host) ? meta.peers.get(node_id)?.host : host;
 }

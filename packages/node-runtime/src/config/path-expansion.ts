@@ -14,17 +14,17 @@ export const isPathSetting = (path: readonly string[]): boolean =>
 /**
  * Expands `~` and strips a trailing newline. If the literal path exists it is left unchanged, because it may hold data.
  */
-export function withIntendedPaths(assignment: Assignment, warn: Warn): Assignment {
+export function expandPaths(assignment: Assignment, warn: Warn): Assignment {
   const { path, value, origin } = assignment;
   if (!isPathSetting(path)) return assignment;
-  const intendedOf = (written: unknown): unknown => {
+  const expand = (written: unknown): unknown => {
     if (typeof written !== 'string') return written;
-    const intended = written.replace(/[\r\n]+$/, '').replace(/^~(?=\/|$)/, () => homedir());
-    if (intended === written || !existsSync(written)) return intended;
+    const expanded = written.replace(/[\r\n]+$/, '').replace(/^~(?=\/|$)/, () => homedir());
+    if (expanded === written || !existsSync(written)) return expanded;
     warn(
-      `${origin}: ${path.join('.')} is taken literally as ${JSON.stringify(written)}, because that exists. If ${intended} is meant, stop the server and move it there`,
+      `${origin}: ${path.join('.')} is taken literally as ${JSON.stringify(written)}, because that exists. If ${expanded} is meant, stop the server and move it there`,
     );
     return written;
   };
-  return { ...assignment, value: Array.isArray(value) ? value.map(intendedOf) : intendedOf(value) };
+  return { ...assignment, value: Array.isArray(value) ? value.map(expand) : expand(value) };
 }

@@ -8,12 +8,12 @@ export function collidingListeners(
 ): string[] {
   const { quic: _ofUdp, ...listeners } = config.mqtt.listeners;
   const { brokers, bind: brokersPort } = config.mqtt.cluster;
-  const ofBroker = config.roles.includes('broker') ? Object.entries(listeners) : [];
+  const brokerListeners = config.roles.includes('broker') ? Object.entries(listeners) : [];
   const binds = [
     { setting: 'grpc.bind', bind: config.grpc.bind },
     { setting: 'http.bind', bind: config.http.bind },
     ...(brokers !== 'one' && brokersPort ? [{ setting: 'mqtt.cluster.bind', bind: brokersPort }] : []),
-    ...ofBroker.map(([kind, { bind }]) => ({ setting: `mqtt.listeners.${kind}.bind`, bind })),
+    ...brokerListeners.map(([kind, { bind }]) => ({ setting: `mqtt.listeners.${kind}.bind`, bind })),
   ].flatMap(({ setting, bind }) => (bind === 'off' || bind.port === 0 ? [] : [{ setting, bind }]));
   return binds.flatMap(({ setting, bind }, index) =>
     binds

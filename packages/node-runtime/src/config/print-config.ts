@@ -5,7 +5,7 @@ import { type Setting, settingsIn } from './setting-tree.js';
 
 const MASK = '********';
 /** Defaults that are computed at each startup. Written to a file, they would wrongly apply to other machines too. */
-const WORKED_OUT = new Set([
+const COMPUTED_DEFAULTS = new Set([
   'advertise_host',
   'journal.replication_factor',
   'mqtt.limits.max_connections',
@@ -31,11 +31,12 @@ export function printConfig(loaded: LoadedConfig, defaults: 'settings' | 'commen
 
 function printSetting(setting: Setting, loaded: LoadedConfig, defaults: 'settings' | 'comments'): string {
   const name = setting.path[setting.path.length - 1] ?? '';
-  const { value, origin = 'default' } = shown(setting, loaded);
+  const { value, origin = 'default' } = printable(setting, loaded);
   if (value === undefined) return `# ${name} is not set`;
   const line = `${name} = ${value}  # ${origin}`;
-  const isLeftOut = origin === 'default' && (defaults === 'comments' || WORKED_OUT.has(setting.path.join('.')));
-  return isLeftOut || setting.secret || value.includes(MASK) ? `# ${line}` : line;
+  const isCommentedOut =
+    origin === 'default' && (defaults === 'comments' || COMPUTED_DEFAULTS.has(setting.path.join('.')));
+  return isCommentedOut || setting.secret || value.includes(MASK) ? `# ${line}` : line;
 }
 
 export interface GivenSetting {
@@ -49,17 +50,17 @@ export interface GivenSetting {
 /** Returns the settings that were set explicitly. */
 export function givenSettings(loaded: LoadedConfig): GivenSetting[] {
   return settingsIn(loaded.config).flatMap((setting) => {
-    const { value, origin } = shown(setting, loaded);
+    const { value, origin } = printable(setting, loaded);
     return value === undefined || origin === undefined ? [] : [{ key: setting.path.join('.'), value, origin }];
   });
 }
 
 /** Returns the printable value and its origin. The origin is undefined for a default. */
-function shown(
+function printable(
   setting: Setting,
   loaded: LoadedConfig,
 ): { readonly value: string | undefined; readonly origin: string | undefined } {
-  const value = valueInForce(setting, loaded);
+  const value = effectiveValue(setting, loaded);
   return {
     value: value === undefined ? undefined : printToml(setting.secret ? masked(value) : withMaskedUrls(setting, value)),
     origin: originOf(loaded.origins, setting.path) ?? originBelow(setting, loaded),
@@ -76,7 +77,7 @@ function masked(value: unknown): unknown {
   return Object.fromEntries(Object.keys(value).map((key) => [key, MASK]));
 }
 
-function valueInForce({ path, default: byDefault }: Setting, { config, given }: LoadedConfig): unknown {
+function effectiveValue({ path, default: byDefault }: Setting, { config, given }: LoadedConfig): unknown {
   switch (path.join('.')) {
     case 'roles':
       return config.roles;

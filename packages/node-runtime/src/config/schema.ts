@@ -7,9 +7,9 @@
 
 import { GiB, MiB } from '@robustmq/stdx/byte-size';
 import * as z from 'zod';
-import { bridgeContradictions, bridges } from './bridge-settings.js';
+import { bridgeConflicts, bridges } from './bridge-settings.js';
 import { BROKER_OPTIONS } from './broker-options.js';
-import { contradictions } from './cross-validation.js';
+import { settingConflicts } from './cross-validation.js';
 import { meta } from './meta-settings.js';
 import { mqtt } from './mqtt-settings.js';
 import { address, DAY_MS, HOUR_MS, listenerAddress, setting, settingsOf } from './setting.js';
@@ -218,7 +218,7 @@ const settings = z.strictObject({
 
 /** The complete schema, including cross-field validation. */
 export const configSchema = settings.superRefine((config, context) => {
-  for (const { path, message } of [...contradictions(config), ...bridgeContradictions(config.bridges)])
+  for (const { path, message } of [...settingConflicts(config), ...bridgeConflicts(config.bridges)])
     context.addIssue({ code: 'custom', path: [...path], message });
 });
 

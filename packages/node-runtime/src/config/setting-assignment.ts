@@ -17,19 +17,19 @@ export interface Assignment {
  * Converts text from the environment or a flag to the setting's type. Text that cannot be converted is returned
  * unchanged, so that schema validation reports it.
  */
-export function readText(text: string, setting: Setting, path: readonly string[]): unknown {
+export function parseSettingText(text: string, setting: Setting, path: readonly string[]): unknown {
   switch (setting.kind) {
     case 'text':
       // Accept quotes, because `config print` writes them and env files pass them through.
-      return /^".*"$/.test(text) ? readTomlValue(text) : text;
+      return /^".*"$/.test(text) ? parseTomlValue(text) : text;
     case 'number':
       return /^-?\d+(_\d+)*$/.test(text) ? Number(text.replaceAll('_', '')) : text;
     case 'boolean':
       return text === 'true' ? true : text === 'false' ? false : text;
     case 'list':
-      return text.startsWith('[') ? readTomlValue(text) : splitList(text);
+      return text.startsWith('[') ? parseTomlValue(text) : splitList(text);
     case 'map':
-      return path.length > setting.path.length ? text : readTomlValue(text);
+      return path.length > setting.path.length ? text : parseTomlValue(text);
   }
 }
 
@@ -41,7 +41,7 @@ function splitList(text: string): readonly string[] {
 }
 
 /** Parses the whole text as one TOML value. Wrapping it in an inline table rejects trailing text and comments. */
-function readTomlValue(text: string): unknown {
+function parseTomlValue(text: string): unknown {
   try {
     const { table, ...others } = parseToml(`table = { value = ${text} }`);
     const { value, ...more } = table as Record<string, unknown>; // the inline table above

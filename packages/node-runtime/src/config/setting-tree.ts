@@ -55,7 +55,7 @@ let known: readonly Setting[] | undefined;
 /** Returns the setting at a path. For a key of a map, returns the map setting. */
 export function settingAt(path: readonly string[]): Setting | undefined {
   return allSettings().find(({ path: own, kind }) => {
-    const covers = own.every((part, depth) => isCalled(part, path[depth]));
+    const covers = own.every((part, depth) => segmentMatches(part, path[depth]));
     return covers && (path.length === own.length || (kind === 'map' && path.length === own.length + 1));
   });
 }
@@ -63,11 +63,11 @@ export function settingAt(path: readonly string[]): Setting | undefined {
 /** Whether the path names a table, such as `mqtt.listeners`. */
 export function isTable(path: readonly string[]): boolean {
   return allSettings().some(
-    ({ path: own }) => own.length > path.length && path.every((part, depth) => isCalled(own[depth], part)),
+    ({ path: own }) => own.length > path.length && path.every((part, depth) => segmentMatches(own[depth], part)),
   );
 }
 
-function isCalled(own: string | undefined, written: string | undefined): boolean {
+function segmentMatches(own: string | undefined, written: string | undefined): boolean {
   return own === written || (own === ANY_NAME && written !== undefined);
 }
 
@@ -117,8 +117,8 @@ function* settingsBelow(schema: JsonSchema, path: readonly string[]): Iterable<S
   assert(schema.description, 'a setting is described', path);
   const [number, word] = schema.anyOf ?? [];
   if (number !== undefined) {
-    const { description, default: standard } = schema;
-    for (const one of settingsBelow({ ...number, description, default: standard }, path))
+    const { description, default: defaultValue } = schema;
+    for (const one of settingsBelow({ ...number, description, default: defaultValue }, path))
       yield { ...one, word: word?.const };
     return;
   }

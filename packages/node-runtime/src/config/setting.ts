@@ -7,7 +7,7 @@ export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 
 /** Metadata for the configuration reference and for `config print`. */
-interface SettingFacts {
+interface SettingMetadata {
   readonly description: string;
   /** Masked wherever settings are shown. */
   readonly secret?: boolean;
@@ -16,12 +16,12 @@ interface SettingFacts {
 }
 
 /** Attaches the description and other metadata to a schema. Every setting is declared this way. */
-export function setting<Schema extends z.ZodType>(schema: Schema, facts: SettingFacts | string): Schema {
+export function setting<Schema extends z.ZodType>(schema: Schema, facts: SettingMetadata | string): Schema {
   return schema.meta(typeof facts === 'string' ? { description: facts } : { ...facts });
 }
 
 /** A broker option: an integer within a range, or one of several keywords. */
-type OptionFacts = { readonly sentence: string } & (
+type OptionSpec = { readonly sentence: string } & (
   | { readonly standard: number; readonly low: number; readonly high: number }
   | { readonly standard: string; readonly choices: readonly string[] }
 );
@@ -33,12 +33,12 @@ type SchemaOf<Facts> = z.ZodPrefault<
 >;
 
 /** Creates a setting for each entry of an option table. */
-export function settingsOf<Table extends Readonly<Record<string, OptionFacts>>>(table: Table) {
+export function settingsOf<Table extends Readonly<Record<string, OptionSpec>>>(table: Table) {
   const settings = Object.entries(table).map(([name, facts]) => [name, setting(schemaOf(facts), facts.sentence)]);
   return Object.fromEntries(settings) as { [Name in keyof Table]: SchemaOf<Table[Name]> }; // see schemaOf()
 }
 
-function schemaOf(facts: OptionFacts): z.ZodType {
+function schemaOf(facts: OptionSpec): z.ZodType {
   if ('choices' in facts) return z.enum(facts.choices).prefault(facts.standard);
   return z.int().min(facts.low).max(facts.high).prefault(facts.standard);
 }

@@ -7,13 +7,13 @@ import { parse as parseToml, TomlError } from 'smol-toml';
 import { RuntimeError } from '../errors.js';
 import { settingOfVariable } from './environment.js';
 import { isPathSetting } from './path-expansion.js';
-import { type Assignment, readText, type Warn } from './setting-assignment.js';
+import { type Assignment, parseSettingText, type Warn } from './setting-assignment.js';
 import { settingAt } from './setting-tree.js';
 import { findTomlLines, lineOf } from './toml-line-numbers.js';
 import { explainTomlMistake } from './toml-syntax-errors.js';
 
 /** Settings that are part of storage keys. Stripping a trailing newline from them would select different data. */
-const NAMES_DATA = new Set(['prefix', 'namespace']);
+const KEY_PREFIX_SETTINGS = new Set(['prefix', 'namespace']);
 
 /** Throws CONFIG_UNREADABLE if the file cannot be read or is not valid TOML. */
 export function fileAssignments(file: string, warn: Warn): readonly Assignment[] {
@@ -34,7 +34,7 @@ export function fileAssignments(file: string, warn: Warn): readonly Assignment[]
     const line = lineOf(lines, path);
     const origin = line === undefined ? file : `${file}:${line}`;
     // TOML parses 10.000 as a float, which validates as the integer 10.
-    if (Number.isInteger(value) && value !== 0 && hasThousandsPoint(written[(line ?? 0) - 1], path, value))
+    if (Number.isInteger(value) && value !== 0 && hasThousandsSeparator(written[(line ?? 0) - 1], path, value))
       warn(
         `${origin}: ${path.join('.')} = ${value}.000 means ${value}. Write ${value}000 or ${value}_000 for thousands`,
       );
@@ -42,7 +42,7 @@ export function fileAssignments(file: string, warn: Warn): readonly Assignment[]
   });
 }
 
-function hasThousandsPoint(line: string | undefined, path: readonly string[], value: unknown): boolean {
+function hasThousandsSeparator(line: string | undefined, path: readonly string[], value: unknown): boolean {
   const numbers = line?.matchAll(/([\w-]+)["']?\s*=\s*\+?(\d+)\.000(?!\d)/g) ?? [];
   return [...numbers].some(([, key, digits]) => key === path.at(-1) && digits === String(value));
 }
@@ -79,14 +79,14 @@ export function environmentAssignments(variables: Readonly<Record<string, string
     const [path, origin] = [settingOfVariable(name), `environment ${name}`];
     const line = text.replace(/[\r\n]+$/, '');
     if (line === text) return textAssignment(path, text, origin);
-    if (NAMES_DATA.has(path.at(-1) ?? '')) {
+    if (KEY_PREFIX_SETTINGS.has(path.at(-1) ?? '')) {
       warn(
         `${origin} ends with a line end, which is part of the keys of all data. Without it they would be other keys`,
       );
       return textAssignment(path, text, origin);
     }
     const assignment = textAssignment(path, line, origin);
-    // withIntendedPaths() handles the trailing newline of a path.
+    // expandPaths() handles the trailing newline of a path.
     return isPathSetting(path) && assignment.value === line ? { ...assignment, value: text } : assignment;
   });
 }
@@ -114,5 +114,5 @@ export function programAssignments(fixed: Readonly<Record<string, unknown>>): re
 
 function textAssignment(path: readonly string[], text: string, origin: string): Assignment {
   const setting = settingAt(path);
-  return { path, value: setting ? readText(text, setting, path) : text, origin };
+  return { path, value: setting ? parseSettingText(text, setting, path) : text, origin };
 }

@@ -95,26 +95,26 @@ export function otherStorages({ storage: { type, rules }, mqtt }: StoragePlaces)
 }
 
 /** Returns the reason why these settings rule out several active brokers, or undefined if they do not. */
-export function takesOneWriter(places: StoragePlaces): string | undefined {
-  const { type, rules } = places.storage;
+export function singleWriterReason(settings: StoragePlaces): string | undefined {
+  const { type, rules } = settings.storage;
   if (!MANY_WRITERS.includes(type)) return `the storage ${type} (storage.type) takes one writer`;
-  const others = [...otherStorages(places)];
+  const others = [...otherStorages(settings)];
   const single = others.filter((one) => !MANY_WRITERS.includes(one));
   if (single.length > 0) return `the storage ${single.join(', ')} takes one writer, and some topics are kept there`;
-  const givenUp = others.filter((one) => rules.includes(`-${one}`)); // each node substitutes an empty one
-  if (givenUp.length > 0) return `what lies in the storage ${givenUp.join(', ')} is given up (storage.rules)`;
-  const isFleeting = places.mqtt.topics.streams.some((line) => / store=memory /.test(line));
-  return isFleeting ? 'a stream is kept in the memory of one node (mqtt.topics.streams, store=memory)' : undefined;
+  const abandoned = others.filter((one) => rules.includes(`-${one}`)); // each node substitutes an empty one
+  if (abandoned.length > 0) return `what lies in the storage ${abandoned.join(', ')} is given up (storage.rules)`;
+  const hasMemoryStream = settings.mqtt.topics.streams.some((line) => / store=memory /.test(line));
+  return hasMemoryStream ? 'a stream is kept in the memory of one node (mqtt.topics.streams, store=memory)' : undefined;
 }
 
 /**
  * Returns the reason why these settings default to a single active broker. If a backend failover loses messages,
  * several brokers restart one after another, and sessions may miss messages published in the meantime.
  */
-export function oneBrokerBecause(places: StoragePlaces): string | undefined {
-  const external = [places.storage.type, ...otherStorages(places)].filter((one) => one !== 'journal');
+export function oneBrokerBecause(settings: StoragePlaces): string | undefined {
+  const external = [settings.storage.type, ...otherStorages(settings)].filter((one) => one !== 'journal');
   const mayLose = `a failover of ${external.join(', ')} may lose the newest messages; where it does not, mqtt.cluster.brokers = "many" has all nodes serve`;
-  return takesOneWriter(places) ?? (external.length > 0 ? mayLose : undefined);
+  return singleWriterReason(settings) ?? (external.length > 0 ? mayLose : undefined);
 }
 
 export const storage = z

@@ -22,19 +22,19 @@ export function explainTomlMistake(text: string, mistake: TomlMistake): string {
   const written = lines[mistake.line - 1] ?? '';
   const before = findTomlLines(lines.slice(0, mistake.line - 1).join('\n'));
   const path = pathAtLine(text, mistake.line);
-  if (/redefine/.test(mistake.reason)) return twice(path, before) ?? mistake.reason;
+  if (/redefine/.test(mistake.reason)) return explainDuplicate(path, before) ?? mistake.reason;
   const [, key = '', value] = /^\s*([^=]*?)\s*=\s*(.*?)\s*$/.exec(written) ?? [];
   const odd = CURLY.test(value ?? '') ? undefined : oddCharacterIn(written.replace(/"[^"]*"|'[^']*'|#.*|\t/g, ''));
   const isSecret = settingAt(path)?.secret === true || MAY_HOLD_SECRET.test(written);
   if (odd !== undefined) return `the line contains ${odd}: type it again`;
   if (value === undefined) return noAssignment(written) ?? mistake.reason;
-  const meant = (better: string) => `write ${key} = ${isSecret ? '…' : better}`;
+  const suggest = (better: string) => `write ${key} = ${isSecret ? '…' : better}`;
   const name = path.at(-1) ?? '';
-  return valueMistake(value, { name, meant }) ?? `${mistake.reason}${isSecret ? '' : ` in ${written.trim()}`}`;
+  return valueMistake(value, { name, suggest }) ?? `${mistake.reason}${isSecret ? '' : ` in ${written.trim()}`}`;
 }
 
 /** Explains a table or key that is defined twice. */
-function twice(path: readonly string[], before: TomlLines): string | undefined {
+function explainDuplicate(path: readonly string[], before: TomlLines): string | undefined {
   const own = path.join('\0');
   const isRelated = (known: string) => known.startsWith(`${own}\0`) || own.startsWith(`${known}\0`);
   const written = [...before];
@@ -57,40 +57,40 @@ function noAssignment(written: string): string | undefined {
   return `a setting is written key = value, and not ${key} with a blank. For a mosquitto.conf see docs/mosquitto.md`;
 }
 
-interface Written {
+interface LineContext {
   /** The last segment of the setting's key. */
   readonly name: string;
   /** Formats the suggested line with a corrected value. Omits the value if it is a secret. */
-  readonly meant: (better: string) => string;
+  readonly suggest: (better: string) => string;
 }
 
-const NO_VALUE = /^(#.*)?$/;
+const EMPTY_VALUE = /^(#.*)?$/;
 /** Matches a value in typographic quotes, as inserted by word processors. */
 const CURLY = /^[\u2018-\u201e\u00ab\u00bb]\s*(.*?)\s*[\u2018-\u201e\u00ab\u00bb]?$/;
 
-function valueMistake(value: string, { name, meant }: Written): string | undefined {
-  if (NO_VALUE.test(value)) return 'there is no value behind =';
+function valueMistake(value: string, { name, suggest }: LineContext): string | undefined {
+  if (EMPTY_VALUE.test(value)) return 'there is no value behind =';
   const curly = CURLY.exec(value)?.[1];
-  if (curly !== undefined) return `text stands in straight quotes: ${meant(quoted(curly))}`;
-  if (/^["']/.test(value)) return textMistake(value, meant);
+  if (curly !== undefined) return `text stands in straight quotes: ${suggest(quoted(curly))}`;
+  if (/^["']/.test(value)) return textMistake(value, suggest);
   if (/^[[{]/.test(value)) return undefined;
   const plain = value.replace(/\s+#.*$/, '');
   const number = plainNumber(plain, name);
-  if (number !== undefined) return `a number has no unit: ${meant(number.replace(/ .*/, ''))}`;
-  if (/^\d{1,3}(,\d{3})+$/.test(plain)) return `a number has no comma: ${meant(plain.replaceAll(',', ''))}`;
-  if (/^\d+,\d+$/.test(plain)) return `a part of a number stands behind a point: ${meant(plain.replace(',', '.'))}`;
-  if (/^(true|yes|on)$/i.test(plain)) return meant('true');
-  if (/^(false|no|off)$/i.test(plain)) return plain === 'off' ? meant('"off"') : meant('false');
-  return /^[+-]?\d[\d_.]*$/.test(plain) ? undefined : `text stands in quotes: ${meant(quoted(plain))}`;
+  if (number !== undefined) return `a number has no unit: ${suggest(number.replace(/ .*/, ''))}`;
+  if (/^\d{1,3}(,\d{3})+$/.test(plain)) return `a number has no comma: ${suggest(plain.replaceAll(',', ''))}`;
+  if (/^\d+,\d+$/.test(plain)) return `a part of a number stands behind a point: ${suggest(plain.replace(',', '.'))}`;
+  if (/^(true|yes|on)$/i.test(plain)) return suggest('true');
+  if (/^(false|no|off)$/i.test(plain)) return plain === 'off' ? suggest('"off"') : suggest('false');
+  return /^[+-]?\d[\d_.]*$/.test(plain) ? undefined : `text stands in quotes: ${suggest(quoted(plain))}`;
 }
 
-function textMistake(value: string, meant: Written['meant']): string {
+function textMistake(value: string, suggest: LineContext['suggest']): string {
   const quote = value.charAt(0);
   const end = value.indexOf(quote, 1);
-  if (end === -1) return `the quote before the value is not closed: ${meant(`${quote}…${quote}`)}`;
+  if (end === -1) return `the quote before the value is not closed: ${suggest(`${quote}…${quote}`)}`;
   const inside = value.slice(1, end);
   if (quote === '"' && inside.includes('\\'))
-    return `a backslash in double quotes begins a sign of its own: ${meant(`'${inside}'`)}`;
+    return `a backslash in double quotes begins a sign of its own: ${suggest(`'${inside}'`)}`;
   return 'something follows the closing quote: a comment begins with #, and text that holds quotes stands in the other kind';
 }
 

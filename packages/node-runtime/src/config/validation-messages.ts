@@ -10,11 +10,11 @@ export function explainIssue(issue: Issue, originAt: (path: readonly string[]) =
   const path = issue.path.map(String);
   const origin = originAt(path);
   const key = path.join('.');
-  return `${origin === undefined ? '' : `${origin}: `}${key} ${whatIsWrong(issue, path)}`;
+  return `${origin === undefined ? '' : `${origin}: `}${key} ${describeIssue(issue, path)}`;
 }
 
-function whatIsWrong(issue: Issue, path: readonly string[]): string {
-  const given = shown(issue.input, path) + inPlainNumbers(issue.input, path);
+function describeIssue(issue: Issue, path: readonly string[]): string {
+  const given = quoteInput(issue.input, path) + unitHint(issue.input, path);
   switch (issue.code) {
     case 'invalid_type':
       if (issue.expected === 'string' && typeof issue.input === 'number')
@@ -41,7 +41,7 @@ function whatIsWrong(issue: Issue, path: readonly string[]): string {
 }
 
 /** Suggests the plain number for a value with a unit, such as `10MB`. */
-function inPlainNumbers(input: unknown, path: readonly string[]): string {
+function unitHint(input: unknown, path: readonly string[]): string {
   const number = typeof input === 'string' ? plainNumber(input, path.at(-1) ?? '') : undefined;
   return number === undefined ? '' : `: write ${number}`;
 }
@@ -56,7 +56,7 @@ const KINDS: Readonly<Record<string, string>> = {
 };
 
 /** Quotes the rejected value, unless it is a secret or too long to be useful. */
-function shown(input: unknown, path: readonly string[]): string {
+function quoteInput(input: unknown, path: readonly string[]): string {
   const isTable = typeof input === 'object' && JSON.stringify(input).includes('{'); // it may contain secrets
   if (input === undefined || isTable || settingAt(path)?.secret) return '';
   const text = JSON.stringify(input, (_key, value) => (typeof value === 'string' ? maskUrl(value) : value));

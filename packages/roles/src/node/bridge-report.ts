@@ -22,9 +22,9 @@ export async function bridgeReports(
   bridges: readonly Bridge[],
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
 ): Promise<BridgeReport[]> {
-  const reports = bridges.map(async ({ name, state, numbers }): Promise<BridgeReport[]> => {
+  const reports = bridges.map(async ({ name, state, stats }): Promise<BridgeReport[]> => {
     if (state.kind === 'elsewhere') return [];
-    const { acknowledgedAtMs, refused } = numbers;
+    const { acknowledgedAtMs, refused } = stats;
     const failed = 'why' in state ? { nextMs: Math.max(0, state.untilMs - clock.now()), why: state.why } : {};
     const acknowledgedMs = acknowledgedAtMs === undefined ? undefined : clock.now() - acknowledgedAtMs;
     return [
