@@ -18,7 +18,7 @@ import { publishConnected, publishDisconnected } from './state-topic.js';
 
 export type MqttSessionOptions = RemoteOptions & RelayOptions & { readonly queue: Queue };
 
-export interface MqttSessionDeps extends Omit<RelayDeps, 'onHeld'> {
+export interface MqttSessionDeps extends Omit<RelayDeps, 'onMisconfigured'> {
   readonly broker: LocalBroker;
   readonly records: QueueRecords;
   readonly history: RelayDeps['history'] & { readonly retained: RetainedHistory };
