@@ -11,7 +11,7 @@ All paths are below \`/api/v1\`. [How a program logs in](../dashboard.md#http-ap
 const ROUTE =
   /method: '(\w+)',\s*path: '([^']+)',\s*role: (\w+|'\w+'),[^}]*?about: '([^']+)'[^}]*\},?\s*\.\.\.\{ input: ([\w.]+)/g;
 
-/** `sources`: of the files with routes. `schemas`: what packages/roles/src/api exports. */
+/** `sources`: of the files with routes. `schemas`: what packages/roles/src/api-schemas exports. */
 export function apiReference(sources, schemas) {
   const source = sources.join('\n');
   const routes = [...source.matchAll(ROUTE)];

@@ -124,17 +124,17 @@ async function configurationReference() {
 }
 
 async function programsReference() {
-  const { programOf: server } = await load('packages/roles/src/commands/command-line.ts');
+  const { programOf: server } = await load('packages/roles/src/cli/command-line.ts');
   const { programOf: bench } = await load('apps/robust-bench/src/command-line.ts');
   const app = { name: 'robust-server', summary: 'The server, and the commands that look after it.' };
   return commandsReference([server(app), bench({})]);
 }
 
 async function routesReference() {
-  const folder = join(root, 'packages/roles/src/dashboard');
-  const files = readdirSync(folder).filter((file) => !file.endsWith('.test.ts'));
+  const folder = join(root, 'packages/roles/src/http-api');
+  const files = readdirSync(folder, { recursive: true }).filter((file) => /(?<!\.test)\.ts$/.test(file));
   const sources = files.map((file) => readFileSync(join(folder, file), 'utf8'));
-  return apiReference(sources, await load('packages/roles/src/api/index.ts'));
+  return apiReference(sources, await load('packages/roles/src/api-schemas/index.ts'));
 }
 
 async function load(entry) {

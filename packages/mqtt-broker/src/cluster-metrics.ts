@@ -1,7 +1,7 @@
 // The numbers of a broker that serves beside others; a broker alone has none of them.
 
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
-import type { ClusterNumbers } from './engine/engine-contract.js';
+import type { ClusterNumbers } from './engine-api/engine-contract.js';
 
 export function registerClusterMetrics(metrics: MetricsRegistry, numbers: () => ClusterNumbers | undefined): void {
   const samples = (read: (numbers: ClusterNumbers) => readonly MetricSample[]) => () => {

@@ -17,8 +17,8 @@ export type {
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
 export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/local-message.js';
-export type { EngineStats } from './engine/engine-contract.js';
-export type { EngineOptions } from './engine/engine-options.js';
+export type { EngineStats } from './engine-api/engine-contract.js';
+export type { EngineOptions } from './engine-api/engine-options.js';
 export type { BrokerOptions, LimitOptions, ListenerOptions } from './options.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';
 export type { BrokerLogger } from './program-log.js';

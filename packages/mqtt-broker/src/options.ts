@@ -8,7 +8,7 @@ import { AutoSubscribe, type AutoSubscription } from './connection/auto-subscrib
 import { ClientTopics } from './connection/client-topics.js';
 import type { ConnectionLimits } from './connection/connection-deps.js';
 import { TopicRewrite } from './connection/topic-rewrite.js';
-import { type EngineOptions, type ResolvedEngineOptions, resolveEngineOptions } from './engine/engine-options.js';
+import { type EngineOptions, type ResolvedEngineOptions, resolveEngineOptions } from './engine-api/engine-options.js';
 import type { ConnectLimits } from './limits/connect-limiter.js';
 import { type FlappingOptions, type ResolvedFlappingOptions, resolveFlapping } from './limits/flap-detector.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, type OptionsOf, resolveOptions } from './limits/option-tables.js';

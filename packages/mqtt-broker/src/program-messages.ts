@@ -7,7 +7,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { type Durability, StorageError } from '@robustmq/storage-adapter';
 import { canBeSent } from './connection/hook-answers.js';
 import type { ListenedTo, LocalMessage, MessageListener } from './delivery/local-message.js';
-import type { SessionEngine } from './engine/engine-contract.js';
+import type { SessionEngine } from './engine-api/engine-contract.js';
 import { CountedLines } from './limits/counted-lines.js';
 import { MqttError } from './protocol/errors.js';
 import { TEXT_BYTES_MAX } from './protocol/packet-writer.js';

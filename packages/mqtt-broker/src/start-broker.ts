@@ -14,11 +14,11 @@ import { type ClusterPlace, OtherBrokers } from './cluster/other-brokers.js';
 import { WaitingMemory } from './delivery/waiting-memory.js';
 import type { ObservedEngine } from './engine/engine.js';
 import { createEngine } from './engine/engine.js';
-import { plausibleClocks } from './engine/unset-clock.js';
 import { LimitReport } from './limits/limit-report.js';
 import { holdStorages } from './log/held-storages.js';
 import { clusterIdIn } from './metadata/cluster-id.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from './options.js';
+import { plausibleClocks } from './session-lifecycle/unset-clock.js';
 
 export interface StartBrokerDeps extends BrokerDeps<Broker> {
   /** The storage of messages. Its durability is what a QoS 1 or 2 acknowledgement is worth. */

@@ -1,7 +1,7 @@
 // A subscriber at one broker is slower than a publisher at another: what holds on one broker holds for them.
 
 import { expect, it } from '@jest/globals';
-import type { EngineOptions } from '../src/engine/engine-options.js';
+import type { EngineOptions } from '../src/engine-api/engine-options.js';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
 import type { ScriptedClient } from './scripted-client.js';
 

@@ -1,7 +1,7 @@
 // A broker that gives its clients to the others.
 
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
-import type { ServingTogether } from '../src/engine/engine-contract.js';
+import type { ServingTogether } from '../src/engine-api/engine-contract.js';
 import { TestBroker } from '../src/testing/index.js';
 
 const DRAIN = { delayMs: 0, overMs: 1_000 };

@@ -3,8 +3,8 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { createEngine } from '../src/engine/engine.js';
-import type { SessionEngine } from '../src/engine/engine-contract.js';
-import { type EngineOptions, resolveEngineOptions } from '../src/engine/engine-options.js';
+import type { SessionEngine } from '../src/engine-api/engine-contract.js';
+import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { KillableMeta, KillableStorage } from '../src/testing/killable.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { EventLog } from '../src/insight/event-log.js';
-import { LiveTopics } from '../src/insight/live-topics.js';
-import { Rate } from '../src/insight/rate.js';
-import { nodeAt, Publishers, topicsBelow } from '../src/insight/topic-report.js';
+import { EventLog } from '../src/diagnostics/event-log.js';
+import { LiveTopics } from '../src/diagnostics/live-topics.js';
+import { Rate } from '../src/diagnostics/rate.js';
+import { nodeAt, Publishers, topicsBelow } from '../src/diagnostics/topic-report.js';
 import { TestBroker } from '../src/testing/index.js';
 
 const LEVEL = { open: [undefined], sort: 'name', limit: 100 } as const;

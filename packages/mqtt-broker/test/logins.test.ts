@@ -5,8 +5,8 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ScramAuthenticator } from '../src/access/scram-authenticator.js';
 import { formatScramVerifier, scramVerifierOf } from '../src/access/scram-verifier.js';
-import { SessionRegistry } from '../src/engine/session-registry.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { SessionRegistry } from '../src/session-lifecycle/session-registry.js';
 import { TestBroker } from '../src/testing/index.js';
 import { ScramClient } from './scram-client.js';
 

@@ -3,7 +3,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import type { Offset } from '@robustmq/storage-adapter';
-import type { EngineOptions } from '../src/engine/engine-options.js';
+import type { EngineOptions } from '../src/engine-api/engine-options.js';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 

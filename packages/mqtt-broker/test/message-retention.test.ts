@@ -3,7 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseShardId } from '@robustmq/storage-adapter';
 import { createEngine } from '../src/engine/engine.js';
-import { resolveEngineOptions } from '../src/engine/engine-options.js';
+import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 
 it('gives message shards the retention that is set, also those that were there before', async () => {
   const clock = new ManualClock();

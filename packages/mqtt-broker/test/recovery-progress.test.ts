@@ -2,7 +2,7 @@
 
 import { expect, it } from '@jest/globals';
 import { createEngine } from '../src/engine/engine.js';
-import { resolveEngineOptions } from '../src/engine/engine-options.js';
+import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
 
 const fixture = useEngine();

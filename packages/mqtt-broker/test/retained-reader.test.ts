@@ -5,8 +5,8 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { createEngine } from '../src/engine/engine.js';
-import type { SessionEngine } from '../src/engine/engine-contract.js';
-import { type EngineOptions, resolveEngineOptions } from '../src/engine/engine-options.js';
+import type { SessionEngine } from '../src/engine-api/engine-contract.js';
+import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { settle } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, type ShardId } from '@robustmq/storage-adapter';
 import { ShardLayout } from '../src/cluster/shard-layout.js';
-import { type EngineOptions, resolveEngineOptions } from '../src/engine/engine-options.js';
+import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { openMessageShards } from '../src/log/message-shards.js';
 import { KillableMeta, KillableStorage } from '../src/testing/killable.js';
 import { Cluster, type Life } from './cluster-fixture.js';

@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type AppendResult, MemoryShardStorage, type ShardStorage } from '@robustmq/storage-adapter';
-import { resolveEngineOptions } from '../src/engine/engine-options.js';
+import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/testing/index.js';
 
 const newStorage = () => new MemoryShardStorage({ clock: new ManualClock() });

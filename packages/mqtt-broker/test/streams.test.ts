@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
-import { resolveEngineOptions } from '../src/engine/engine-options.js';
+import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { PacketType, type QoS } from '../src/protocol/packets.js';
 import { startBroker } from '../src/start-broker.js';
 import type { StreamMessage } from '../src/streams/stream-consumers.js';

@@ -1,5 +1,5 @@
 export { STAND_BY_MS_MAX } from './claim/broker-claim.js';
-export { runApp } from './commands/command-line.js';
+export { runApp } from './cli/command-line.js';
 export type { App } from './node/app.js';
 export { type Node, type Page, takesPart } from './node/node.js';
 export { STEPS } from './node/steps.js';

@@ -9,8 +9,8 @@ import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft'
 import { ReasonCode } from '@robustmq/mqtt-broker';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { type Config, Health, loadConfig, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
-import { ACCESS_GROUPS, accessCommands } from '../src/commands/access-command-line.js';
-import { readCommand } from '../src/program/program.js';
+import { ACCESS_GROUPS, accessCommands } from '../src/cli/access-command-line.js';
+import { readCommand } from '../src/cli-parser/program.js';
 
 const SECRET = 'correct horse battery staple';
 

@@ -6,9 +6,9 @@ import { createServer } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { nodeDisk } from '@robustmq/wal';
-import { recoverCluster } from '../src/commands/recover-command.js';
-import { carryOutRecovery } from '../src/node/carry-out-recovery.js';
-import { orderPath, readOrder, writeOrder } from '../src/node/recovery-order.js';
+import { recoverCluster } from '../src/cli/recovery/recover-command.js';
+import { carryOutRecovery } from '../src/recovery/apply-recovery.js';
+import { orderPath, readOrder, writeOrder } from '../src/recovery/recovery-request.js';
 import { StoppedCluster } from './stopped-cluster.js';
 
 const disk = nodeDisk();

@@ -10,9 +10,9 @@ import { expect, it } from '@jest/globals';
 import { loadConfig, openDataDirectory, type RunContext } from '@robustmq/node-runtime';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nodeDisk } from '@robustmq/wal';
+import { noteServer, serverOn } from '../src/data-directory/running-server.js';
 import { fetchJson } from '../src/node/control.js';
 import { runNode } from '../src/node/node.js';
-import { noteServer, serverOn } from '../src/node/running-server.js';
 
 async function ask(answer: (response: ServerResponse) => void, atMostMs?: number): Promise<unknown> {
   const server = createServer((_request, response) => answer(response)).listen(0, '127.0.0.1');

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { findEvents } from '../src/dashboard/client-routes.js';
-import { Cluster } from '../src/dashboard/cluster.js';
+import { Cluster } from '../src/http-api/cluster.js';
+import { findEvents } from '../src/http-api/routes/client-routes.js';
 import type { AllNodes, AskedNodes } from '../src/node/all-nodes.js';
 
 /** Node 2 times out on the questions for which `isSlow` holds. Its answers are not validated. */

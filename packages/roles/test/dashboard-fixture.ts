@@ -5,11 +5,11 @@ import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testin
 import { createMetrics, Health, loadConfig, startHttpServer } from '@robustmq/node-runtime';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { z } from 'zod';
-import { closedRoutes } from '../src/dashboard/closed-routes.js';
-import { serveDashboard } from '../src/dashboard/dashboard.js';
-import { History } from '../src/dashboard/history.js';
-import { newCode } from '../src/dashboard/logins.js';
-import { ownNode } from '../src/dashboard/own-node.js';
+import { serveDashboard } from '../src/http-api/dashboard.js';
+import { History } from '../src/http-api/history.js';
+import { newCode } from '../src/http-api/logins.js';
+import { ownNode } from '../src/http-api/own-node.js';
+import { closedRoutes } from '../src/http-api/routes/closed-routes.js';
 import type { AllNodes, AskedNodes } from '../src/node/all-nodes.js';
 import type { BridgeReport } from '../src/node/bridge-report.js';
 import type { Node } from '../src/node/node.js';

@@ -7,10 +7,10 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { loadConfig } from '@robustmq/node-runtime';
+import { commandOf, typedCommand } from '../src/cli-parser/typed-command.js';
 import { copiesOfNewShards, countCopies } from '../src/node/message-copies.js';
-import { commandOf, typedCommand } from '../src/node/typed-command.js';
-import { firstScreen, terminalScreen } from '../src/start/first-screen.js';
 import { firstSteps } from '../src/start/first-steps.js';
+import { firstScreen, terminalScreen } from '../src/start/startup-banner.js';
 
 const app = { name: 'robust-server', version: '1.2.3' };
 const environment = { settings: {}, noColor: true, debug: false };

@@ -8,8 +8,8 @@ import { JOURNAL_KEYS, listJournalNodes } from '@robustmq/journal-engine/client'
 import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft';
 import { Health, type LoadedConfig, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
-import { removeNode } from '../src/commands/remove-node.js';
-import { untilSafe } from '../src/commands/safe-stop.js';
+import { removeNode } from '../src/cli/recovery/remove-node.js';
+import { untilSafe } from '../src/cli/safe-stop.js';
 
 const opened: (() => unknown)[] = [];
 let meta: MetaService;

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { NumberOverTime } from '../src/dashboard/number-over-time.js';
+import { NumberOverTime } from '../src/http-api/number-over-time.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

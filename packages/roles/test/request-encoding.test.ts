@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { expect, it } from '@jest/globals';
-import { PublishRequest } from '../src/api/index.js';
-import { basicLogin, jsonBody, queryOf } from '../src/dashboard/request-checks.js';
+import { PublishRequest } from '../src/api-schemas/index.js';
+import { basicLogin, jsonBody, queryOf } from '../src/http-api/request-checks.js';
 
 const BODY = '{"topic":"home/k\u00fcche"}';
 

@@ -28,7 +28,7 @@ export const BROKER_PLANTED_FAULTS = [
   {
     name: 'will-after-disconnect',
     what: 'a will is published although its client said good-bye',
-    file: `${BROKER}/engine/session-registry.ts`,
+    file: `${BROKER}/session-lifecycle/session-registry.ts`,
     changes: [["if (reason.keepsWill === 'no') this.#wills.discard(session);", '']],
   },
   {
@@ -60,7 +60,7 @@ export const BROKER_PLANTED_FAULTS = [
     name: 'ends-sessions-of-the-connected',
     what: 'a session whose client was connected at a kill counts as left long ago',
     from: 3,
-    file: `${BROKER}/engine/session-registry.ts`,
+    file: `${BROKER}/session-lifecycle/session-registry.ts`,
     changes: [
       [
         'session.offlineSinceMs;\n    session.offlineSinceMs ??= nowMs;',

@@ -56,7 +56,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'lent-messages-lost',
     what: 'what members at a broker that died had not acknowledged goes to nobody',
     from: 27,
-    file: `${CLUSTER}/members-elsewhere.ts`,
+    file: `${CLUSTER}/remote-members.ts`,
     changes: [
       [
         "for (const loan of loans) this.#end(loan, 'returned');",
@@ -68,7 +68,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'group-begins-anew',
     what: 'the next broker that hands out for a group forgets what waited',
     from: 34,
-    file: `${ENGINE}/groups-of-cluster.ts`,
+    file: `${ENGINE}/group-coordinator.ts`,
     changes: [
       ['(await cursors.find(consumer)) ?? since', '(await cursors.find(consumer).then(() => undefined)) ?? since'],
     ],
@@ -85,7 +85,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'SUBACK comes before the other brokers know the filter',
     seconds: 1,
     from: 3,
-    file: `${CLUSTER}/told-filters.ts`,
+    file: `${CLUSTER}/filter-announcer.ts`,
     changes: [['if (told.length === 0) return KNOWN_BY_ALL;', 'if (told.length >= 0) return KNOWN_BY_ALL;']],
   },
   {
@@ -112,7 +112,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'given-before-settled',
     what: 'a session is given away while messages of its client are on their way to storage',
     seconds: 1,
-    file: `${ENGINE}/give-away.ts`,
+    file: `${ENGINE}/session-handover.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
       ['await this.#surroundings.leftBehind?.settled(clientId);', '', `${ENGINE}/session-registry.ts`],
@@ -173,7 +173,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a subscription does not wait for messages that clients of other brokers are retaining',
     seconds: 1,
     from: 19,
-    file: `${BROKER}/publish/retained-store.ts`,
+    file: `${BROKER}/retained/retained-store.ts`,
     changes: [['await this.#isKeptElsewhere();', '']],
   },
   {
@@ -181,7 +181,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'a subscriber that has a new message gets the retained one of before behind it',
     from: 15,
     seconds: 1,
-    file: `${BROKER}/publish/retained-reader.ts`,
+    file: `${BROKER}/retained/retained-reader.ts`,
     changes: [['if (retained.isBeingReplaced(topicName)) replaced', 'if (stored.bytes.length < 0) replaced']],
   },
   {

@@ -4,7 +4,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Authentication, type Authenticator, credentialsOf } from '../access/authenticator.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
 import type { ExtendedConnection, ProvedIdentity, TrackedClient } from '../connection/extension.js';
-import type { LinkToSession } from '../engine/engine-contract.js';
+import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket } from '../protocol/packets.js';
 import { connectReturnCode, ReasonCode, reasonOfReturnCode } from '../protocol/reason-codes.js';
 import type { Client, ClientOwner } from './client.js';

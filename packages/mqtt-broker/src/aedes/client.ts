@@ -10,7 +10,7 @@ import type { AedesPublishPacket, Subscription } from 'aedes';
 import type { ExtendedConnection } from '../connection/extension.js';
 import type { ClientObserver } from '../delivery/client-observer.js';
 import type { DeliveredMessage } from '../delivery/local-message.js';
-import { type LinkToSession, NO_PACKET } from '../engine/engine-contract.js';
+import { type LinkToSession, NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { asError, callHandler, type Handlers } from './handlers.js';

@@ -14,9 +14,9 @@ import type { StoredAt } from '../log/stored-at.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { HeldSubscription, Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
+import type { ToldFilters } from './filter-announcer.js';
 import type { FilterKind } from './filter-table.js';
 import { SILENCE_MS } from './peer-brokers.js';
-import type { ToldFilters } from './told-filters.js';
 
 /** By reading the log, or directly from the broker of the publisher. */
 export type Way = 'log' | 'direct';

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
+import { decodeNews, encodeNews, ToldFilters } from './filter-announcer.js';
 import { FilterTable } from './filter-table.js';
 import type { PeerBroker } from './peer-broker.js';
-import { decodeNews, encodeNews, ToldFilters } from './told-filters.js';
 
 const peer = (name: string) => ({ name }) as unknown as PeerBroker; // the table compares peers, and asks them nothing
 

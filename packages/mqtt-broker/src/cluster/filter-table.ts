@@ -1,4 +1,4 @@
-// Finds the other brokers that have subscribers of a topic, by the filters that they have told (told-filters.ts). The
+// Finds the other brokers that have subscribers of a topic, by the filters that they have told (filter-announcer.ts). The
 // table may have filters that no client has any more, but it never lacks one.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -10,7 +10,7 @@ import type { PeerBroker } from './peer-broker.js';
 /**
  * How messages come to the subscribers of a filter. `kept`: by way of storage, to sessions that outlive their
  * connection and get QoS 1 and 2. `shared`: by way of storage and of the broker that hands out for all groups
- * (groups-of-cluster.ts), to share groups. `live`: from broker to broker, to all others.
+ * (group-coordinator.ts), to share groups. `live`: from broker to broker, to all others.
  */
 export const FILTER_KINDS = ['live', 'kept', 'shared'] as const;
 export type FilterKind = (typeof FILTER_KINDS)[number];

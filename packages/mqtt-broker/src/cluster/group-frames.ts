@@ -1,4 +1,4 @@
-// The frames about share groups. One broker hands out the messages of all groups (engine/groups-of-cluster.ts). The
+// The frames about share groups. One broker hands out the messages of all groups (shared-subscriptions/group-coordinator.ts). The
 // other brokers tell it of their members, and it lends messages to these:
 //
 //   21 member    JSON: GroupNews          where the group's messages are handed out, of a member elsewhere

@@ -16,13 +16,13 @@ import { type BrokerFrame, FrameType, isNumbered } from './broker-frames.js';
 import { isThere } from './broker-greeting.js';
 import type { BrokerLife, ListedBroker } from './broker-list.js';
 import { BrokerMembership, LEASE_MS, SERVES_ON_MS } from './broker-membership.js';
+import { decodeNews, ToldFilters } from './filter-announcer.js';
 import { type BrokersWanting, type FilterKind, FilterTable } from './filter-table.js';
 import { decodeMessageFrame, isMessageFrame, type SentElsewhere } from './message-frames.js';
 import { type BrokerDialer, HEARD_MS, type PeerBroker } from './peer-broker.js';
 import { PeerBrokers } from './peer-brokers.js';
 import { RetainedQuestions } from './retained-questions.js';
 import { type GiveSession, SessionQuestions, type SessionQuestionsDeps } from './session-questions.js';
-import { decodeNews, ToldFilters } from './told-filters.js';
 import { ToldReadings } from './told-readings.js';
 
 /** The place of this broker among the others. */

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ClientIdentity } from '../access/authorizer.js';
-import type { EventKind, EventLog } from '../insight/event-log.js';
+import type { EventKind, EventLog } from '../diagnostics/event-log.js';
 import type { MqttError } from '../protocol/errors.js';
 import { addressOf } from '../transport/transport.js';
 import type { End } from './connection-end.js';

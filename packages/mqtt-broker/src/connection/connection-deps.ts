@@ -13,7 +13,7 @@ import type { RemovedUsers } from '../access/removed-users.js';
 import type { OutboxLimits } from '../delivery/outbox-contract.js';
 import type { PacketMemory } from '../delivery/packet-memory.js';
 import type { WriteTurn } from '../delivery/write-turn.js';
-import type { SessionEngine } from '../engine/engine-contract.js';
+import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rates.js';
 import type { DeadlineWheel } from '../limits/deadline-wheel.js';
 import type { LimitReport } from '../limits/limit-report.js';

@@ -1,4 +1,4 @@
-import type { DetachReason } from '../engine/engine-contract.js';
+import type { DetachReason } from '../engine-api/engine-contract.js';
 import { MqttError } from '../protocol/errors.js';
 import type { DisconnectPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';

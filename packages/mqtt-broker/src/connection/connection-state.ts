@@ -1,6 +1,6 @@
 // The phases of a connection, and what each knows.
 
-import type { LinkToSession } from '../engine/engine-contract.js';
+import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectSteps } from './connect-steps.js';
 import type { TrackedClient } from './extension.js';
 

@@ -14,7 +14,7 @@ import type { SessionPort } from '../delivery/client-port.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
 import { Outbox } from '../delivery/outbox.js';
 import type { OutboxOwner } from '../delivery/outbox-contract.js';
-import type { DetachReason, LinkToSession } from '../engine/engine-contract.js';
+import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { TurnAway } from '../limits/connect-limiter.js';
 import { Deadline, DeadlineWheel } from '../limits/deadline-wheel.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';

@@ -10,8 +10,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { SessionPort } from '../delivery/client-port.js';
 import type { LargeReader } from '../delivery/packet-memory.js';
-import type { LinkToSession } from '../engine/engine-contract.js';
-import { NO_PACKET } from '../engine/engine-contract.js';
+import type { LinkToSession } from '../engine-api/engine-contract.js';
+import { NO_PACKET } from '../engine-api/engine-contract.js';
 import { ClientRates, type RatedReader } from '../limits/client-rates.js';
 import { PINGRESP } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';

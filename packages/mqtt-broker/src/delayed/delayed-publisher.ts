@@ -43,7 +43,7 @@ import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { PublishPath } from '../publish/publish-path.js';
-import type { RetainedStore } from '../publish/retained-store.js';
+import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } from './delayed-store.js';
 import { HeldTopics } from './held-topics.js';

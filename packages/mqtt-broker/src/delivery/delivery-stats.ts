@@ -1,4 +1,4 @@
-import type { Traces } from '../insight/traces.js';
+import type { Traces } from '../diagnostics/traces.js';
 import type { LimitReport } from '../limits/limit-report.js';
 import type { BurstRefusal } from './burst-allowance.js';
 

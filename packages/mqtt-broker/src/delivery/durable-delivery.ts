@@ -3,7 +3,7 @@
 // The session keeps positions, not messages (log-positions.ts). A stored message is pushed to a live session in the
 // turn it becomes durable. When the window is full or the socket slow, its place is kept and it is read from the log
 // later; when nothing is left to be read, the session is live again. While the client is away, places are noted for it
-// (away-places.ts).
+// (offline-index.ts).
 //
 // Invariants:
 //   - A stored message that matches is in flight, acknowledged, or unread: never none of them. The committed cursor is
@@ -327,7 +327,7 @@ export class DurableDelivery implements SessionDelivery, CursorOwner, LogConsume
     const link = this.#link;
     if (message.qos === 0 || terms.qos === 0) return;
     if (link === undefined || this.#positions.isAway) {
-      // For clients that are away the place of the message is noted by filter (away-places.ts). This client may have
+      // For clients that are away the place of the message is noted by filter (offline-index.ts). This client may have
       // gone while the message was handed out: then its session notes the place.
       if (at.offset < (this.awaySince(at.shard) ?? 0)) this.#positions.putOff(at);
     } else if (this.room === 0 || this.isDeferred || !this.#positions.isLive(at.shard)) this.#positions.putOff(at);

@@ -1,6 +1,6 @@
 // The limits of an outbox, and the events that it reports to its connection.
 
-import type { TracedClient } from '../insight/traces.js';
+import type { TracedClient } from '../diagnostics/traces.js';
 import type { BurstLimits } from './burst-allowance.js';
 
 export interface OutboxLimits extends BurstLimits {

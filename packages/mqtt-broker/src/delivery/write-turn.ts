@@ -10,7 +10,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { Traces } from '../insight/traces.js';
+import { Traces } from '../diagnostics/traces.js';
 import { type FramePlace, tightCopy } from '../protocol/publish-frame.js';
 import { WaitingMemory } from './waiting-memory.js';
 

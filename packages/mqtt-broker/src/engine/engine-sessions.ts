@@ -11,14 +11,14 @@ import type { Session } from '../session/session.js';
 import type { RecoveredLog } from '../session/session-log-recovery.js';
 import { BEFORE } from '../session/session-record.js';
 import type { StoredSession } from '../session/session-store.js';
-import { Adoption } from './adoption.js';
-import type { GroupsOfCluster } from './groups-of-cluster.js';
-import { MetaSilence } from './meta-silence.js';
-import { SessionFetcher } from './session-fetcher.js';
-import type { OpenedLog } from './session-logs.js';
-import { SessionMoves } from './session-moves.js';
-import { SessionRegistry } from './session-registry.js';
-import { SessionSurroundings, type SessionSurroundingsDeps } from './session-surroundings.js';
+import { MetaSilence } from '../session-lifecycle/meta-timeout.js';
+import { Adoption } from '../session-lifecycle/migration/adoption.js';
+import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
+import { SessionMoves } from '../session-lifecycle/migration/session-moves.js';
+import type { OpenedLog } from '../session-lifecycle/session-logs.js';
+import { SessionRegistry } from '../session-lifecycle/session-registry.js';
+import { SessionSurroundings, type SessionSurroundingsDeps } from '../session-lifecycle/session-surroundings.js';
+import type { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
 
 /** Sessions whose places are read together at a start. */
 const RESTORED_TOGETHER = 1024;

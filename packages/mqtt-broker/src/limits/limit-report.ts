@@ -2,7 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { EventLog } from '../insight/event-log.js';
+import { EventLog } from '../diagnostics/event-log.js';
 import { CountedLines } from './counted-lines.js';
 
 /**

@@ -88,7 +88,7 @@ export class LogPositions {
         this.#open(shard).add(from, to);
   }
 
-  /** From now on places of messages are noted for the reader (away-places.ts). */
+  /** From now on places of messages are noted for the reader (offline-index.ts). */
   leave(): void {
     this.#awaySince ??= this.#deps.ends();
     this.#readOn();

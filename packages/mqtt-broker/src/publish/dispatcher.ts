@@ -4,17 +4,17 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { ChangedSubscriptions, Way } from '../cluster/changed-subscriptions.js';
 import type { BrokersWanting } from '../cluster/filter-table.js';
-import type { AwayPlaces } from '../delivery/away-places.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { FilterPlaces } from '../delivery/filter-places.js';
 import type { LargeMessages } from '../delivery/large-messages.js';
 import type { MessageListener } from '../delivery/local-message.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
+import type { AwayPlaces } from '../delivery/offline-index.js';
 import type { Outbox } from '../delivery/outbox.js';
 import { isAsked, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
 import type { SubscriptionTerms } from '../delivery/session-delivery.js';
 import { SharedBatch } from '../delivery/shared-batch.js';
-import type { CountedTopic } from '../insight/live-topics.js';
+import type { CountedTopic } from '../diagnostics/live-topics.js';
 import type { MessageShards } from '../log/message-shards.js';
 import type { StoredAt } from '../log/stored-at.js';
 import { topicShard } from '../log/topic-shard.js';
@@ -25,8 +25,8 @@ import type { Receiver } from '../routing/subscription-index.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex, SessionMatch } from '../session/session-index.js';
 import { placesOf } from '../session/subscriber-places.js';
+import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { LocalListeners } from './local-listeners.js';
-import type { ShareDispatcher } from './share-dispatcher.js';
 
 /**
  * From this many receivers on, QoS 0 is gathered once for all of them. Then the list changes with each receiver that

@@ -30,7 +30,7 @@ import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isInTime } from '../delivery/is-in-time.js';
 import type { LocalMessage } from '../delivery/local-message.js';
 import type { QueueBudget } from '../delivery/queue-budget.js';
-import type { LiveTopics } from '../insight/live-topics.js';
+import type { LiveTopics } from '../diagnostics/live-topics.js';
 import type { Backlog } from '../limits/backlog.js';
 import { CountedLines } from '../limits/counted-lines.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
@@ -47,6 +47,7 @@ import type { Message } from '../protocol/message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket, QoS } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import type { RetainedStore } from '../retained/retained-store.js';
 import type { LinkToClient } from '../session/session.js';
 import type { SessionMatch } from '../session/session-index.js';
 import { AckWaits } from './ack-waits.js';
@@ -54,7 +55,6 @@ import { birthCertificateOf } from './birth-certificate.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { PendingPublish } from './pending-publish.js';
 import { receiversInWords, reportReceivers } from './receivers.js';
-import type { RetainedStore } from './retained-store.js';
 import { Settlement } from './settlement.js';
 
 export interface PublishPathDeps {

@@ -1,6 +1,6 @@
 // A packet of QoS 2 that its client sends again: its message is not published a second time. [MQTT-4.3.3-10]
 //
-// Where it is `restored` it is not known whether its message was retained (retained-again.ts), nor whether the broker
+// Where it is `restored` it is not known whether its message was retained (retained-duplicate.ts), nor whether the broker
 // that stored it has told the others before it ended: both are done again before it is answered. When that fails the
 // client is disconnected.
 
@@ -14,11 +14,11 @@ import type { StoredAt } from '../log/stored-at.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import { type RetainedAgainDeps, retainAgain } from '../retained/retained-duplicate.js';
 import type { IncomingPacket } from '../session/incoming-packets.js';
 import type { LinkToClient } from '../session/session.js';
 import { PendingPublish } from './pending-publish.js';
 import { messageOf, type PublishPath } from './publish-path.js';
-import { type RetainedAgainDeps, retainAgain } from './retained-again.js';
 
 export interface RepeatedPublishDeps extends RetainedAgainDeps {
   readonly clock: Clock;

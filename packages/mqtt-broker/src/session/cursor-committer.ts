@@ -63,7 +63,7 @@ const COMMITS_TOGETHER = 64;
 const REST_MS_MIN = 250;
 const REST_MS_PER_OFFSET = 4;
 assert(REST_MS_MIN < SESSION_OPTIONS.cursorCommitIntervalMs.standard, 'few cursors are committed sooner than many');
-/** A start reads a million messages in a few seconds, for all sessions together (waiting-search.ts). */
+/** A start reads a million messages in a few seconds, for all sessions together (backlog-scan.ts). */
 const LAG_WORTH_A_COMMIT = 1_000_000;
 /** Lagging cursors that one round of trimming commits. More would take some seconds of CPU in a minute. */
 const LAGGING_COMMITS_MAX = 500;

@@ -27,7 +27,7 @@ import { isSameSubscription, type SubscriptionRecord } from './subscription-reco
 
 /**
  * The connection that a session has now, as everything calls it that answers the client or sends to it:
- * engine/session-link.ts.
+ * session-lifecycle/session-link.ts.
  */
 export interface LinkToClient extends DeliveryLink, HeldPublisher {
   readonly session: Session;

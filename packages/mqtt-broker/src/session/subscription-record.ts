@@ -30,7 +30,7 @@ export interface SubscriptionRecord {
   /** Earlier grants, for messages that waited when the QoS became 0: they are not lost with that. [MQTT-3.8.4-4] */
   readonly earlier: readonly EarlierGrant[] | undefined;
   /**
-   * `owed`: the client has not acknowledged all retained messages that this subscription brought (owed-retained.ts).
+   * `owed`: the client has not acknowledged all retained messages that this subscription brought (pending-retained.ts).
    */
   readonly retained: 'owed' | undefined;
   /** The message shard of a bridge's replay, which stays there when its stream is renamed or removed. */

@@ -4,7 +4,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { Readings } from '../cluster/told-readings.js';
 import { newConnectionCounters } from '../connection/connection-deps.js';
 import { WriteTurn } from '../delivery/write-turn.js';
-import type { EngineStats } from '../engine/engine-contract.js';
+import type { EngineStats } from '../engine-api/engine-contract.js';
 import type { BrokerNumbers } from './broker-numbers.js';
 import { SysTopics, type SysTopicsDeps } from './sys-topics.js';
 

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Readings, ToldReadings } from '../cluster/told-readings.js';
-import type { SessionEngine } from '../engine/engine-contract.js';
+import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { BrokerNumbers } from './broker-numbers.js';
 import { addUp } from './cluster-readings.js';
 import { LoadAverages } from './load-averages.js';

@@ -28,7 +28,7 @@ import { isLate, READING_MS } from '../limits/late-timers.js';
 import type { Message } from '../protocol/message.js';
 import type { Will } from '../protocol/packets.js';
 import type { PublishPath } from '../publish/publish-path.js';
-import type { RetainedStore } from '../publish/retained-store.js';
+import type { RetainedStore } from '../retained/retained-store.js';
 import type { Session } from '../session/session.js';
 import type { WillRecord } from '../session/session-record.js';
 

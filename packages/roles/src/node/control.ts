@@ -18,9 +18,14 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
-import { readAdminToken } from './admin-token.js';
-import { reachable } from './from-here.js';
-import { isNamedByDirectory, isOnlyThatOfDirectory, type RunningServer, serverOn } from './running-server.js';
+import { readAdminToken } from '../data-directory/admin-token.js';
+import {
+  isNamedByDirectory,
+  isOnlyThatOfDirectory,
+  type RunningServer,
+  serverOn,
+} from '../data-directory/running-server.js';
+import { reachable } from '../rpc-clients/local-address.js';
 import { type ServerStatus, statusInWords } from './status-words.js';
 
 export interface StatusOptions {

@@ -28,17 +28,17 @@ import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
 import type { SilentNodes } from '../claim/silent-nodes.js';
+import { forgetServerBefore, noteServer } from '../data-directory/running-server.js';
+import { carryOutRecovery } from '../recovery/apply-recovery.js';
+import { mendWithoutLoss } from '../recovery/lossless-repair.js';
+import { OrderWatch } from '../recovery/recovery-request.js';
+import { randomSeed } from '../rpc-clients/random-seed.js';
 import type { AllNodes } from './all-nodes.js';
 import type { BridgeReport } from './bridge-report.js';
-import { carryOutRecovery } from './carry-out-recovery.js';
-import { mendWithoutLoss } from './mend-without-loss.js';
 import type { MessageCopies } from './message-copies.js';
 import { registerHealthMetric } from './metrics.js';
 import type { OrphanReport } from './orphaned-queues.js';
-import { randomSeed } from './random-seed.js';
-import { OrderWatch } from './recovery-order.js';
 import { type Reload, type Reloadable, reloadOnHangUp } from './reload.js';
-import { forgetServerBefore, noteServer } from './running-server.js';
 
 /** A file of the dashboard, as the bundler has packed it (scripts/pages.mjs). */
 export interface Page {
@@ -73,7 +73,7 @@ export interface Node {
   readonly disk: Disk;
   readonly directory: DataDirectory;
   readonly context: Required<RunContext>;
-  /** Aborts when this node is to start anew without others that are lost (recovery-order.ts). */
+  /** Aborts when this node is to start anew without others that are lost (recovery-request.ts). */
   readonly recalled: AbortSignal;
   /** Drawn at every start: others ask for it to learn whether this very process lives. */
   readonly processId: string;

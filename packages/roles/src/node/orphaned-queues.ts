@@ -2,7 +2,7 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { OrphanedQueue } from '../api/index.js';
+import type { OrphanedQueue } from '../api-schemas/index.js';
 import type { BridgeRecords } from './bridge-records.js';
 import { type BridgeReport, behindMsOf, durationInWords } from './bridge-report.js';
 

@@ -3,7 +3,7 @@
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import type { SilentNode } from '../claim/silent-nodes.js';
-import { fromHere } from './from-here.js';
+import { fromHere } from '../rpc-clients/local-address.js';
 import { healthProblems, NOT_STARTED } from './health-problems.js';
 import { brokersInWords, processesInWords, type ServingTogether, silentInWords } from './in-words.js';
 import { type Row, rows } from './rows.js';

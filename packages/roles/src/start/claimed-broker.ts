@@ -5,7 +5,7 @@ import { type BrokerOptions, type RunningBroker, type StartBrokerDeps, startBrok
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import type { BrokerClaim } from '../claim/broker-claim.js';
-import { type WaitingNode, whenThere } from '../node/when-there.js';
+import { type WaitingNode, whenThere } from '../rpc-clients/retry-until-ready.js';
 
 export interface ClaimedBrokerDeps
   extends Pick<

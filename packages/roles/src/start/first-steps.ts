@@ -3,8 +3,8 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { type Address, isLoopback, isWildcard, parseAddress } from '@robustmq/node-runtime';
+import { programOnPath } from '../cli-parser/typed-command.js';
 import type { Node } from '../node/node.js';
-import { programOnPath } from '../node/typed-command.js';
 
 /**
  * A subscription and a message, as two commands. None where access rules decide: who wrote them knows what they allow,

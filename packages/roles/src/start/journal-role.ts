@@ -5,9 +5,9 @@ import { isRecovered, mostCopiesOfShards } from '@robustmq/journal-engine/client
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
+import { checkJournal } from '../health/journal-health.js';
 import { copiesOfNewShards } from '../node/message-copies.js';
 import { type Node, pathOf } from '../node/node.js';
-import { checkJournal } from './journal-health.js';
 import { JournalNodeList } from './journal-node-list.js';
 import { openTier } from './journal-tier.js';
 import { LostRecords } from './lost-records.js';

@@ -8,7 +8,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
 import { type Node, takesPart } from '../node/node.js';
-import { whenThere } from '../node/when-there.js';
+import { whenThere } from '../rpc-clients/retry-until-ready.js';
 
 const BROKERS = 'brokers-with-journal/';
 /**

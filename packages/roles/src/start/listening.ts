@@ -18,27 +18,27 @@ import {
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { SilentNodes } from '../claim/silent-nodes.js';
-import { closedRoutes } from '../dashboard/closed-routes.js';
-import { serveDashboard } from '../dashboard/dashboard.js';
-import { History } from '../dashboard/history.js';
-import { ownNode } from '../dashboard/own-node.js';
-import { writeAdminToken } from '../node/admin-token.js';
+import { writeAdminToken } from '../data-directory/admin-token.js';
+import { noteServer } from '../data-directory/running-server.js';
+import { serveDashboard } from '../http-api/dashboard.js';
+import { History } from '../http-api/history.js';
+import { ownNode } from '../http-api/own-node.js';
+import { closedRoutes } from '../http-api/routes/closed-routes.js';
+import { ageLiveObjects, ageNewClients } from '../memory/old-generation.js';
+import { returnMemory } from '../memory/returned-memory.js';
 import { AllNodes } from '../node/all-nodes.js';
 import { clientsInWords, messagesInWords } from '../node/in-words.js';
 import { type Node, takesPart } from '../node/node.js';
-import { noteServer } from '../node/running-server.js';
 import { SharedAddress } from '../node/shared-address.js';
-import { whenThere } from '../node/when-there.js';
+import { whenThere } from '../rpc-clients/retry-until-ready.js';
 import { watchCore } from './busy-core.js';
-import { dashboardLink, firstScreen, hasDashboard, showScreen, terminalScreen, tookInWords } from './first-screen.js';
 import type { JournalRole } from './journal-role.js';
 import { whyUnreached } from './meta-role.js';
-import { ageLiveObjects, ageNewClients } from './old-generation.js';
 import { ownAnswers, summaryOf } from './own-answers.js';
 import { adviceFor, thisMachine } from './process-count.js';
 import { introduce, refuseCopy } from './refuse-copy.js';
 import { followRemovedNodes } from './removed-nodes.js';
-import { returnMemory } from './returned-memory.js';
+import { dashboardLink, firstScreen, hasDashboard, showScreen, terminalScreen, tookInWords } from './startup-banner.js';
 import { withAllTakenPorts } from './taken-ports.js';
 
 /**

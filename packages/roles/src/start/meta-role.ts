@@ -12,12 +12,12 @@ import {
 } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
-import { writeKnownMembers } from '../node/known-members.js';
-import { metaClientFor } from '../node/meta-client.js';
+import { writeKnownMembers } from '../data-directory/known-members.js';
+import { lastLook } from '../health/cached-probe.js';
+import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-writes.js';
+import { watchMissingPeers } from '../health/missing-peers.js';
 import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
-import { lastLook } from './last-look.js';
-import { ETCD_ALARMS, MetadataWrites } from './metadata-writes.js';
-import { watchMissingPeers } from './missing-peers.js';
+import { metaClientFor } from '../rpc-clients/meta-client.js';
 import { refuseCopy } from './refuse-copy.js';
 import { RestoreWatch } from './restore-watch.js';
 

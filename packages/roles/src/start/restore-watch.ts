@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/rounds';
-import { WRITE_PROBE } from './metadata-writes.js';
+import { WRITE_PROBE } from '../health/metadata-writes.js';
 
 const MARKER_KEY = 'restore-marker';
 const CHECK_EVERY_MS = 1_000;

@@ -4,7 +4,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, listNodes, type NodeRecord, parseAddress } from '@robustmq/node-runtime';
 import type { StandbyReason } from '../claim/claim-attempt.js';
 import type { Node } from '../node/node.js';
-import { showScreen, standByScreen } from './first-screen.js';
+import { showScreen, standByScreen } from './startup-banner.js';
 
 /** A broker that has just taken its place opens its listeners within a few looks, one a second. */
 const LOOKS_MAX = 5;

@@ -20,12 +20,12 @@ import {
 } from '@robustmq/storage-adapter/external';
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { BrokerClaim } from '../claim/broker-claim.js';
+import { lastLook } from '../health/cached-probe.js';
+import { StorageHealth } from '../health/storage-health.js';
 import { closesWhenRecalled, type Node, pathOf, takesPart } from '../node/node.js';
-import { whenThere } from '../node/when-there.js';
+import { whenThere } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeList } from './journal-node-list.js';
-import { lastLook } from './last-look.js';
 import type { MetaRole } from './meta-role.js';
-import { StorageHealth } from './storage-health.js';
 import { StorageOffsets } from './storage-offsets.js';
 
 type StorageType = Config['storage']['type'];

@@ -1,0 +1,129 @@
+// Says which clients would gain or lose a right, if other access rules were in force.
+//
+//   - A client is asked for with what it uses: its subscriptions, and the topics to which it has published since the
+//     rules changed last. What was refused in the last hour is asked for again.
+//   - Of a subscription with wildcards a client may keep a part. So the filters of the rules that change are asked for
+//     as well, where the subscription covers them.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { type AclRule, plainNamesOf } from '../access/acl-rule.js';
+import type { ClientIdentity, Verdict } from '../access/authorizer.js';
+import type { PolicyRights } from '../access/current-rights.js';
+import { withoutPrefix } from '../access/permission.js';
+import type { EventLog } from '../diagnostics/event-log.js';
+import { covers } from '../protocol/topic-filter.js';
+import type { Session } from '../session/session.js';
+
+export interface RightChange {
+  readonly clientId: string;
+  readonly username: string | undefined;
+  readonly action: 'publish' | 'subscribe';
+  /** A topic, the filter of a subscription, or a part of what that filter matches. */
+  readonly topic: string;
+  readonly was: Answer;
+  /** The answer from then on. */
+  readonly becomes: Answer;
+  /** Why it is denied then. */
+  readonly why: string | undefined;
+}
+
+/** `part`: the client gets a part of the topics of its subscription. */
+type Answer = Verdict | 'part';
+
+export interface RightChanges {
+  readonly lost: readonly RightChange[];
+  readonly gained: readonly RightChange[];
+  /** Changes beyond the limit. */
+  readonly more: number;
+}
+
+export interface ComparedRights {
+  readonly before: PolicyRights;
+  readonly after: PolicyRights;
+  /** Rules that are in force either before or after. */
+  readonly changed: readonly AclRule[];
+  /** How many losses are named at most, and how many gains. */
+  readonly limit: number;
+}
+
+interface Compared {
+  readonly clock: Clock;
+  readonly events: EventLog;
+  readonly sessions: () => Iterable<Session>;
+}
+
+/** Changed rules that are compared with each subscription. */
+const RULES_MAX = 50;
+const REFUSED_MAX = 1_000;
+const REFUSED_MS = 3_600_000;
+/** Stands for a client that is away. */
+const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
+const MESSAGE = { payload: Buffer.alloc(0), qos: 0, retain: false, properties: undefined } as const;
+const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+
+/** Goes through all clients in portions, so that they do not wait for it. */
+export async function compareRights(deps: Compared, { limit, ...compared }: ComparedRights): Promise<RightChanges> {
+  const lost = new Map<string, RightChange>();
+  const gained = new Map<string, RightChange>();
+  let more = 0;
+  await inPortions(deps.clock, usesOf(deps, compared.before), (use) => {
+    for (const change of changesOf(use, compared)) {
+      const { clientId, action, topic, was, becomes } = change;
+      const changes = was === 'allow' || becomes === 'deny' ? lost : gained;
+      const key = JSON.stringify([clientId, action, topic]);
+      const why = becomes === 'deny' ? compared.after.whyDenied(use.client, action, topic) : undefined;
+      if (changes.size < limit) changes.set(key, { ...change, why });
+      else if (!changes.has(key)) more++;
+    }
+  });
+  return { lost: [...lost.values()], gained: [...gained.values()], more };
+}
+
+/** A right that a client uses, or wanted to use. */
+interface Use {
+  readonly client: ClientIdentity;
+  readonly action: 'publish' | 'subscribe';
+  readonly topic: string;
+}
+
+function* usesOf({ clock, events, sessions }: Compared, rights: PolicyRights): Generator<Use> {
+  for (const { clientId, username, link, subscriptions } of sessions()) {
+    const client = link?.port ?? { ...ABSENT, clientId, username };
+    for (const topic of subscriptions.keys()) yield { client, action: 'subscribe', topic };
+    for (const topic of rights.publishedBy(client)) yield { client, action: 'publish', topic };
+  }
+  const refused = events.find({ kind: 'refused', sinceMs: clock.wallTime() - REFUSED_MS, limit: REFUSED_MAX });
+  for (const { client: clientId, user: username, action, topic } of refused)
+    if (clientId !== undefined && topic !== undefined && (action === 'publish' || action === 'subscribe'))
+      yield { client: { ...ABSENT, clientId, username }, action, topic };
+}
+
+function changesOf(use: Use, { before, after, changed }: Omit<ComparedRights, 'limit'>): Omit<RightChange, 'why'>[] {
+  const { client, action } = use;
+  const { clientId, username } = client;
+  const topic = action === 'publish' ? use.topic : withoutPrefix(use.topic);
+  const [was, becomes] = [answerTo(use, before), answerTo(use, after)];
+  const whole = was === becomes ? [] : [{ clientId, username, action, topic, was, becomes }];
+  if (action === 'publish' || was === 'deny' || becomes === 'deny') return whole;
+  const rules = changed.filter((rule) => rule.action !== 'publish').slice(0, RULES_MAX);
+  const parts = rules.flatMap(({ filter }) => {
+    const own = typeof filter === 'string' ? filter : filter.for(plainNamesOf(client));
+    const isPart = own !== undefined && own !== topic && covers(topic, own);
+    return isPart && before.mayRead(client, own) !== after.mayRead(client, own) ? [own] : [];
+  });
+  const areAll = parts.length > 0 && rules.every(({ permission }) => permission === 'deny');
+  const named = parts.map((part) => {
+    const [was, becomes] = [before.mayRead(client, part), after.mayRead(client, part)];
+    return { clientId, username, action, topic: part, was, becomes };
+  });
+  return areAll ? named : [...named, ...whole];
+}
+
+function answerTo({ client, action, topic }: Use, rights: PolicyRights): Answer {
+  const { clientId, username } = client;
+  if (action === 'publish') return rights.mayPublish({ clientId, username }, { ...MESSAGE, topicName: topic });
+  const filter = withoutPrefix(topic);
+  if (rights.maySubscribe(client, filter, { ...OPTIONS, topicFilter: topic }) === 'deny') return 'deny';
+  return rights.mayRead(client, filter) === 'allow' ? 'allow' : 'part';
+}

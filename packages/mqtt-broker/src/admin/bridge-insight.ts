@@ -1,0 +1,109 @@
+// What the bridges of this broker need to know about their sessions, and MQTT does not tell a client.
+
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
+import { StorageError } from '@robustmq/storage-adapter';
+import { isBridge } from '../access/bridge-names.js';
+import { earliest } from '../delivery/oldest-waiting.js';
+import { StoredMessage } from '../log/stored-message.js';
+import type { StreamShards } from '../log/stream-shards.js';
+import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-sessions.js';
+import { topicMatches } from '../protocol/topic-filter.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import type { HeldSubscription, Session } from '../session/session.js';
+import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+
+export interface BridgeInsightDeps {
+  readonly sessions: { get(clientId: string): Session | undefined; values(): Iterable<Session> };
+  readonly replays: ReplaySubscriptions;
+  readonly clock: Clock;
+  readonly retained: RetainedStore;
+  readonly streams: StreamShards;
+  readonly knownEndOf: (shard: number) => number;
+}
+
+const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
+const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: '' } as const;
+
+export class BridgeInsight implements BridgeSessions {
+  readonly #deps: BridgeInsightDeps;
+  readonly #portions: SharedPortions;
+
+  constructor(deps: BridgeInsightDeps, portions: SharedPortions) {
+    this.#deps = deps;
+    this.#portions = portions;
+  }
+
+  /** The client ids of all sessions of bridges on this broker, configured or not. */
+  async clientIds(): Promise<string[]> {
+    const found: string[] = [];
+    await this.#portions.visit(this.#deps.sessions.values(), ({ clientId }) => {
+      if (isBridge(clientId)) found.push(clientId);
+    });
+    return found;
+  }
+
+  shardOf(filter: string): number | undefined {
+    return this.#deps.streams.covering(filter)?.shard;
+  }
+
+  async subscriptionsOf(clientId: string): Promise<BridgeSubscription[] | undefined> {
+    const session = this.#deps.sessions.get(clientId);
+    return session && (await Promise.all(Array.from(session.subscriptions.values(), (one) => this.#of(session, one))));
+  }
+
+  async oldestQueuedMs(clientId: string): Promise<number | undefined> {
+    const { sessions, replays } = this.#deps;
+    const session = sessions.get(clientId);
+    return session && earliest(await Promise.all([session.delivery.oldestWaiting(), replays.oldestWaiting(session)]));
+  }
+
+  *retainedSince(filter: string, sinceMs: number): Generator<RetainedState | undefined> {
+    const { clock, retained } = this.#deps;
+    for (const topicName of retained.removedTopics()) {
+      const publishedAtMs = retained.get(topicName) === undefined ? retained.changedAtMs(topicName) : undefined;
+      if (publishedAtMs !== undefined && publishedAtMs > sinceMs && topicMatches(filter, topicName))
+        yield { ...REMOVED, topicName, publishedAtMs };
+    }
+    const match = retained.match(filter);
+    for (let state = 'more'; state === 'more'; yield undefined) {
+      const page = match.next(PAGE);
+      state = page.state;
+      for (const bytes of page.values) {
+        const message = retained.get(new StoredMessage(bytes).topicName); // the caller may have waited meanwhile
+        if (message === undefined || message.publishedAtMs <= sinceMs) continue;
+        const { topicName, payload, properties, publisherId, publishedAtMs, expiresAtMs } = message;
+        const secondsLeft = expiresAtMs && Math.ceil((expiresAtMs - clock.wallTime()) / 1000);
+        if (secondsLeft !== undefined && secondsLeft <= 0) continue;
+        const aged = secondsLeft === undefined ? properties : { ...properties, messageExpiryInterval: secondsLeft };
+        yield { topicName, payload, properties: aged, publisherId, publishedAtMs };
+      }
+    }
+  }
+
+  /** An upper bound of the messages that are queued for the session or in flight. Errors: StorageError. */
+  async queuedFor(clientId: string): Promise<number> {
+    const { waiting, inflight = 0 } = this.#deps.sessions.get(clientId)?.delivery ?? {};
+    const all = (await this.subscriptionsOf(clientId)) ?? [];
+    const replayed = all.reduce((sum, { replay }) => sum + (replay ? Math.max(0, replay.end - replay.cursor) : 0), 0);
+    const hasPlain = all.some(({ replay, state }) => replay === undefined && state !== 'drained');
+    return replayed + (hasPlain ? (waiting?.messages ?? 0) + inflight : 0);
+  }
+
+  async #of(session: Session, { record, target: { filter } }: HeldSubscription): Promise<BridgeSubscription> {
+    const { topicFilter, qos } = record;
+    const replay = this.#deps.replays.of(session, topicFilter);
+    if (replay === undefined) {
+      const retired = session.isEarlierQueued(record) ? 'draining' : 'drained';
+      return { topicFilter, filter, state: qos > 0 ? 'active' : retired, replay: undefined };
+    }
+    await replay.positioned?.catch(() => replay.findPosition?.());
+    if (replay.position === undefined) throw new StorageError('UNAVAILABLE', 'the cursor of a replay is not known');
+    const { shard, until } = replay;
+    const [cursor, end] = [at(replay.cursors(), shard), until ?? this.#deps.knownEndOf(shard)];
+    const retired = cursor < end ? 'draining' : 'drained';
+    const state = until === undefined ? 'active' : retired;
+    return { topicFilter, filter, state, replay: { shard, cursor, end, isPinned: record.shard !== undefined } };
+  }
+}

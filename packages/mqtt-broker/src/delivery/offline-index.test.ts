@@ -1,0 +1,98 @@
+import { expect, it } from '@jest/globals';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { FilterPlaces } from './filter-places.js';
+import { AwayPlaces } from './offline-index.js';
+
+let thinned = 0;
+
+class ManyPlaces extends FilterPlaces {
+  override get size(): number {
+    return 100_000;
+  }
+
+  override lower(offsets: Map<number, number>) {
+    for (const shard of offsets.keys()) offsets.set(shard, 0);
+    return [];
+  }
+
+  override thin(): void {
+    thinned++;
+  }
+}
+
+it('Who has a filter is asked in portions what is needed, and who leaves meanwhile finds what comes later', async () => {
+  let asked = 0;
+  let most = 0;
+  class WidePlaces extends FilterPlaces {
+    *lower() {
+      for (; asked < 1000; asked++) yield;
+    }
+  }
+  const wide = new WidePlaces();
+  let nowMs = 0;
+  let before = 0;
+  const clock: Pick<Clock, 'now' | 'setImmediate'> = {
+    now: () => nowMs++,
+    setImmediate: (fire) => {
+      most = Math.max(most, asked - before);
+      before = asked;
+      if (asked < 100) places.note([wide], { shard: 0, offset: 50 + asked });
+      setImmediate(fire);
+    },
+  };
+  const places: AwayPlaces = new AwayPlaces({ clock: clock as Clock, logger: nullLogger }, { starts: [0], ends: [0] });
+  places.note([wide], { shard: 0, offset: 7 });
+  await places.dropUnneeded();
+  expect(asked).toBe(1000);
+  expect(most).toBeLessThan(10);
+  expect(wide.in(0)?.first?.from).toBeGreaterThan(50);
+});
+
+it('More places than fit are thinned out in portions', async () => {
+  let nowMs = 0;
+  let before = 0;
+  let most = 0;
+  const clock: Pick<Clock, 'now' | 'setImmediate'> = {
+    now: () => nowMs++, // every look takes a millisecond
+    setImmediate: (fire) => {
+      most = Math.max(most, thinned - before);
+      before = thinned;
+      setImmediate(fire);
+    },
+  };
+  const places = new AwayPlaces({ clock: clock as Clock, logger: nullLogger }, { starts: [0], ends: [0] });
+  places.note(
+    Array.from({ length: 50 }, () => new ManyPlaces()),
+    { shard: 0, offset: 1 },
+  );
+  await places.dropUnneeded();
+  expect(thinned).toBe(50);
+  expect(most).toBeLessThan(10);
+});
+
+it('Who has come before a search waits for that one, and not for the next, which is for those who have come since', () => {
+  const deps = { clock: systemClock, logger: nullLogger };
+  const places = new AwayPlaces(deps, { starts: [0], ends: [0] });
+  const reader = places.of(() => []);
+  const waits = (search: number) => [
+    reader.awaitsSearch([0], search),
+    [...reader.valuesFrom({ shard: 0, offset: 0 }, search)],
+  ];
+  const log = { shard: 0, offset: 0, to: 1000 };
+  const all = [{ from: 0, to: 1000 }];
+  const first = places.of(() => []).nextSearch;
+  places.addUnexplored([log]);
+  expect(places.beginNext()).toBe(true);
+  places.beginSearch();
+  expect(waits(first)).toEqual([true, all]);
+  const second = places.of(() => []).nextSearch;
+  places.addUnexplored([log]);
+  places.explored(0, 1000);
+  expect(places.beginNext()).toBe(true);
+  expect(waits(first)).toEqual([false, []]);
+  expect(waits(second)).toEqual([true, all]);
+  places.explored(0, 1000);
+  expect(places.beginNext()).toBe(false);
+  expect(waits(second)).toEqual([false, []]);
+});

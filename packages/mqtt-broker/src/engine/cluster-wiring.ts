@@ -1,0 +1,175 @@
+// Connects the engine to its cluster: it joins before clients come, and leaves when they are gone.
+//
+// Start: this broker is on the list, hears the others and knows what they want, and nothing is left of those that have
+// ended. Then clients.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { ListedBroker } from '../cluster/broker-list.js';
+import type { JoinedCluster } from '../cluster/joined-cluster.js';
+import type { ToldReadings } from '../cluster/told-readings.js';
+import type { DelayedDuty } from '../delayed/delayed-publisher.js';
+import type { ClusterNumbers, ServingTogether } from '../engine-api/engine-contract.js';
+import type { EngineMessages } from '../pipeline/message-pipeline.js';
+import { BEFORE } from '../session/session-record.js';
+import type { EngineSessions } from './engine-sessions.js';
+
+export interface AmongOthersParts {
+  readonly cluster: JoinedCluster;
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  /** The message shards. */
+  readonly ids: readonly ShardId[];
+  readonly messages: EngineMessages;
+  readonly sessions: EngineSessions;
+}
+
+/** Delay until the log is read again. Messages of this broker on their way tell of others that lie before them. */
+const LOOK_AGAIN_MS = 5;
+
+export class AmongOthers {
+  readonly #parts: AmongOthersParts;
+  readonly #stops: (() => void)[] = [];
+  #onChange = () => {};
+  #state: 'open' | 'closed' = 'open';
+
+  constructor(parts: AmongOthersParts) {
+    this.#parts = parts;
+  }
+
+  get admitsPeers(): boolean {
+    return this.#parts.cluster.others.admitsPeers;
+  }
+
+  get readings(): ToldReadings {
+    return this.#parts.cluster.others.readings;
+  }
+
+  get numbers(): ClusterNumbers {
+    const { cluster, messages, sessions } = this.#parts;
+    const { peers, messagesReceived, questions, told } = cluster.others;
+    const { sentElsewhere: messagesSent, awaitsOthers } = messages.path;
+    return {
+      peers,
+      messagesSent,
+      messagesReceived,
+      sessions: { given: questions.given, taken: questions.taken, adopted: sessions.adoption.taken },
+      waiting: { messages: awaitsOthers, filters: told.telling, sessions: questions.asking },
+    };
+  }
+
+  get together(): ServingTogether {
+    const { node: here, listed, silent, peers } = this.#parts.cluster.others;
+    const skewed = peers.flatMap(({ node, isHeard, clockSkewMs: aheadMs }) =>
+      isHeard && aheadMs ? [{ node, aheadMs }] : [],
+    );
+    const nodesOf = (brokers: readonly ListedBroker[]) =>
+      brokers.map(({ node }) => node).sort((one, other) => one - other);
+    return {
+      here,
+      nodes: nodesOf(listed),
+      silent,
+      drained: nodesOf(listed.filter(({ state }) => state === 'drained')),
+      ...(skewed.length === 0 ? {} : { skewed }),
+    };
+  }
+
+  /** Code of this process listens: the others send it what their clients publish, until the function is called. */
+  listen(topicFilter: string): () => void {
+    const { told } = this.#parts.cluster.others;
+    void told.hold(topicFilter, 'live');
+    let state: 'told' | 'taken back' = 'told';
+    return () => {
+      if (state === 'told' && this.#state === 'open') told.release(topicFilter, 'live');
+      state = 'taken back';
+    };
+  }
+
+  takeClients(answer: 'yes' | 'no'): void {
+    this.#parts.cluster.others.takeClients(answer);
+  }
+
+  /** Resolves when clients may come. Errors: MetaError. */
+  async start(): Promise<void> {
+    const { cluster, messages, sessions } = this.#parts;
+    const { others, floors } = cluster;
+    await floors.publish(messages.handedOut.ends());
+    const duty = others.admitsPeers ? this.#followPeers() : undefined;
+    others.start({
+      onMessage: (...given) => messages.path.onElsewhere(...given),
+      onFilterChanged: (filter) => messages.index.forgetMatches(filter),
+      give: (question, hand) => sessions.registry.give(question, hand),
+      ticketOf: (clientId) => sessions.registry.ticketOf(clientId),
+      ends: () => messages.handedOut.ends(),
+      sessions: () => sessions.registry.durable,
+      retaining: () => messages.retained.keeping(),
+      publisher: (clientId) => sessions.registry.get(clientId)?.link,
+      onGroupFrame: (frame, from) => sessions.groups.onFrame(frame, from),
+      onChange: () => {
+        sessions.groups.look();
+        sessions.adoption.look();
+        messages.delayed.look();
+        this.#onChange();
+      },
+      onLook: () => {
+        messages.shares.onRoomSomewhere(); // members there take messages again
+        sessions.metaSilence.look();
+      },
+    });
+    await sessions.adoption.run(BEFORE);
+    await new Promise<void>((resolve) => {
+      this.#onChange = () => {
+        if (others.isReady || this.#state === 'closed') resolve();
+      };
+      this.#onChange();
+    });
+    if (this.#state === 'closed') return;
+    await others.serve();
+    messages.delayed.start((clientId, packetId, at) => sessions.keepIncoming(clientId, packetId, at), duty);
+  }
+
+  /** Starts reading what other brokers write to storage. Returns this broker's part in publishing delayed messages. */
+  #followPeers(): DelayedDuty {
+    const { cluster, messages, ids } = this.#parts;
+    const { others } = cluster;
+    for (const [shard, id] of ids.entries()) this.#follow(shard, id);
+    messages.retained.follow(() => others.keepRetained());
+    this.#stops.push(() => messages.retained.unfollow());
+    return {
+      epoch: others.epoch,
+      isOurs: () => others.oldest === others.epoch,
+      isRemembered: (epoch) => others.isRemembered(epoch),
+    };
+  }
+
+  /** Clients are gone, and all is kept that has to be. */
+  async close(): Promise<void> {
+    this.#state = 'closed';
+    this.#onChange();
+    for (const stop of this.#stops) stop();
+    await this.#parts.cluster.others.close();
+  }
+
+  /** Hands out what other brokers append to the shard. */
+  #follow(shard: number, id: ShardId): void {
+    const { storage, clock, messages } = this.#parts;
+    const { path, handedOut } = messages;
+    let state: 'quiet' | 'looking' = 'quiet';
+    const look = () => {
+      state = 'quiet';
+      const grownTo = handedOut.knownEndOf(shard);
+      if (this.#state === 'closed' || grownTo <= handedOut.endOf(shard)) return;
+      if (!path.log.isBusy(shard)) path.onGrown(shard, grownTo);
+      else {
+        state = 'looking';
+        clock.setTimer(LOOK_AGAIN_MS, look);
+      }
+    };
+    this.#stops.push(
+      storage.onEnd(id, (end) => {
+        handedOut.noteEnd({ shard, offset: end });
+        if (state === 'quiet') look();
+      }),
+    );
+  }
+}

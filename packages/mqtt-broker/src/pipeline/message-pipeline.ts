@@ -1,0 +1,186 @@
+// The half of the engine that knows messages: their way in, the log, and their way out.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import type { ShardStorage } from '@robustmq/storage-adapter';
+import type { CurrentRights } from '../access/current-rights.js';
+import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
+import type { JoinedCluster } from '../cluster/joined-cluster.js';
+import { DelayedPublisher } from '../delayed/delayed-publisher.js';
+import type { DelayedStore } from '../delayed/delayed-store.js';
+import { DeliveryStats } from '../delivery/delivery-stats.js';
+import type { GroupMember } from '../delivery/group-member.js';
+import { LargeMessages } from '../delivery/large-messages.js';
+import { AwayPlaces } from '../delivery/offline-index.js';
+import { QueueBudget } from '../delivery/queue-budget.js';
+import type { WaitingMemory } from '../delivery/waiting-memory.js';
+import { LiveTopics } from '../diagnostics/live-topics.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { Backlog, BacklogKinds } from '../limits/backlog.js';
+import type { LimitReport } from '../limits/limit-report.js';
+import { HandedOut } from '../log/handed-out.js';
+import { MessageReader } from '../log/message-reader.js';
+import type { MessageShards } from '../log/message-shards.js';
+import type { LossReport } from '../losses/loss-report.js';
+import type { OwnershipCheck } from '../metadata/ownership-check.js';
+import { Dispatcher } from '../publish/dispatcher.js';
+import { LocalListeners } from '../publish/local-listeners.js';
+import { PublishPath } from '../publish/publish-path.js';
+import { RepeatedPublish } from '../publish/repeated-publish.js';
+import { OwedRetained } from '../retained/pending-retained.js';
+import { RetainedReader } from '../retained/retained-reader.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import { createShareStrategy } from '../routing/share-strategy.js';
+import { SubscriptionIndex } from '../routing/subscription-index.js';
+import { CursorCommitter } from '../session/cursor-committer.js';
+import type { Session } from '../session/session.js';
+import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+import { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { StreamConsumers } from '../streams/stream-consumers.js';
+import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
+
+export interface EngineMessagesDeps {
+  readonly options: ResolvedEngineOptions;
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: MessageShards;
+  readonly backlogs: BacklogKinds;
+  readonly newBacklog: () => Backlog;
+  readonly retained: RetainedStore;
+  readonly reached: LimitReport;
+  readonly losses: LossReport;
+  readonly delayed: DelayedStore;
+  readonly ownership: OwnershipCheck;
+  readonly waiting: WaitingMemory | undefined;
+  readonly cluster: JoinedCluster;
+  readonly rights: CurrentRights;
+  /** Seeds the random share strategies. */
+  readonly seed: string;
+}
+
+export type EngineMessages = ReturnType<typeof createMessages>;
+
+/**
+ * Creates the parts of the engine that handle messages. Each part is made of those before it: the log, the ways out,
+ * the ways in.
+ */
+export function createMessages(deps: EngineMessagesDeps) {
+  const log = createLog(deps);
+  const delivery = createDelivery(deps, log);
+  const { retained, delayed: delayedStore, shards, options } = deps;
+  const { replays, consumers, shares, queueBudget, large, retainedReader } = delivery;
+  const live = new LiveTopics(deps.clock);
+  const path = new PublishPath({
+    ...deps,
+    ...log,
+    ...delivery,
+    live,
+    onHandedOut: (message, at) => {
+      if (at.shard < shards.spread) return; // no stream
+      replays.onStored(message, at);
+      consumers.onGrown(at.shard);
+    },
+  });
+  const { tenant } = options;
+  const delayed = new DelayedPublisher({ ...deps, ...delivery, tenant, store: delayedStore, publishPath: path });
+  return {
+    ...log,
+    ...delivery,
+    retained,
+    live,
+    path,
+    repeated: new RepeatedPublish({ ...deps, path }),
+    delayedStore,
+    delayed,
+    /** A session has room or a connection again. */
+    onRoom: (session: Session) => {
+      retainedReader.resume(session);
+      shares.onRoom(session);
+      replays.resume(session);
+    },
+    /** Resolves when what is published or retained now is stored, or will not be. */
+    settled: () => Promise.all([path.log.settled(), retained.settled()]),
+    /** Resolves when every append that was begun has ended. */
+    quiet: () => Promise.all([path.log.quiet(), retained.quiet(), delayedStore.quiet()]),
+    /** Whether the next start has to read what became of an append: all that this broker has of that is to stay. */
+    hasGivenUp: () => path.log.hasGivenUp || delayedStore.hasGivenUp,
+    /** Ends all sending of messages to clients. */
+    close: () => {
+      for (const part of [live, path, shares, replays, consumers, large, queueBudget]) part.close();
+    },
+  };
+}
+
+function createLog(deps: EngineMessagesDeps) {
+  const { shards, losses } = deps;
+  const handedOut = new HandedOut(shards.ends);
+  const endOf = (shard: number) => handedOut.endOf(shard);
+  const knownEndOf = (shard: number) => handedOut.knownEndOf(shard);
+  const onLost: LossReport['messagesLost'] = (range) => losses.messagesLost(range);
+  return {
+    handedOut,
+    endOf,
+    knownEndOf,
+    reader: new MessageReader({ ...deps, onLost }, shards.ids),
+    cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, floors: deps.cluster.floors }),
+  };
+}
+
+/** Creates the parts that find the receivers of a message and send it to them. */
+function createDelivery(deps: EngineMessagesDeps, log: ReturnType<typeof createLog>) {
+  const { options, clock, logger, shards, retained } = deps;
+  const { ids, streams, retired } = shards;
+  const { endOf } = log;
+  const prng = createPrng(deps.seed);
+  const index = new SubscriptionIndex<Session, GroupMember>({
+    strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
+  });
+  const stats = new DeliveryStats(deps.reached);
+  const queueBudget = new QueueBudget(options.queuedNodeBytesMax, deps.backlogs, deps.waiting);
+  const awayPlaces = new AwayPlaces({ clock, logger }, shards);
+  const reading = { ...deps, ...log, stats, awayPlaces, queueBudget };
+  const shares = new ShareDispatcher({
+    ...reading,
+    log: { endOf, ends: () => log.handedOut.ends(), retired },
+    storesAll: deps.cluster.others.admitsPeers,
+    groupsOf: (member) => index.groupsOf(member),
+  });
+  const listeners = new LocalListeners(new LimitedLog(clock, logger, { level: 'warn' }));
+  const { others } = deps.cluster;
+  const { handedOut } = log;
+  const changed = new ChangedSubscriptions({ clock, told: others.told, handedOut });
+  const large = new LargeMessages(queueBudget);
+  const dispatcher = new Dispatcher({
+    index,
+    shares,
+    stats,
+    shards,
+    listeners,
+    awayPlaces,
+    large,
+    others,
+    changed,
+  });
+  const replays = new ReplaySubscriptions({ ...reading, tenant: options.tenant, streams, ids });
+  const consumers = new StreamConsumers({ ...reading, streams, ids });
+  const owedRetained = new OwedRetained(logger);
+  const retainedReader = new RetainedReader({ retained, stats, clock, options, onThrough: owedRetained.onThrough });
+  return {
+    index,
+    stats,
+    queueBudget,
+    large,
+    awayPlaces,
+    shares,
+    changed,
+    dispatcher,
+    replays,
+    consumers,
+    owedRetained,
+    retainedReader,
+    retainedOnSubscribe: new RetainedOnSubscribe({ retained, retainedReader, logger }),
+  };
+}

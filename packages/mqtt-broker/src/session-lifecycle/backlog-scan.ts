@@ -1,0 +1,133 @@
+// Finds the sessions for which messages wait that were stored before this start: they were not matched since
+// (offline-index.ts).
+//
+// One pass over a shard finds the messages of all filters together, so that no session holds the log for nothing, or
+// reads what was for others. A client that comes back before the search has ended waits for it; when it fails, sessions
+// read for themselves.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
+import type { FilterPlaces } from '../delivery/filter-places.js';
+import type { AwayPlaces } from '../delivery/offline-index.js';
+import type { MessageReader } from '../log/message-reader.js';
+import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
+import type { Dispatcher } from '../publish/dispatcher.js';
+import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+
+export interface WaitingSearchDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly reader: MessageReader;
+  readonly dispatcher: Dispatcher;
+  readonly shares: ShareDispatcher;
+  readonly awayPlaces: AwayPlaces;
+  readonly shards: number;
+  /**
+   * Called when the search has ended or failed: sessions that waited for it need not wait, or wait for the next one.
+   */
+  readonly onOver: () => void;
+}
+
+const PAGE_RECORDS = 1024;
+/** Pause between two pages, which take about as long: clients come first, unless they wait for the search. */
+const REST_MS = 2;
+const RETRY_MS = 1000;
+
+type Found = Map<FilterPlaces, OffsetRanges>;
+
+export class WaitingSearch {
+  readonly #deps: WaitingSearchDeps;
+  readonly #ended = new AbortController();
+  #state: 'idle' | 'running' = 'idle';
+
+  constructor(deps: WaitingSearchDeps) {
+    this.#deps = deps;
+  }
+
+  /** Searches until all is found, or until close(). A failure is logged, and tried again. */
+  async run(): Promise<void> {
+    if (this.#state === 'running') return;
+    this.#state = 'running';
+    do await this.#exploreAll();
+    while (this.#goesOn());
+    this.#state = 'idle';
+  }
+
+  /** Whether a next search is needed for sessions that have come meanwhile; no other session waits for it. */
+  #goesOn(): boolean {
+    if (this.#ended.signal.aborted) return false;
+    const { awayPlaces, onOver } = this.#deps;
+    const goesOn = awayPlaces.beginNext();
+    awayPlaces.endSearch();
+    if (goesOn) awayPlaces.beginSearch();
+    onOver();
+    return goesOn;
+  }
+
+  #over(): void {
+    this.#deps.awayPlaces.endSearch();
+    this.#deps.onOver();
+  }
+
+  async #exploreAll(): Promise<void> {
+    const { clock, awayPlaces, shards, logger } = this.#deps;
+    for (let shard = 0; shard < shards && !this.#ended.signal.aborted; ) {
+      const isAwaited = awayPlaces.beginSearch();
+      try {
+        const part = awayPlaces.unexplored(shard);
+        if (part !== undefined) await this.#explore(shard, part, isAwaited);
+        else shard++;
+      } catch (error) {
+        logger.warn({ error: errorMessage(error) }, 'the search for waiting messages failed; trying again');
+        this.#over();
+        await pause(clock, RETRY_MS, this.#ended.signal);
+      }
+    }
+  }
+
+  close(): void {
+    this.#ended.abort();
+  }
+
+  async #explore(shard: number, { from, to }: OffsetRange, isAwaited: AbortSignal): Promise<void> {
+    assert(from < to, 'a part that is searched holds messages');
+    const found: Found = new Map();
+    for (let at = from; at < to; ) {
+      const page = await this.#deps.reader.read(shard, { from: at, maxRecords: PAGE_RECORDS, consumer: 'search' });
+      for (const { offset, message } of page.messages)
+        if (offset < to && message.qos > 0) this.#note(message.topicName, offset, found);
+      at = page.next;
+      await this.#rest(isAwaited);
+      if (this.#ended.signal.aborted) return;
+    }
+    this.#deps.awayPlaces.explored(shard, to, found);
+  }
+
+  async #rest(isAwaited: AbortSignal): Promise<void> {
+    const { clock } = this.#deps;
+    if (isAwaited.aborted) await new Promise<void>((resolve) => clock.setImmediate(resolve));
+    else await pause(clock, REST_MS, isAwaited);
+  }
+
+  #note(topicName: string, offset: number, found: Found): void {
+    const { dispatcher, shares } = this.#deps;
+    const match = dispatcher.match(topicName);
+    for (const places of dispatcher.placesFor(match)) openIn(found, places).add(offset);
+    for (const group of shares.handsOut === 'here' ? match.groups : []) {
+      const backlog = shares.backlogOf(group);
+      if (backlog.isDurable) openIn(found, backlog.places).add(offset);
+    }
+  }
+}
+
+function openIn(found: Found, places: FilterPlaces): OffsetRanges {
+  let ranges = found.get(places);
+  if (ranges === undefined) {
+    ranges = new OffsetRanges();
+    found.set(places, ranges);
+  }
+  return ranges;
+}

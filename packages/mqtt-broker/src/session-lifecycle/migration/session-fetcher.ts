@@ -1,0 +1,178 @@
+// A CONNECT looks for the session of its client at all other brokers, and among what those have left that ended.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { LEASE_MS } from '../../cluster/broker-membership.js';
+import type { OtherBrokers } from '../../cluster/other-brokers.js';
+import { ANSWER_MS_MAX, type ConnectTicket, type SessionQuestion } from '../../cluster/session-questions.js';
+import type { AttachOutcome, AttachRequest } from '../../engine-api/engine-contract.js';
+import { CONNECTION_OPTIONS } from '../../limits/option-tables.js';
+import type { HandedOut } from '../../log/handed-out.js';
+import { MqttError } from '../../protocol/errors.js';
+import { isFenced } from '../../session/record-writer.js';
+import type { Session } from '../../session/session.js';
+import { BEFORE } from '../../session/session-record.js';
+import { NO_REVISION, type SessionStore } from '../../session/session-store.js';
+import type { MetaSilence } from '../meta-timeout.js';
+import { isOver, isToBeKept } from '../session-checks.js';
+import type { SessionRegistry, SessionsElsewhere } from '../session-registry.js';
+import type { Adoption } from './adoption.js';
+import type { SessionMoves } from './session-moves.js';
+
+export interface SessionFetcherDeps {
+  readonly clock: Clock;
+  readonly others: OtherBrokers;
+  readonly registry: SessionRegistry;
+  readonly moves: SessionMoves;
+  readonly adoption: Adoption;
+  readonly store: Pick<SessionStore, 'read'>;
+  readonly handedOut: Pick<HandedOut, 'noteEnd'>;
+  readonly silence: MetaSilence;
+}
+
+/** The record of a session as an earlier attempt found it, when the session could not be taken yet. */
+interface SeenRecord {
+  revision: number;
+  /** A broker that was on the list. */
+  holder?: number;
+  readMs: number;
+}
+
+interface Fetched {
+  readonly settle: (outcome: 'taken' | 'returned') => void;
+}
+
+/**
+ * A broker that ended or stands still is off the list after 10 s, and its sessions are taken over in the seconds after
+ * that. Below the 15 s that a connection has for its admission (`admissionTimeoutMs`).
+ */
+const PATIENCE_MS = 14_000;
+const AGAIN_MS = 250;
+/** A whole fleet may wait for one broker: the metadata is asked less often than the others are. */
+const READ_AGAIN_MS = 2000;
+assert(ANSWER_MS_MAX < PATIENCE_MS, 'a client waits longer than for one broker that does not answer');
+assert(LEASE_MS < PATIENCE_MS, 'a client waits until the broker that had its session is off the list');
+assert(PATIENCE_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears why it has no session');
+
+const NOTHING: Fetched = { settle: () => {} };
+
+export class SessionFetcher implements SessionsElsewhere {
+  readonly #deps: SessionFetcherDeps;
+
+  constructor(deps: SessionFetcherDeps) {
+    this.#deps = deps;
+  }
+
+  async attach(request: AttachRequest): Promise<AttachOutcome> {
+    const { registry, silence } = this.#deps;
+    const { clientId } = request.connect;
+    if (isToBeKept(request) && !registry.isKeptAsConnected(clientId)) await silence.untilWritable(); // before anything is ended
+    const known = registry.get(clientId);
+    // A session whose end the metadata did not take may belong to another broker that goes on with it.
+    if (known !== undefined && isOver(known)) await registry.discard(known);
+    return await (registry.get(clientId) === undefined ? this.#fetchAndAttach(request) : this.#attachOwn(request));
+  }
+
+  /** The session that is here may be another broker's by now: it is asked for there, then. */
+  async #attachOwn(request: AttachRequest): Promise<AttachOutcome> {
+    const { registry } = this.#deps;
+    try {
+      return await registry.attachHere(request);
+    } catch (error) {
+      if (!isFenced(error)) throw error;
+      const session = registry.get(request.connect.clientId);
+      if (session !== undefined) registry.release(session);
+      return await this.#fetchAndAttach(request);
+    }
+  }
+
+  async #fetchAndAttach(request: AttachRequest): Promise<AttachOutcome> {
+    const { clientId, cleanStart } = request.connect;
+    const question = { clientId, cleanStart, username: request.port.username };
+    const fetched = await this.#fetch(question, request.ticket);
+    let outcome: 'taken' | 'returned' = 'returned';
+    try {
+      const attached = await this.#deps.registry.attachHere(request);
+      outcome = 'taken';
+      return attached;
+    } finally {
+      fetched.settle(outcome);
+    }
+  }
+
+  findOut(session: Session): void {
+    void this.#deps.moves.giveBack(session, { settle: () => {} });
+  }
+
+  /**
+   * Ends the connection that the client has elsewhere, and puts its session in force here where it goes on. `settle` is
+   * to be called when it is known whether the client has it. Errors: SESSION_ELSEWHERE, MetaError.
+   */
+  async #fetch(question: SessionQuestion, ticket: ConnectTicket): Promise<Fetched> {
+    const { clock, others, moves, adoption, handedOut } = this.#deps;
+    const { clientId } = question;
+    const endMs = clock.now() + PATIENCE_MS;
+    const seen: SeenRecord = { revision: NO_REVISION, readMs: 0 };
+    for (;;) {
+      const wasNobodys = adoption.hasNothingOf(clientId); // else it may have been taken over behind the question
+      const asked = await others.questions.ask(question, ticket);
+      // new subscriptions begin behind what the client may have had in a session before
+      for (const [shard, offset] of asked.ends.entries()) handedOut.noteEnd({ shard, offset });
+      if (asked.session !== undefined) {
+        const { session, told } = await moves.receive(clientId, asked.session).catch((error: unknown) => {
+          asked.settle('returned');
+          throw error;
+        });
+        const taken = () => asked.settle('taken');
+        const settle = (outcome: 'taken' | 'returned', epoch?: number) => {
+          if (outcome === 'returned') {
+            asked.settle(outcome, epoch);
+            return;
+          }
+          moves.taken(session);
+          void told.then(taken, taken); // the old broker keeps its filters until then
+        };
+        return {
+          settle: (outcome) => {
+            if (outcome === 'returned') void moves.giveBack(session, { settle });
+            else settle(outcome);
+          },
+        };
+      }
+      const isNobodys = asked.isComplete && wasNobodys && adoption.hasNothingOf(clientId);
+      if (isNobodys || (await adoption.adoptPrepared(clientId, seen.holder)) !== undefined) return NOTHING;
+      if ((await this.#findLeft(clientId, asked.without, seen)) === 'found') return NOTHING;
+      if (clock.now() >= endMs)
+        throw new MqttError(
+          'SESSION_ELSEWHERE',
+          `the node that has the session of client "${clientId}" does not answer`,
+        );
+      await pause(clock, AGAIN_MS);
+    }
+  }
+
+  /** `found`: the session is here now, or there is none. Errors: SESSION_ELSEWHERE, MetaError, StorageError. */
+  async #findLeft(clientId: string, without: readonly number[], seen: SeenRecord): Promise<'found' | 'not yet'> {
+    const { clock, others, adoption, store } = this.#deps;
+    const isSilent = seen.holder !== undefined && others.isListed(seen.holder) && !without.includes(seen.holder);
+    // a broker that has the session by now answers the question; but it may have ended
+    if (isSilent && clock.now() - seen.readMs < READ_AGAIN_MS) return 'not yet';
+    seen.readMs = clock.now();
+    const kept = await store.read(clientId);
+    const holder = kept?.record.holder;
+    if (kept === undefined) return 'found';
+    if (holder !== undefined && others.isListed(holder.broker)) {
+      const isNew = seen.revision !== kept.revision;
+      seen.revision = kept.revision;
+      seen.holder = holder.broker;
+      if (holder.broker === others.epoch) return 'found'; // the record is left over
+      // it may have taken the session since it was asked
+      if (without.includes(holder.broker)) return isNew ? 'not yet' : 'found';
+      return 'not yet'; // it is not heard: it answers again, or goes off the list
+    }
+    const life = adoption.lifeOf(holder);
+    if (life !== BEFORE && !others.ended.some(({ epoch }) => epoch === life)) return 'not yet'; // it may still write
+    return (await adoption.adopt(clientId, life)) === undefined ? 'not yet' : 'found';
+  }
+}

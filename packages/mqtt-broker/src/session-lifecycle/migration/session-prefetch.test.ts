@@ -1,0 +1,34 @@
+import { expect, it } from '@jest/globals';
+import type { SessionRecord } from '../../session/session-record.js';
+import type { StoredSession } from '../../session/session-store.js';
+import { PreparedSessions } from './session-prefetch.js';
+
+const DEAD = { broker: 1, since: 1 };
+
+/** With the fields of its record that count here. */
+function session(clientId: string, changes: Partial<SessionRecord> = {}): StoredSession {
+  const record = { beginnings: [0], holder: DEAD, ...changes } as SessionRecord;
+  return { clientId, record, subscriptions: [], revision: 7, subscriptionsAre: 'apart' };
+}
+
+it('Sessions are read ahead that nobody has taken, and whose places stand as they are', async () => {
+  const all = [
+    session('reader'),
+    session('will', { beginnings: [] }),
+    session('taken', { holder: { broker: 2, since: 5 } }),
+    session('beyond'),
+  ];
+  const asked: string[] = [];
+  const lookAt = async (consumers: readonly { readonly consumer: string }[]) => {
+    asked.push(...consumers.map(({ consumer }) => consumer));
+    return consumers.map(({ consumer }) => (consumer === 'of beyond' ? undefined : [4]));
+  };
+  const deps = { store: { readMany: async () => all }, cursors: { lookAt }, consumerOf: (id: string) => `of ${id}` };
+  const prepared = new PreparedSessions(deps, ({ record: { holder } }) => holder === DEAD);
+  const clientIds = all.map(({ clientId }) => clientId);
+  prepared.expect(clientIds);
+  const taken = await Promise.all(clientIds.map((clientId) => prepared.take(clientId)));
+  expect(asked).toEqual(['of reader', 'of beyond']); // once for all
+  expect(taken.map((one) => one?.places)).toEqual([[4], [], undefined, undefined]);
+  expect(await prepared.take('reader')).toBeUndefined(); // once
+});

@@ -1,0 +1,420 @@
+// The link of a session: its connection, where the packets of the client come in and the answers go out.
+//
+// After retire() it does nothing: what the old connection still brings has no effect, so that a client that was taken
+// over cannot touch the session of the one that took over. [MQTT-3.1.4-3]
+
+import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { CurrentRights } from '../access/current-rights.js';
+import { withoutPrefix } from '../access/permission.js';
+import type { PayloadAhead } from '../cluster/payloads-ahead.js';
+import type { DelayedPublisher } from '../delayed/delayed-publisher.js';
+import { AckQueue } from '../delivery/ack-queue.js';
+import type { SessionPort } from '../delivery/client-port.js';
+import type { DeliveryStats } from '../delivery/delivery-stats.js';
+import type { LocalMessage } from '../delivery/local-message.js';
+import { sendOrDrop } from '../delivery/send-publish.js';
+import type { DetachReason, LinkToSession, PublishTerms } from '../engine-api/engine-contract.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { Backlog } from '../limits/backlog.js';
+import type { LimitReport } from '../limits/limit-report.js';
+import type { OwnershipCheck } from '../metadata/ownership-check.js';
+import { ackFirstByte, encodeAck, type WireProfile } from '../protocol/encode.js';
+import { LARGE_BYTES } from '../protocol/frame-reader.js';
+import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import {
+  PacketType,
+  type PublishPacket,
+  type SubscribePacket,
+  type SubscriptionRequest,
+  type UnsubscribePacket,
+} from '../protocol/packets.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import { checkTopicName } from '../protocol/topic-filter.js';
+import type { PublishPath } from '../publish/publish-path.js';
+import type { RepeatedPublish } from '../publish/repeated-publish.js';
+import { contentOf } from '../session/incoming-packets.js';
+import type { LinkToClient, Session } from '../session/session.js';
+import type { Subscriptions } from '../subscribe/subscriptions.js';
+import type { SessionSurroundings } from './session-surroundings.js';
+import type { SessionsInHandshake } from './sessions-in-handshake.js';
+import type { UnreleasedPackets } from './unreleased-packets.js';
+
+export interface SessionLinkDeps {
+  readonly clock: Clock;
+  readonly stats: DeliveryStats;
+  readonly logger: Logger;
+  readonly reached: LimitReport;
+  readonly options: ResolvedEngineOptions;
+  readonly rights: CurrentRights;
+  readonly ownership: OwnershipCheck;
+  readonly publishPath: PublishPath;
+  readonly repeated: RepeatedPublish;
+  readonly delayed: DelayedPublisher;
+  readonly subscriptions: Subscriptions;
+  readonly unreleased: UnreleasedPackets;
+  readonly handshakes: SessionsInHandshake;
+  readonly surroundings: SessionSurroundings;
+  readonly sessions: LinkOwner;
+}
+
+/** The owner of the sessions, as their connections see it. */
+export interface LinkOwner {
+  /** Runs a step in the turn of a client, after the steps that are under way for it. */
+  inTurn<T>(clientId: string, step: () => Promise<T>): Promise<T>;
+  detach(link: LinkToClient, reason: DetachReason): Promise<void>;
+}
+
+/** What a client waits for: room in a backlog, the end of its requests, or answers of other brokers. */
+type HoldReason = Backlog | 'requests' | 'others';
+
+/** SUBSCRIBE and UNSUBSCRIBE of one connection under way. */
+const REQUESTS_MAX = 64;
+assert(REQUESTS_MAX % 2 === 0, 'reading goes on when half of the requests have ended');
+
+const PACKET_IDS = 65_535;
+
+const PUBCOMP_FIRST_BYTE = ackFirstByte(PacketType.pubcomp);
+
+/** Serves the packets of one connection that ask something of its session. */
+export class SessionLink implements LinkToSession, LinkToClient {
+  readonly session: Session;
+  readonly port: SessionPort;
+  readonly profile: WireProfile;
+  readonly acks: AckQueue;
+  published = 0;
+  readonly #deps: SessionLinkDeps;
+  /** A shorter topic name is within every limit: most need no look. */
+  readonly #topicLengthUnchecked: number;
+  #state: 'attached' | 'started' | 'retired' = 'attached';
+  /** SUBSCRIBE and UNSUBSCRIBE that wait for meta. */
+  #requests = 0;
+  /** The reasons for which the socket is not read. */
+  #holds: Set<HoldReason> | undefined;
+  /** A large message that is published when other brokers have its payload; its client is not read until then. */
+  #onItsWay: { readonly packet: PublishPacket; readonly payload: PayloadAhead } | undefined;
+  #isEnding: 'no' | 'yes' = 'no';
+
+  constructor(
+    session: Session,
+    connection: { readonly port: SessionPort; readonly profile: WireProfile },
+    deps: SessionLinkDeps,
+  ) {
+    this.session = session;
+    this.port = connection.port;
+    this.profile = connection.profile;
+    this.#deps = deps;
+    const { topicBytesMax, topicLevelsMax } = deps.options;
+    this.#topicLengthUnchecked = Math.min(topicLevelsMax, Math.floor(topicBytesMax / 3)); // three bytes a character
+    this.acks = new AckQueue(this);
+  }
+
+  get isStarted(): boolean {
+    return this.#state === 'started';
+  }
+
+  subscriptions(): readonly SubscriptionRequest[] {
+    return Array.from(this.session.subscriptions.values(), ({ record }) => record);
+  }
+
+  start(): void {
+    if (this.#state !== 'attached') return;
+    this.#state = 'started';
+    assert(this.session.link === this, 'a connection that may send has the session');
+    if (this.session.hasIncoming) this.session.incoming.connectionBegins();
+    this.port.outbox.isKnownSlow = this.session.hasSlowLink;
+    this.session.delivery.start(this);
+    this.#deps.surroundings.onStarted(this.session);
+  }
+
+  onPublish(packet: PublishPacket, terms?: PublishTerms): void {
+    const isLarge = packet.payload.length > LARGE_BYTES;
+    const payload = isLarge && terms === undefined ? this.#sendAhead(packet) : undefined;
+    if (payload === undefined) this.#publish(packet, terms);
+    else {
+      this.holdReading('others');
+      this.#onItsWay = { packet, payload };
+      void payload.there.then(() => this.#publishLarge());
+    }
+  }
+
+  get isPublishing(): boolean {
+    return this.#onItsWay !== undefined;
+  }
+
+  publishNow(): void {
+    this.#isEnding = 'yes';
+    this.#onItsWay?.payload.sendRest();
+    this.#publishLarge();
+  }
+
+  #sendAhead(packet: PublishPacket): PayloadAhead | undefined {
+    if (this.#isEnding === 'yes' || this.#state === 'retired') return undefined;
+    return this.#whyInvalid(packet.topicName) === undefined ? this.#deps.publishPath.sendAhead(packet) : undefined;
+  }
+
+  /** Publishes a large message once other brokers have its payload. */
+  #publishLarge(): void {
+    const { packet } = this.#onItsWay ?? {};
+    if (packet === undefined) return; // it did not wait so long
+    this.#onItsWay = undefined;
+    this.#deps.ownership.refresh();
+    this.#publish(packet, undefined);
+    this.releaseReading('others');
+  }
+
+  #publish(packet: PublishPacket, terms: PublishTerms | undefined): void {
+    if (this.#state === 'retired') return;
+    const { topicName, qos } = packet;
+    if (qos > 0 && this.session.isUntold === true) this.#keepAsHeardOf();
+    const why = topicName.length < this.#topicLengthUnchecked ? undefined : this.#whyInvalid(topicName);
+    if (why !== undefined) this.#refuseTopic(packet, why);
+    else if (qos === 0) {
+      if (terms?.refusal === undefined) this.#receive(packet, terms);
+    } else if (qos === 1) {
+      if (terms?.refusal !== undefined) this.#refuse(packet.packetId, 1, terms.refusal);
+      else if (this.#isWithinReceiveMaximum(1)) this.#receive(packet, terms);
+    } else this.#onPublishQoS2(packet, terms);
+  }
+
+  /**
+   * The client publishes at QoS 1 or 2, and would lose what is under way with its session. What is kept may not say yet
+   * that it has heard of it.
+   */
+  #keepAsHeardOf(): void {
+    const { session } = this;
+    if (session.subscriptionCount > 0) return; // they tell that it has heard of its session
+    session.isUntold = undefined;
+    const save = async () => {
+      if (session.link !== undefined) await session.writer.save(); // else it was noted that its client has left
+    };
+    this.#deps.sessions.inTurn(session.clientId, save).catch(() => {
+      session.isUntold = true; // its next message tries again
+    });
+  }
+
+  onPuback(packetId: number, reason: ReasonCode): void {
+    if (this.#state === 'started') this.session.delivery.onPuback(packetId, reason);
+  }
+
+  onPubrec(packetId: number, reason: ReasonCode): void {
+    if (this.#state === 'started') this.session.delivery.onPubrec(packetId, reason);
+  }
+
+  onPubcomp(packetId: number, _reason: ReasonCode): void {
+    if (this.#state === 'started') this.session.delivery.onPubcomp(packetId);
+  }
+
+  onPubrel(packetId: number, _reason: ReasonCode): void {
+    if (this.#state === 'retired') return;
+    const incoming = this.session.incoming.get(packetId);
+    if (incoming?.kind === 'storing') {
+      // PUBREL before PUBREC: the client breaks the handshake. [MQTT-4.3.3-4]
+      this.port.disconnect(ReasonCode.protocolError, 'PUBREL for a packet id that PUBREC has not answered');
+    } else if (incoming === undefined) {
+      // The answer to an earlier connection may have been lost. Clients, mqtt.js for one, tell their program that a
+      // message has failed for any other code.
+      const { epoch, born } = this.session;
+      this.#answerPubrel(packetId, epoch > born ? ReasonCode.success : ReasonCode.packetIdentifierNotFound);
+    } else {
+      this.#deps.unreleased.release(this.session, packetId, () => this.#answerPubrel(packetId, ReasonCode.success));
+    }
+  }
+
+  onSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): void {
+    if (this.#state === 'retired') return;
+    const { subscriptions } = this.#deps;
+    const mayWait = subscriptions.needsOthers(packet);
+    this.#serve(mayWait ? this.#askAndSubscribe(packet, refusals) : subscriptions.subscribe(this, packet, refusals));
+  }
+
+  onUnsubscribe(packet: UnsubscribePacket): void {
+    if (this.#state === 'retired') return;
+    this.#serve(this.#deps.subscriptions.unsubscribe(this, packet));
+  }
+
+  send(message: LocalMessage): void {
+    if (this.#state !== 'started') return;
+    const nowMs = this.#deps.clock.wallTime();
+    const { messageExpiryInterval: seconds } = message;
+    const expiresAtMs = seconds === undefined ? undefined : nowMs + seconds * 1000;
+    const fields = { ...message, properties: message.properties, publisherId: '', publishedAtMs: nowMs, expiresAtMs };
+    const outgoing = new OutgoingMessage(fields, nowMs, 'lent');
+    const terms = { qos: message.qos, retainAsPublished: true, subscriptionIdentifiers: undefined };
+    if (message.qos > 0) this.session.delivery.deliver(outgoing, terms);
+    else sendOrDrop(this.port, { message: outgoing, terms }, this.#deps.stats);
+  }
+
+  onWritable(): void {
+    if (this.#state === 'started') this.session.delivery.onWritable();
+  }
+
+  onLeaving(): void {
+    assert(this.port.isLeaving, 'who gets nothing more has closed');
+    if (this.#state !== 'started') return;
+    this.session.delivery.leave();
+    this.#deps.surroundings.onLeaving(this.session);
+  }
+
+  detach(reason: DetachReason): Promise<void> {
+    return this.#state === 'retired' ? Promise.resolve() : this.#deps.sessions.detach(this, reason);
+  }
+
+  retire(): void {
+    assert(this.#state !== 'retired', 'a connection leaves its session once');
+    if (this.#state === 'started') this.session.hasSlowLink = this.port.outbox.staysSlow;
+    this.#state = 'retired';
+    for (const reason of this.#holds ?? []) if (typeof reason !== 'string') reason.forget(this);
+  }
+
+  get owesAcks(): boolean {
+    return this.session.delivery.inflight > 0;
+  }
+
+  holdReading(reason: HoldReason): void {
+    this.#holds ??= new Set();
+    if (this.#holds.size === 0) this.port.pauseReading();
+    this.#holds.add(reason);
+  }
+
+  releaseReading(reason: HoldReason): void {
+    if (this.#holds?.delete(reason) && this.#holds.size === 0) this.port.resumeReading();
+  }
+
+  /** A client that asks faster than meta keeps is read from no faster. */
+  #serve(request: Promise<void>): void {
+    assert(this.#requests < REQUESTS_MAX, 'a client is not read while as many of its requests wait as may');
+    this.#requests++;
+    if (this.#requests === REQUESTS_MAX) this.holdReading('requests');
+    request
+      .catch((error: unknown) => this.#fail(error))
+      .finally(() => {
+        this.#requests--;
+        assert(this.#requests >= 0, 'a request ends once');
+        if (this.#requests === REQUESTS_MAX / 2) this.releaseReading('requests');
+      });
+  }
+
+  /**
+   * Asks other brokers, and subscribes. The client's next packets are not read meanwhile, so that all takes effect in
+   * its order.
+   */
+  async #askAndSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): Promise<void> {
+    const { subscriptions, rights } = this.#deps;
+    this.holdReading('others');
+    const asOf = rights.changes;
+    const answers = await subscriptions.takeExclusive(this.session, packet, refusals);
+    const judged = rights.changes === asOf ? answers : answers.map((code, i) => code ?? this.#judge(packet, i));
+    const isHere = this.#state !== 'retired';
+    const subscribed = isHere ? subscriptions.subscribe(this, packet, judged) : undefined;
+    subscriptions.leaveUnused(this.session, packet);
+    this.releaseReading('others');
+    await subscribed;
+  }
+
+  /**
+   * Checks a filter again, because rights have changed since the packet was let through. Undefined where the filter is
+   * still allowed.
+   */
+  #judge({ subscriptions }: SubscribePacket, i: number): ReasonCode | undefined {
+    const request = at(subscriptions, i);
+    const { topicFilter } = request;
+    if (this.#deps.rights.maySubscribe(this.port, withoutPrefix(topicFilter), request) === 'allow') return undefined;
+    const { clientId } = this.session;
+    this.#deps.logger.warn({ clientId, topicFilter }, 'a subscription is not allowed any more: refused');
+    return ReasonCode.notAuthorized;
+  }
+
+  #fail(error: unknown): void {
+    this.#deps.logger.error(
+      { clientId: this.session.clientId, error: errorMessage(error) },
+      'a packet could not be served',
+    );
+    this.port.disconnect(ReasonCode.unspecifiedError);
+  }
+
+  #receive(packet: PublishPacket, terms: PublishTerms | undefined): void {
+    const seconds = terms?.delaySeconds;
+    if (seconds === undefined || seconds === 0) this.#deps.publishPath.receive(this, packet);
+    else this.#deps.delayed.receive(this, packet, seconds);
+  }
+
+  #onPublishQoS2(packet: PublishPacket, terms: PublishTerms | undefined): void {
+    const { packetId } = packet;
+    const { incoming, lifetime } = this.session;
+    const content = lifetime === 'durable' ? contentOf(packet) : undefined; // others have one connection
+    if (content !== undefined && incoming.isForgotten(packet, content))
+      this.#deps.unreleased.forget(this.session, packetId);
+    const known = incoming.get(packetId);
+    // The answer waits until the packet comes again: a refusal now would free its packet id, and the repetition on its
+    // way would be a new message.
+    if (known?.kind === 'storing' && known.ack.acks !== this.acks) this.acks.adopt(known.ack);
+    const isNow = (terms?.delaySeconds ?? 0) === 0;
+    if (known !== undefined && isNow) this.#deps.repeated.receive(this, packet, known);
+    else if (known?.kind === 'storing')
+      return; // its answer is due already
+    else if (known !== undefined)
+      this.acks.answer(packetId, 2, ReasonCode.success); // sent again: answered again
+    else if (terms?.refusal !== undefined) this.#refuse(packetId, 2, terms.refusal);
+    else if (this.#isWithinReceiveMaximum(2)) {
+      this.#deps.handshakes.begin(this.session);
+      this.#receive(packet, terms);
+      if (content !== undefined) incoming.noteContent(packetId, content);
+    }
+  }
+
+  /** False when the client had no right to send another packet, and is disconnected. [MQTT-3.3.4-7] [MQTT-3.3.4-9] */
+  #isWithinReceiveMaximum(qos: 1 | 2): boolean {
+    const { port, acks } = this;
+    const { incoming } = this.session;
+    // MQTT 3 knows no such bound: at QoS 1 there are as many as packet ids, at QoS 2 as many as for all.
+    const isWithin =
+      port.version === 5
+        ? acks.waitingQoS1 + incoming.ofThisConnection < port.receiveMaximumOfServer
+        : qos === 1
+          ? acks.length < PACKET_IDS
+          : incoming.size < this.#deps.options.receiveMaximum;
+    if (isWithin || port.tolerates('receive_maximum')) return true; // packet ids bound what it can hold then
+    port.disconnect(ReasonCode.receiveMaximumExceeded, 'more packets are unacknowledged than was allowed');
+    return false;
+  }
+
+  #whyInvalid(topicName: string): string | undefined {
+    const { topicBytesMax: bytesMax, topicLevelsMax: levelsMax } = this.#deps.options;
+    return checkTopicName(topicName, { bytesMax, levelsMax })?.why;
+  }
+
+  /**
+   * Refuses a packet that the connection has judged and logged. A client is not to try again what it may not do, so
+   * MQTT 3 gets an ack.
+   */
+  #refuse(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
+    if (reason === ReasonCode.notAuthorized) this.acks.answer(packetId, qos, reason);
+    else this.acks.refuse({ packetId, qos }, reason);
+  }
+
+  #refuseTopic({ packetId, qos, topicName }: PublishPacket, why: string): void {
+    const reason = ReasonCode.topicNameInvalid;
+    this.#deps.reached.reached('topic', {
+      clientId: this.session.clientId,
+      topic: topicName,
+      bytes: Buffer.byteLength(topicName),
+      why,
+    });
+    if (qos === 0) this.port.disconnect(reason, why);
+    else this.acks.refuse({ packetId, qos }, reason, why);
+  }
+
+  #answerPubrel(packetId: number, reasonCode: ReasonCode): void {
+    if (this.#state === 'retired') return;
+    if (reasonCode === ReasonCode.success || this.port.version !== 5) {
+      this.port.outbox.writeAck(PUBCOMP_FIRST_BYTE, packetId);
+      return;
+    }
+    const bytes = encodeAck(PacketType.pubcomp, { packetId, reasonCode }, this.profile);
+    if (bytes) this.port.outbox.write(bytes);
+  }
+}

@@ -1,0 +1,589 @@
+// Keeps the sessions of this broker, and leads each through its life: claimed, resumed, left, ended. `attach()` is the
+// part of CONNECT that concerns the session.
+//
+// All steps for one client id run one after the other, so that a client id has one live connection: the old one has
+// been told 0x8E before the new one exists. [MQTT-3.1.4-3]
+//
+// A session that ended leaves nothing: no subscription, no record, no cursor, no timer. Its will is published before.
+// While storage does not take the will, or the metadata its end, the session is over, and nobody resumes it here. But
+// whoever takes over from this broker may find the record of a session that lives, and then all that waits for it.
+//
+// A session that a CONNECT begins ends with its connection where that has no CONNACK: "session present" is for a client
+// that was told of it. [MQTT-3.2.2-4] After a kill the next CONNECT begins anew: session-owner.ts.
+//
+// Once this is closed no timer runs and none is set: another broker may have the sessions by then.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { ChurnMap } from '@robustmq/stdx/churn-map';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LimitedLog } from '@robustmq/stdx/limited-log';
+import { SERVES_ON_MS } from '../cluster/broker-membership.js';
+import type { KnowledgeOfMove } from '../cluster/filter-announcer.js';
+import type { OtherBrokers } from '../cluster/other-brokers.js';
+import type { ConnectTicket, ForeignQuestion, GiveSession } from '../cluster/session-questions.js';
+import type { AttachOutcome, AttachRequest, DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
+import { GONE_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
+import { wireProfile } from '../protocol/encode.js';
+import { MqttError } from '../protocol/errors.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
+import { AwayNotes, noteFor } from '../session/away-notes.js';
+import { ClientTurns } from '../session/client-turns.js';
+import { ExpiryTimers, leftOf, sayIfClockIsBehind, setAbsent } from '../session/expiry-timers.js';
+import { isUnclear } from '../session/gathered-writes.js';
+import { isFenced, isPassing, type SessionToWrite } from '../session/record-writer.js';
+import type { LinkToClient, Session } from '../session/session.js';
+import { holderFor, type SessionRecord } from '../session/session-record.js';
+import { addressOf } from '../transport/transport.js';
+import type { WillPublisher } from '../will/will-publisher.js';
+import { checkIsNewest, checkIsWaiting, checkRoom } from './connect-checks.js';
+import { giveAway, sayNotGiven } from './migration/session-handover.js';
+import { forgetRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfKept } from './session-checks.js';
+import { SessionBirths } from './session-epochs.js';
+import { SessionFactory } from './session-factory.js';
+import { type LinkOwner, SessionLink, type SessionLinkDeps } from './session-link.js';
+import { fateOf } from './session-owner.js';
+import type { SessionSurroundings, SessionSurroundingsDeps } from './session-surroundings.js';
+import { Takeovers } from './takeovers.js';
+
+/** Sessions that go offline at once at a start, each with a write to meta: after a kill that is the whole fleet. */
+const STARTED_TOGETHER = 256;
+/** Delay until this broker tries again to end a session whose end the metadata did not take. */
+const END_AGAIN_MS = 5000;
+
+/** Finds sessions at other brokers (session-fetcher.ts). */
+export interface SessionsElsewhere {
+  /** Attaches a client whose session may be at another broker. Only in the turn of the client. */
+  attach(request: AttachRequest): Promise<AttachOutcome>;
+  /** Finds out which broker has the session: the one that can write its record. */
+  findOut(session: Session): void;
+}
+
+/** The sessions of one broker, by client id. */
+export class SessionRegistry implements LinkOwner {
+  readonly factory: SessionFactory;
+  /** Set before clients come; it needs this registry itself. */
+  elsewhere!: SessionsElsewhere;
+  readonly #deps: SessionSurroundingsDeps;
+  readonly #surroundings: SessionSurroundings;
+  readonly #wills: WillPublisher;
+  readonly #others: OtherBrokers;
+  readonly #linkDeps: SessionLinkDeps;
+  readonly #refusals: LimitedLog;
+  readonly #takeovers: Takeovers;
+  readonly #failures: LimitedLog;
+  readonly #sessions: ChurnMap<string, Session>;
+  /** Sessions that another broker has given, and may still have: their timers are not for this broker. */
+  readonly #arriving = new Set<Session>();
+  readonly #turns = new ClientTurns();
+  readonly #awayNotes: AwayNotes<Session>;
+  readonly #births: SessionBirths;
+  readonly #expiries: ExpiryTimers<Session>;
+  #state: 'open' | 'closed' = 'open';
+  /** Sessions that may outlive their connection. */
+  durable = 0;
+  online = 0;
+  onlineMost = 0;
+  expired = 0;
+
+  constructor(surroundings: SessionSurroundings) {
+    const { deps, wills, sessions } = surroundings;
+    const { messages } = deps;
+    this.#deps = deps;
+    this.#surroundings = surroundings;
+    this.#wills = wills;
+    this.#sessions = sessions;
+    this.#others = deps.cluster.others;
+    this.factory = new SessionFactory({
+      ...deps,
+      ...messages,
+      handshakes: surroundings.handshakes,
+      onRoom: (session) => surroundings.onRoom(session),
+      onFenced: (writing) => this.fenced(writing),
+    });
+    const { subscriptions, unreleased, handshakes } = surroundings;
+    const parts = { subscriptions, unreleased, handshakes, surroundings, sessions: this };
+    this.#linkDeps = { ...deps, ...messages, publishPath: messages.path, ...parts };
+    this.#refusals = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#expiries = new ExpiryTimers(deps.clock, {
+      sessions: () => this.values(),
+      onDue: (session) => this.#onExpired(session),
+    });
+    this.#awayNotes = new AwayNotes(deps.clock, (session) => this.note(session));
+    this.#takeovers = new Takeovers(deps);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
+    this.#births = new SessionBirths(deps.clock, this.#others.tickets);
+  }
+
+  get isClosed(): boolean {
+    return this.#state === 'closed';
+  }
+
+  get size(): number {
+    return this.#sessions.size;
+  }
+
+  values(): IterableIterator<Session> {
+    return this.#sessions.values();
+  }
+
+  get(clientId: string): Session | undefined {
+    return this.#sessions.get(clientId);
+  }
+
+  drawTicket(): ConnectTicket {
+    return this.#others.questions.drawTicket();
+  }
+
+  async attach(request: AttachRequest): Promise<AttachOutcome> {
+    const { connect, ticket } = request;
+    const { clientId } = connect;
+    this.#others.questions.begin(clientId, ticket);
+    try {
+      return await this.#turns.take(clientId, () => this.#attachInTurn(request));
+    } finally {
+      this.#others.questions.end(clientId, ticket);
+    }
+  }
+
+  /**
+   * Attaches the client. If it has gone meanwhile, it is detached in the same turn: its next CONNECT finds a valid
+   * record.
+   */
+  async #attachInTurn(request: AttachRequest): Promise<AttachOutcome> {
+    checkIsWaiting(request);
+    const outcome = await this.elsewhere.attach(request);
+    const link = this.get(request.connect.clientId)?.link;
+    if (link !== undefined && !request.isWaiting()) await this.#depart(link, GONE_BEFORE_CONNACK);
+    return outcome;
+  }
+
+  detach(link: LinkToClient, reason: DetachReason): Promise<void> {
+    this.#takeovers.onEnded(link, reason);
+    return this.#turns.take(link.session.clientId, () => this.#depart(link, reason));
+  }
+
+  async #depart(link: LinkToClient, reason: DetachReason): Promise<void> {
+    const { session } = link;
+    if (session.link !== link) return; // another connection has the session
+    const { will, expirySeconds } = session;
+    await this.#leave(link, reason);
+    const isOnlyAway = session.state === 'open' && will === undefined && session.expirySeconds === expirySeconds;
+    if (isOnlyAway && this.#state === 'open') this.noteLater(session);
+    else await this.note(session);
+  }
+
+  /** Notes later that the client is away: until then the session's record says that it is connected. */
+  noteLater(session: Session): void {
+    if (this.#state === 'open') this.#awayNotes.add(session, noteFor(session.expirySeconds));
+  }
+
+  /** A session that was kept before this start: its subscriptions are in force, its timers not yet. */
+  restored(session: Session, record: SessionRecord): void {
+    session.restoreFrom(record);
+    this.#add(session);
+  }
+
+  /** A session that another broker had. Only in the turn of its client, and where none is here. */
+  receive(session: Session, record: SessionRecord): void {
+    assert(!this.#sessions.has(session.clientId), 'a client has one session');
+    // The stored record may lack the last epochs of a broker that has ended (isSame()). And the session log of this
+    // broker may name higher epochs, if this broker prepared to take the session over and another one was faster.
+    const epoch = Math.max(record.epoch + 1, this.#births.next());
+    session.restoreFrom({ ...record, epoch, holder: { broker: this.#others.epoch, since: epoch } });
+    this.#add(session);
+    this.#arriving.add(session);
+    this.#wills.resumeLate(session, () => this.#onWillGone(session));
+  }
+
+  isArriving(session: Session): boolean {
+    return this.#arriving.has(session);
+  }
+
+  /** The record of a session that has come names this broker now. */
+  arrived(session: Session): void {
+    this.#arriving.delete(session);
+    // the other broker does not have it after all
+    if (session.durable?.cursorState === 'lent') this.#deps.messages.cursors.takeBack(session.durable);
+  }
+
+  /** Runs a step in the turn of a client, after the steps that are under way for it. */
+  inTurn<T>(clientId: string, step: () => Promise<T>): Promise<T> {
+    return this.#turns.take(clientId, step);
+  }
+
+  /**
+   * Gives a session to the broker to which its client has connected (GiveSession of session-questions.ts). Never
+   * rejects.
+   */
+  async give(question: ForeignQuestion, hand: Parameters<GiveSession>[1]): Promise<void> {
+    const { clientId } = question;
+    const onFailed = (error: unknown) => sayNotGiven(this.#deps.logger, clientId, error);
+    await this.inTurn(clientId, () => this.#give(question, hand)).catch(onFailed);
+  }
+
+  async #give(question: ForeignQuestion, hand: Parameters<GiveSession>[1]): Promise<void> {
+    const { clientId, cleanStart, username, asker } = question;
+    if (this.#state === 'closed') return; // whoever takes over all sessions of this broker has this one, too
+    const next = fateOf(this.get(clientId), { cleanStart, username }, this.#wills, this.#refusals);
+    await this.#takeOver({ clientId, username, address: 'another node' });
+    const session = await this.#findSession(clientId, next);
+    if (session !== undefined) this.#wills.cancelDelay(session); // the client is back [MQTT-3.1.3-9]
+    await this.#surroundings.leftBehind.settled(clientId); // behind it comes what the client publishes there
+    if (session === undefined) {
+      await hand(undefined);
+      return;
+    }
+    session.expiryTimer?.cancel();
+    session.expiresAtMs = undefined;
+    this.#wills.keepDue(session);
+    this.#awayNotes.withdraw(session); // its record must not change while the other broker writes it
+    const above = () => this.#births.next();
+    const fate = await giveAway(session, { hand, asker, above }, this.#deps);
+    if (fate === 'taken' || fate === 'gone') {
+      this.release(session, fate === 'taken' ? 'know' : 'may not know');
+    } else if (fate === 'unknown') {
+      this.#arriving.add(session);
+      this.elsewhere.findOut(session);
+    } else {
+      if (fate === 'kept') this.arrived(session);
+      await this.resumeTimers(session);
+      await this.note(session); // what is kept may name it as connected, with its will
+    }
+  }
+
+  /** Called when a write of the record was refused: another broker has the session, or a new one took its place. */
+  fenced(writing: SessionToWrite): void {
+    const session = this.#sessions.get(writing.clientId);
+    if (session !== writing) return; // it is known already
+    void this.inTurn(session.clientId, async () => {
+      if (session.state === 'open' && session.link === undefined) this.release(session);
+    });
+  }
+
+  /** Lets go of a session that another broker has. */
+  release(session: Session, others: KnowledgeOfMove = 'may not know'): void {
+    assert(session.link === undefined, 'a session that goes elsewhere has no connection here');
+    this.#awayNotes.withdraw(session);
+    session.expiryTimer?.cancel();
+    session.expiresAtMs = undefined;
+    this.#wills.cancelDelay(session);
+    session.state = 'ended';
+    this.#remove(session);
+    session.delivery.end();
+    this.#surroundings.onReleased(session, others);
+  }
+
+  /** Sets the timers of a session that another broker had, or may have had. Only in the turn of the client. */
+  async resumeTimers(session: Session): Promise<void> {
+    const nowMs = this.#deps.clock.wallTime();
+    session.offlineSinceMs ??= nowMs;
+    // a clock may have gone back
+    await this.#goOffline(session, Math.max(-SERVES_ON_MS, nowMs - session.offlineSinceMs));
+  }
+
+  /** Sets the timers of all sessions at a start. Clients that were connected have lost their connection now. */
+  async startTimers(onProgress?: (text: string) => void): Promise<void> {
+    const nowMs = this.#deps.clock.wallTime();
+    sayIfClockIsBehind(this.#sessions.values(), { nowMs, logger: this.#deps.logger });
+    const others = setAbsent(this.#expiries, this.#sessions.values(), nowMs);
+    for (let i = 0; i < others.length; i += STARTED_TOGETHER) {
+      onProgress?.(`scheduling wills and session expiry, ${i} of ${others.length} sessions so far`);
+      await Promise.all(others.slice(i, i + STARTED_TOGETHER).map((session) => this.#startTimer(session)));
+    }
+  }
+
+  async #startTimer(session: Session): Promise<void> {
+    const nowMs = this.#deps.clock.wallTime();
+    const since = session.offlineSinceMs;
+    session.offlineSinceMs ??= nowMs;
+    const offlineMs = Math.max(0, nowMs - session.offlineSinceMs); // a clock may have gone back
+    const hadWill = session.will !== undefined;
+    await this.#turns.take(session.clientId, () => this.#goOffline(session, offlineMs));
+    const wasConnected = since === undefined;
+    if (wasConnected && !hadWill)
+      this.#awayNotes.add(session, 'soon'); // after a kill that may be a whole fleet: clients do not wait for it
+    else if (wasConnected || hadWill !== (session.will !== undefined)) await this.note(session);
+  }
+
+  /** Ends all links; sessions and their timers stop here and go on after the next start. */
+  async close(): Promise<void> {
+    this.#state = 'closed';
+    this.#wills.close();
+    this.#expiries.close();
+    for (const session of this.#sessions.values()) {
+      session.delivery.detach(); // before all else: a will that comes due below waits in the log for its receivers
+      session.expiryTimer?.cancel();
+      this.#wills.cancelDelay(session);
+    }
+    const left: Promise<void>[] = []; // together: one after the other, a fleet would take longer than a stop may
+    for (const session of this.#sessions.values()) {
+      const { link } = session;
+      if (link === undefined) continue;
+      link.port.disconnect(ReasonCode.serverShuttingDown);
+      left.push(this.detach(link, { kind: 'lost', cause: 'the broker is closing' }));
+    }
+    await Promise.all(left);
+    await this.#turns.settled();
+    await this.#awayNotes.close();
+    for (const session of this.#sessions.values()) if (session.hasRecord) session.writer.close();
+  }
+
+  /** The ticket of the newest CONNECT that was given this client's session here. */
+  ticketOf(clientId: string): ConnectTicket | undefined {
+    const session = this.#sessions.get(clientId);
+    return session && { number: session.ticket, sinceMs: session.connectMs };
+  }
+
+  /** Whether the record of the client's session still says that it is connected. */
+  isKeptAsConnected(clientId: string): boolean {
+    return this.#awayNotes.has(this.#sessions.get(clientId));
+  }
+
+  /** Attaches a client whose session is here, or nowhere. Only in the turn of the client. */
+  async attachHere(request: AttachRequest): Promise<AttachOutcome> {
+    if (this.#state === 'closed') throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
+    const { port, connect } = request;
+    const { clientId, cleanStart } = connect;
+    checkIsNewest(this.#sessions.get(clientId), request);
+    const next = fateOf(this.get(clientId), { cleanStart, username: port.username }, this.#wills, this.#refusals);
+    const isHere = this.#sessions.get(clientId)?.link !== undefined;
+    if (isHere) await this.#takeOver({ clientId, username: port.username, address: addressOf(port.peer) });
+    const found = this.#sessions.has(clientId) ? await this.#findSession(clientId, next) : undefined;
+    const session = found ?? this.#create(clientId, lifetimeOf(request));
+    const before = found?.record();
+    const isKeptAsConnected = this.#awayNotes.withdraw(session);
+    this.#beginConnection(session, request);
+    const record = isKeptAsConnected && isSame(before, session) ? 'stays' : 'changes';
+    const isWanted = isHere ? undefined : request.isWaiting; // the end of its last connection is to be written as well
+    const claimed = record === 'stays' ? this.#surroundings.confirmOurs(session) : saveIfKept(session, isWanted);
+    if (claimed !== undefined) await this.#claim(claimed, session, { before, record });
+    const asked = found && this.#surroundings.beforeReturn(found, port);
+    if (asked !== undefined) await asked;
+    return { sessionPresent: found !== undefined, link: this.#connect(session, request) };
+  }
+
+  /** The session that goes on, if there is one. */
+  async #findSession(clientId: string, next: 'resume' | 'discard'): Promise<Session | undefined> {
+    const known = this.#sessions.get(clientId);
+    if (known === undefined || (next === 'resume' && !isOver(known))) return known;
+    await this.discard(known); // [MQTT-3.1.2-4]
+    return undefined;
+  }
+
+  /** The session is this client's from here on; what is kept does not say so yet. */
+  #beginConnection(session: Session, { port, connect: { will }, sessionExpirySeconds }: AttachRequest): void {
+    session.expiryTimer?.cancel();
+    session.expiresAtMs = undefined; // it may be connected for longer than that
+    this.#wills.cancelDelay(session);
+    session.username = port.username;
+    session.expirySeconds = sessionExpirySeconds;
+    session.offlineSinceMs = undefined;
+    if (session.born === 0) session.born = this.#births.next();
+    session.epoch = Math.max(session.epoch + 1, session.born);
+    session.holder ??= holderFor(this.#others.epoch, session.epoch);
+    assert(Number.isSafeInteger(session.epoch), 'an epoch rises with every connection');
+    this.#wills.replace(session, will && { will, username: port.username, epoch: session.epoch });
+    this.#add(session);
+  }
+
+  #connect(session: Session, { port, connect, ticket }: AttachRequest): LinkToSession {
+    assert(session.state === 'open', 'a session that has ended gets no connection');
+    assert(this.#sessions.get(session.clientId) === session, 'who is connected is found by the client id');
+    assert(session.link === undefined, 'a client id has one live connection');
+    const link = new SessionLink(session, { port, profile: wireProfile(connect) }, this.#linkDeps);
+    session.link = link;
+    session.ticket = ticket.number;
+    session.connectMs = Math.floor(ticket.sinceMs);
+    this.online++;
+    this.onlineMost = Math.max(this.onlineMost, this.online);
+    assert(this.online <= this.size, 'who is connected has a session');
+    this.#surroundings.recheck.recheck(session);
+    return link;
+  }
+
+  #create(clientId: string, lifetime: Session['lifetime']): Session {
+    const sessions = this.durable + this.#others.sessionsElsewhere;
+    const { reached, options } = this.#deps;
+    if (lifetime === 'durable') checkRoom(reached, { clientId, sessions, bound: options.sessionsMax });
+    return this.factory.create(clientId, lifetime);
+  }
+
+  #add(session: Session): void {
+    if (this.#sessions.get(session.clientId) === session) return;
+    assert(session.state === 'open', 'a session that has ended does not begin again');
+    assert(!this.#sessions.has(session.clientId), 'a client has one session');
+    this.#sessions.set(session.clientId, session);
+    if (session.lifetime === 'durable') this.durable++;
+    assert(this.durable <= this.size, 'sessions that may outlive their connection are among all');
+  }
+
+  #remove(session: Session): void {
+    assert(this.#sessions.get(session.clientId) === session, 'an old session does not take away a newer one');
+    this.#sessions.delete(session.clientId);
+    this.#arriving.delete(session);
+    this.#births.noteEpoch(session.epoch);
+    if (session.lifetime === 'durable') this.durable--;
+    assert(this.durable >= 0, 'a session ends once');
+  }
+
+  /**
+   * Ends the connection that is here. A will with a delay goes when the next one is let in (MQTT5 §3.1.3.2.2), and
+   * comes due where that is refused.
+   */
+  async #takeOver(owner: NewOwner): Promise<void> {
+    const link = this.#sessions.get(owner.clientId)?.link;
+    if (link === undefined) return;
+    const served = this.#takeovers.lastPackets(link);
+    const reason = (served && (await served)) ?? this.#takeovers.say(link, owner);
+    const left = this.#leave(link, reason); // first: a connection that ends detaches by itself, and finds nothing to do
+    link.port.disconnect(ReasonCode.sessionTakenOver);
+    await left; // nothing is written of it: the record of the new connection, or the end of the session, is next
+  }
+
+  /**
+   * CONNACK follows when the session is certain to be ours. `before` is what a resumed session was before this
+   * connection changed it.
+   */
+  async #claim(
+    claimed: Promise<void>,
+    session: Session,
+    { before, record }: { readonly before: SessionRecord | undefined; readonly record: 'stays' | 'changes' },
+  ): Promise<void> {
+    try {
+      await claimed;
+      this.arrived(session);
+    } catch (error) {
+      // The client is refused and tries again; the session is as it was.
+      if (before === undefined) {
+        this.#remove(session);
+        session.state = 'ended';
+        // tried again there; its client hears of the first failure
+        if (isUnclear(error)) this.#surroundings.endedRecords.remove(session.writer).catch(() => {});
+      } else {
+        const { epoch, holder } = session; // they may have been written
+        const offlineSinceMs = before.offlineSinceMs ?? this.#deps.clock.wallTime();
+        session.restoreFrom({ ...before, epoch, holder, offlineSinceMs });
+        await this.#goOffline(session, this.#deps.clock.wallTime() - offlineSinceMs);
+        // the writer sees to a record that was to change
+        if (record === 'stays' && session.state === 'open') this.noteLater(session);
+      }
+      throw error;
+    }
+  }
+
+  /** The connection is over. Its record is still to be written, where the session goes on. */
+  async #leave(link: LinkToClient, reason: DetachReason): Promise<void> {
+    const { session } = link;
+    assert(session.link === link, 'a connection leaves its session once');
+    // The client would take what it hears next for the session that it had before.
+    const isUntold = !link.isStarted && session.epoch === session.born;
+    if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
+    link.retire();
+    session.link = undefined;
+    this.online--;
+    assert(this.online >= 0, 'who leaves was here');
+    session.delivery.detach();
+    if (reason.kind === 'disconnect') {
+      session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
+      if (reason.keepsWill === 'no') this.#wills.discard(session); // [MQTT-3.14.4-3]
+    }
+    if (session.lifetime === 'transient' || session.expirySeconds === 0 || isUntold) {
+      await this.#end(session, link);
+      return;
+    }
+    await this.#surroundings.onDetached(session, link);
+    session.offlineSinceMs = this.#deps.clock.wallTime();
+    await this.#goOffline(session, 0);
+  }
+
+  /** The will comes due and the session's end is set; `offlineMs` have passed already. */
+  async #goOffline(session: Session, offlineMs: number): Promise<void> {
+    assert(session.link === undefined, 'who is connected is not away');
+    assert(session.state === 'open', 'who is away has a session that goes on');
+    if (this.#arriving.has(session)) return; // its client may be where it was: SessionMoves.giveBack() finds out
+    const leftMs = leftOf(session, offlineMs);
+    if (session.lifetime === 'transient' || leftMs <= 0) {
+      await this.#end(session, undefined);
+      return;
+    }
+    this.#wills.resumeLate(session, () => this.#onWillGone(session));
+    await this.#wills.connectionLost(session, offlineMs, () => this.#onWillGone(session));
+    this.#expiries.set(session, leftMs);
+  }
+
+  #onExpired(session: Session): void {
+    void this.#turns.take(session.clientId, async () => {
+      if (session.link !== undefined || session.state !== 'open') return;
+      if (session.expirySeconds > 0) this.expired++; // else it was over before
+      await this.#end(session, undefined);
+    });
+  }
+
+  /** Writes its record; a failure is logged, and the next change writes again. */
+  async note(session: Session): Promise<void> {
+    await session.note({ error: (fields, message) => this.#failures.say(fields, message) });
+  }
+
+  /** Ends a session whose time is over. It is erased after its will is published and its record is removed. */
+  async #end(session: Session, link: LinkToClient | undefined): Promise<void> {
+    if (session.state === 'ended') return;
+    assert(session.link === undefined, 'a session is over when nobody is connected to it');
+    session.expiryTimer?.cancel();
+    // [MQTT-3.1.2-8]
+    const will = session.will && (await this.#wills.publish(session, () => this.#onWillGone(session)));
+    const awaits =
+      will === 'waits' || session.lateWills !== undefined ? 'will' : await forgetRecord(session, this.#refusals);
+    if (awaits === 'nothing') {
+      await this.#erase(session, link);
+      return;
+    }
+    if (session.lifetime === 'transient') session.delivery.end();
+    if (link !== undefined) await this.#surroundings.onDetached(session, link);
+    session.expirySeconds = 0; // the next start is to find it over, too
+    session.offlineSinceMs ??= this.#deps.clock.wallTime();
+    if (awaits === 'will') await this.note(session);
+    else this.#expiries.set(session, END_AGAIN_MS);
+  }
+
+  /** A will that had to wait is not in the way any more. */
+  #onWillGone(session: Session): void {
+    if (this.#state === 'closed') return; // the next start does it, and finds it published: its producer is known
+    void this.#turns.take(session.clientId, () =>
+      isOver(session) && session.will === undefined && session.lateWills === undefined
+        ? this.#end(session, undefined)
+        : this.note(session),
+    );
+  }
+
+  /**
+   * Ends a session whose client begins anew, whatever comes of its will. Errors: MetaError, and then the session stays:
+   * a broker that finds its record would go on with it. [MQTT-3.1.2-4]
+   */
+  async discard(session: Session): Promise<void> {
+    await this.#wills.publish(session, () => this.#onWillGone(session));
+    if (session.durable !== undefined && session.hasRecord)
+      await session.writer.remove().catch((error: unknown) => {
+        if (isFenced(error)) this.release(session); // its places are another broker's
+        if (!isPassing(error)) return; // that has it, or nobody can read it
+        void this.note(session); // its will has gone, and perhaps its connection
+        throw error;
+      });
+    await this.#erase(session, undefined);
+  }
+
+  async #erase(session: Session, link: LinkToClient | undefined): Promise<void> {
+    if (session.state === 'ended') return;
+    assert(session.link === undefined, 'a session ends after its connection');
+    session.expiryTimer?.cancel();
+    session.state = 'ended';
+    this.#remove(session);
+    session.delivery.end();
+    try {
+      const removed = this.#surroundings.onEnded(session, link);
+      if (removed !== undefined) await removed;
+    } catch (error) {
+      const { clientId } = session;
+      this.#deps.logger.error({ clientId, error: errorMessage(error) }, 'an ended session could not be removed');
+    }
+  }
+}

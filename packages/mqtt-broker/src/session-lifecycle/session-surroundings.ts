@@ -1,0 +1,279 @@
+// The parts of the broker that the life of a session concerns: its subscriptions, its places in the log, messages on
+// their way, publishers that are held. Each part is made of those before it; the sessions themselves come last
+// (session-registry.ts).
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { assert } from '@robustmq/stdx/assert';
+import { ChurnMap } from '@robustmq/stdx/churn-map';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
+import type { CurrentRights } from '../access/current-rights.js';
+import { ExclusiveFilters } from '../cluster/exclusive-filters.js';
+import type { KnowledgeOfMove } from '../cluster/filter-announcer.js';
+import type { JoinedCluster } from '../cluster/joined-cluster.js';
+import type { SessionPort } from '../delivery/client-port.js';
+import type { DurableDelivery } from '../delivery/durable-delivery.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { LimitReport } from '../limits/limit-report.js';
+import type { MessageShards } from '../log/message-shards.js';
+import type { OwnershipCheck } from '../metadata/ownership-check.js';
+import type { EngineMessages } from '../pipeline/message-pipeline.js';
+import { EndedRecords } from '../session/ended-records.js';
+import type { LinkToClient, Session } from '../session/session.js';
+import type { SessionLog } from '../session/session-log.js';
+import type { SessionStore } from '../session/session-store.js';
+import { FROM_NOW_ON } from '../session/subscription-record.js';
+import { BorrowedMessages } from '../shared-subscriptions/forwarded-messages.js';
+import { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
+import { HandedAheadNote } from '../shared-subscriptions/handover-record.js';
+import { KeptGroups } from '../shared-subscriptions/persisted-groups.js';
+import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
+import { Subscriptions } from '../subscribe/subscriptions.js';
+import { WillPublisher } from '../will/will-publisher.js';
+import { WaitingSearch } from './backlog-scan.js';
+import { CatchUp } from './migration/catch-up.js';
+import { LeftBehind } from './migration/pending-writes.js';
+import type { SessionLogs } from './session-logs.js';
+import { SessionsInHandshake } from './sessions-in-handshake.js';
+import { UnreleasedPackets } from './unreleased-packets.js';
+
+export interface SessionSurroundingsDeps {
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
+  readonly options: ResolvedEngineOptions;
+  readonly store: SessionStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: MessageShards;
+  readonly messages: EngineMessages;
+  readonly sessionLog: SessionLog;
+  readonly ownership: OwnershipCheck;
+  readonly reached: LimitReport;
+  readonly rights: CurrentRights;
+  readonly meta: MetaClient;
+  readonly logs: SessionLogs;
+  readonly cluster: JoinedCluster;
+}
+
+export class SessionSurroundings {
+  readonly deps: SessionSurroundingsDeps;
+  /** The sessions of this broker by client id. The registry alone adds and removes them. */
+  readonly sessions = new ChurnMap<string, Session>();
+  readonly handshakes = new SessionsInHandshake();
+  readonly unreleased: UnreleasedPackets;
+  /** The note on messages that share groups have handed out ahead of their places. */
+  readonly ahead: HandedAheadNote;
+  readonly catchUp: CatchUp;
+  readonly search: WaitingSearch;
+  readonly borrowed: BorrowedMessages;
+  readonly groups: GroupsOfCluster;
+  readonly exclusive: ExclusiveFilters;
+  readonly subscriptions: Subscriptions;
+  readonly recheck: SubscriptionRecheck;
+  readonly endedRecords: EndedRecords;
+  readonly leftBehind: LeftBehind;
+  readonly wills: WillPublisher;
+
+  constructor(deps: SessionSurroundingsDeps) {
+    const { options, clock, logger, messages, shards, cluster, store, meta, sessionLog } = deps;
+    const { tenant } = options;
+    const { others, floors } = cluster;
+    this.deps = deps;
+    this.unreleased = new UnreleasedPackets(sessionLog, {
+      clock,
+      sessions: () => this.handshakes.sessions(),
+      starts: shards.starts,
+    });
+    this.ahead = new HandedAheadNote(others.behindFence(meta), { ...options, logger });
+    this.catchUp = new CatchUp({ clock, messages, endsNow: deps.logs.endsNow });
+    this.search = this.#newSearch();
+    const sessionOf = (clientId: string) => this.sessions.get(clientId);
+    this.borrowed = new BorrowedMessages({ clock, stats: messages.stats, floors, sessionOf });
+    this.groups = this.#newGroups();
+    this.exclusive = new ExclusiveFilters({
+      meta: others.meta,
+      tenant,
+      clock,
+      logger,
+      others,
+      isKept: isKeptIn(store),
+    });
+    this.subscriptions = new Subscriptions({
+      ...deps,
+      ...messages,
+      sinceFor: (session) => this.#sinceFor(session),
+      shareGroups: this.groups,
+      told: others.told,
+      exclusive: this.exclusive,
+      onGranting: (port) => this.recheck.granting(port),
+    });
+    this.recheck = new SubscriptionRecheck({
+      ...deps,
+      ...messages,
+      events: deps.reached.events,
+      subscriptions: this.subscriptions,
+      sessions: () => this.sessions.values(),
+      onRoom: (session) => {
+        this.groups.connected(session); // it may read what it declined
+        this.onRoom(session);
+      },
+    });
+    this.endedRecords = new EndedRecords(clock, logger);
+    this.leftBehind = new LeftBehind(clock, logger);
+    this.wills = new WillPublisher({
+      ...deps,
+      ...messages,
+      tenant,
+      publishPath: messages.path,
+      onSent: (clientId, stored) => this.leftBehind.add(clientId, stored),
+    });
+  }
+
+  #newSearch(): WaitingSearch {
+    const { clock, messages, shards } = this.deps;
+    const searched = new PortionedLoop<DurableDelivery>(clock, {
+      items: () => this.deliveries(),
+      visit: (delivery) => delivery.onSearched(),
+    });
+    return new WaitingSearch({
+      ...this.deps,
+      ...messages,
+      shards: shards.ids.length,
+      onOver: () => searched.begin(),
+    });
+  }
+
+  #newGroups(): GroupsOfCluster {
+    const { options, messages, meta, cluster } = this.deps;
+    const { others, floors } = cluster;
+    return new GroupsOfCluster({
+      ...this.deps,
+      ...messages,
+      others,
+      floors,
+      borrowed: this.borrowed,
+      kept: new KeptGroups(others.behindFence(meta), options.tenant),
+      ahead: this.ahead,
+      ends: () => messages.handedOut.ends(),
+      knownEnds: () => messages.handedOut.knownEnds(),
+      catchUp: () => this.catchUp.all(),
+      onTaken: () => void this.search.run(), // reports its own failures
+    });
+  }
+
+  /** The deliveries of all sessions that read the log. */
+  *deliveries(): Generator<DurableDelivery> {
+    for (const { durable } of this.sessions.values()) if (durable !== undefined) yield durable;
+  }
+
+  /** A session has room or a connection again. */
+  onRoom(session: Session): void {
+    this.deps.messages.onRoom(session);
+    this.borrowed.onRoom(session);
+  }
+
+  /**
+   * Called before a client is given a session of which nothing changes. Where another broker may have taken over,
+   * storage decides: rejects when it refuses this broker. Undefined while that cannot be.
+   */
+  confirmOurs({ clientId, epoch }: Session): Promise<void> | undefined {
+    const { cluster, sessionLog } = this.deps;
+    if (!cluster.others.mayBeOffTheList) return undefined;
+    return sessionLog.noteState({ kind: 'state', clientId, epoch, kept: [] });
+  }
+
+  /** A client is about to have its session again; undefined when nothing takes long. */
+  beforeReturn(session: Session, port: SessionPort): Promise<void> | undefined {
+    assert(session.link === undefined, 'rights are asked for before the client is here');
+    return this.recheck.askAhead(session, port);
+  }
+
+  /** CONNACK is on its way: the session may send. */
+  onStarted(session: Session): void {
+    const { index, owedRetained, retainedOnSubscribe } = this.deps.messages;
+    assert(session.link !== undefined, 'who is noted as here has a connection');
+    index.noteLink(session); // CONNACK is on its way: nothing comes before it [MQTT-3.2.0-1]
+    void retainedOnSubscribe.send(session, owedRetained.started(session));
+    this.groups.connected(session);
+    this.onRoom(session);
+  }
+
+  /** Called when the client has closed its connection while packets that it sent are still served. */
+  onLeaving(session: Session): void {
+    this.groups.connected(session);
+    this.borrowed.onLeft(session);
+  }
+
+  /** The connection is gone, the session lives on: its cursors are worth committing. */
+  async onDetached(session: Session, link: LinkToClient): Promise<void> {
+    assert(session.link === undefined, 'who is noted as away has none');
+    const { index, changed, replays, cursors } = this.deps.messages;
+    index.noteLink(session);
+    this.#noteUnanswered(link);
+    this.onLeaving(session);
+    void changed.onLeft(session);
+    if (session.lifetime === 'durable') await replays.commit(session);
+    if (session.durable !== undefined) await cursors.commit(session.durable);
+  }
+
+  #noteUnanswered(link: LinkToClient): void {
+    if (!link.acks.isClear) this.leftBehind.add(link.session.clientId, this.deps.messages.settled());
+  }
+
+  /** Takes it out of every index and deletes what is stored of it; undefined when nothing is left to wait for. */
+  onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
+    assert(session.state === 'ended', 'nothing is removed of a session that goes on');
+    if (link !== undefined) this.#noteUnanswered(link);
+    this.borrowed.onLeft(session);
+    if (session.subscriptionCount > 0 || session.hasRecord || session.durable !== undefined)
+      return this.#remove(session);
+    this.deps.messages.retainedReader.forget(session);
+    return undefined;
+  }
+
+  async #remove(session: Session): Promise<void> {
+    const { retainedReader, cursors } = this.deps.messages;
+    await this.subscriptions.withdrawAll(session);
+    retainedReader.forget(session);
+    try {
+      if (session.hasRecord) await this.endedRecords.remove(session.writer);
+    } finally {
+      if (session.durable !== undefined) await cursors.forget(session.durable);
+    }
+  }
+
+  /** Called when another broker has the session: it leaves every index here, and its stored data stays. */
+  onReleased(session: Session, others: KnowledgeOfMove): void {
+    assert(session.state === 'ended', 'a session that another broker has is over here');
+    const { retainedReader, cursors } = this.deps.messages;
+    session.writer.close();
+    this.subscriptions.release(session, others);
+    retainedReader.forget(session);
+    if (session.durable !== undefined) cursors.release(session.durable);
+  }
+
+  /**
+   * A new subscription gets nothing that was published before it, also where the session or this broker has not read to
+   * the end. What other brokers send at QoS 0 may come after it was read, so then the place is needed as well.
+   */
+  #sinceFor({ durable, beginnings, subscriptionsAtQoS0 }: Session): ReadonlyMap<number, number> {
+    if (durable === undefined) return FROM_NOW_ON;
+    const { messages } = this.deps;
+    const isSentSome = subscriptionsAtQoS0 > 0;
+    const since = new Map<number, number>();
+    // where a start would find it, and no higher than it stands
+    const places = messages.cursors.committedOf(durable) ?? beginnings;
+    for (const [shard, end] of messages.handedOut.knownEnds().entries())
+      if (isSentSome || (places[shard] ?? end) < end) since.set(shard, end);
+    return since.size === 0 ? FROM_NOW_ON : since;
+  }
+}
+
+/** Whether a client's kept session has a subscription to an exclusive filter. */
+function isKeptIn(store: SessionStore) {
+  return async (clientId: string, filter: string): Promise<boolean> => {
+    const kept = await store.readWhole(clientId);
+    return kept?.subscriptions.some(({ topicFilter }) => topicFilter === `$exclusive/${filter}`) === true;
+  };
+}

@@ -1,0 +1,140 @@
+// Messages of share groups that another broker lends to clients of this one (shared-subscriptions/remote-members.ts).
+//
+// A client that has no room at the moment gets them when it has: the other broker lends it no more than it takes at one
+// time.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { FrameType } from '../cluster/broker-frames.js';
+import { decodeLent, encodeOutcome, type LoanOutcome } from '../cluster/group-frames.js';
+import type { LogFloors } from '../cluster/log-floors.js';
+import type { PeerBroker } from '../cluster/peer-broker.js';
+import type { DeliveryStats } from '../delivery/delivery-stats.js';
+import type { DurableDelivery } from '../delivery/durable-delivery.js';
+import { isInTime } from '../delivery/is-in-time.js';
+import { lowerQoS } from '../delivery/lower-qos.js';
+import type { Assignment, AssignmentOwner } from '../delivery/session-delivery.js';
+import { StoredMessage } from '../log/stored-message.js';
+import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { QoS } from '../protocol/packets.js';
+import type { Session } from '../session/session.js';
+
+export interface BorrowedMessagesDeps {
+  readonly clock: Clock;
+  readonly stats: DeliveryStats;
+  readonly floors: Pick<LogFloors, 'lowerTo'>;
+  readonly sessionOf: (clientId: string) => Session | undefined;
+}
+
+interface Borrowed {
+  readonly assignment: Assignment;
+  readonly answer: (outcome: LoanOutcome) => void;
+}
+
+const NOBODY: AssignmentOwner = { settled: () => {}, returned: () => {} };
+const AGAIN_MS = 500;
+
+export class BorrowedMessages {
+  readonly #deps: BorrowedMessagesDeps;
+  /** By session, messages that wait until its client has room. */
+  readonly #waiting = new Map<Session, Borrowed[]>();
+  readonly #ended = new AbortController();
+
+  constructor(deps: BorrowedMessagesDeps) {
+    this.#deps = deps;
+  }
+
+  /** Errors: RangeError, CORRUPT_STORED_MESSAGE. */
+  onLent(content: Buffer, from: PeerBroker): void {
+    const { clock, stats, sessionOf } = this.#deps;
+    const { number, clientId, terms, at, stored } = decodeLent(content);
+    const nowMs = clock.wallTime();
+    const message = new OutgoingMessage(new StoredMessage(stored), nowMs, 'chunk');
+    const session = sessionOf(clientId);
+    const common = { message, terms, at, onDetach: 'return' } as const;
+    if (number === 0) {
+      if (session?.groupTermsFor(message) === undefined) return;
+      if (session.take({ ...common, owner: NOBODY, isBurst: true }, stats) !== 'taken')
+        stats.onCongested(session.openPort?.outbox.burstRefusal, { client: clientId, topic: message.topicName });
+      return;
+    }
+    const answer = (outcome: LoanOutcome) => from.send(FrameType.returned, encodeOutcome(number, outcome));
+    if (session?.link === undefined || session.link.port.isLeaving) {
+      answer('returned');
+      return;
+    }
+    const borrowed = {
+      assignment: { ...common, owner: this.#ownerFor(session, lowerQoS(message.qos, terms.qos), answer) },
+      answer,
+    };
+    const waiting = this.#waiting.get(session);
+    if (waiting === undefined && this.#give(session, borrowed) === 'taken') return;
+    message.own();
+    if (waiting === undefined) this.#waiting.set(session, [borrowed]);
+    else waiting.push(borrowed);
+  }
+
+  /** Called for every acknowledgement: cheap when nothing waits. */
+  onRoom(session: Session): void {
+    if (this.#waiting.size === 0) return;
+    const waiting = this.#waiting.get(session);
+    assert(waiting === undefined || waiting.length > 0, 'who waits for room has messages to take');
+    for (let next = waiting?.[0]; next !== undefined; next = waiting?.[0]) {
+      if (this.#give(session, next) === 'refused') return;
+      waiting?.shift();
+    }
+    this.#waiting.delete(session);
+  }
+
+  /**
+   * Called when the session's client has closed or lost its connection: messages that wait for it go back to their
+   * brokers.
+   */
+  onLeft(session: Session): void {
+    const waiting = this.#waiting.get(session);
+    this.#waiting.delete(session);
+    for (const { answer } of waiting ?? []) answer('returned');
+  }
+
+  close(): void {
+    this.#ended.abort();
+  }
+
+  #give(session: Session, { assignment, answer }: Borrowed): 'taken' | 'refused' {
+    const { clock, stats } = this.#deps;
+    const { message } = assignment;
+    if (!isInTime(message, clock.wallTime(), stats, session.clientId)) answer('done');
+    else if (session.groupTermsFor(message) === undefined)
+      answer('returned'); // it has left its group meanwhile
+    else if (session.link?.port.mayRead?.(message.topicName) === false) answer('declined');
+    else return session.take(assignment, stats);
+    return 'taken';
+  }
+
+  #ownerFor({ durable }: Session, qos: QoS, answer: Borrowed['answer']): AssignmentOwner {
+    return {
+      returned: () => answer('returned'),
+      settled: () => {
+        if (durable === undefined || qos < 2) answer('done');
+        else void this.#keepOwn(durable, answer);
+      },
+    };
+  }
+
+  /**
+   * A message of QoS 2 may be the session's own now: the log must not be trimmed beyond it when the other broker lets
+   * go of it.
+   */
+  async #keepOwn(durable: DurableDelivery, answer: Borrowed['answer']): Promise<void> {
+    const { clock, floors } = this.#deps;
+    while (!this.#ended.signal.aborted)
+      try {
+        await floors.lowerTo(durable.needed());
+        answer('done');
+        return;
+      } catch {
+        await pause(clock, AGAIN_MS, this.#ended.signal); // the metadata is away, and nothing is trimmed
+      }
+  }
+}

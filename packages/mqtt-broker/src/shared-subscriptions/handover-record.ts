@@ -1,0 +1,86 @@
+// A broker that ends in order leaves this note to the next one that hands out messages of share groups. It says which
+// messages members have had although they lie above the places of the groups.
+//
+//   mqtt/<tenant>/handed-ahead    {"<group>/<filter>": {"to": [908], "left": [[765, 782]]}, …}    by message shard
+//
+// The next broker reads the note and deletes it. Without one, after a kill, it hands these messages out again.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { MiB } from '@robustmq/stdx/byte-size';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { list, object, wholeNumber } from '../session/written-fields.js';
+import { HandedAhead, type HandedAheadOffsets, NOTHING_AHEAD } from './delivered-offsets.js';
+import type { ShareBacklog } from './share-backlog.js';
+import type { GroupName } from './share-groups.js';
+
+/** A request to the metadata holds 1.5 MiB. The messages of groups for which there is no room are handed out again. */
+const BYTES_MAX = MiB;
+
+export class HandedAheadNote {
+  readonly #meta: MetaClient;
+  readonly #logger: Logger;
+  readonly #key: string;
+  /** By group and filter, the offsets in the note that was found. */
+  #found: ReadonlyMap<string, HandedAheadOffsets> = new Map();
+
+  constructor(meta: MetaClient, { tenant, logger }: { readonly tenant: string; readonly logger: Logger }) {
+    this.#meta = meta;
+    this.#logger = logger;
+    this.#key = `mqtt/${tenant}/handed-ahead`;
+  }
+
+  /** Reads the note and deletes it. To be called before groups are given their places. Errors: MetaError. */
+  async take(): Promise<void> {
+    const found = await this.#meta.get(this.#key);
+    if (found === undefined) return;
+    this.#found = decode(found.value);
+    await this.#meta.delete({ key: this.#key });
+  }
+
+  /** `ends`: of the message shards now. One that was made anew since has none of what was noted. */
+  of(name: GroupName, ends: readonly number[]): HandedAhead {
+    const found = this.#found.get(keyOf(name));
+    if (found === undefined) return NOTHING_AHEAD;
+    return new HandedAhead({ ...found, to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)) });
+  }
+
+  /** Writes the note. To be called when nothing more is handed out. Never rejects. */
+  async leave(backlogs: Iterable<ShareBacklog>): Promise<void> {
+    const groups: string[] = [];
+    let bytes = 0;
+    for (const backlog of backlogs) {
+      const ahead = backlog.handedAhead();
+      if (ahead === undefined) continue;
+      const group = `${JSON.stringify(keyOf(backlog.name))}:${JSON.stringify(ahead)}`;
+      bytes += Buffer.byteLength(group) + 1;
+      if (bytes > BYTES_MAX) break;
+      groups.push(group);
+    }
+    if (groups.length === 0) return;
+    try {
+      await this.#meta.put(this.#key, Buffer.from(`{${groups.join()}}`));
+    } catch (error) {
+      const fields = { error: errorMessage(error) };
+      this.#logger.warn(fields, 'messages of share groups may come again: it could not be noted who has had them');
+    }
+  }
+}
+
+const keyOf = ({ group, filter }: GroupName): string => `${group}/${filter}`; // a group holds no slash
+
+/** Returns nothing for a note that cannot be read: it is worth no more than some repetitions. */
+function decode(value: Buffer): ReadonlyMap<string, HandedAheadOffsets> {
+  const offsets = (given: unknown) => list(given, 'offsets').map((offset) => wholeNumber(offset, 'offset'));
+  try {
+    const groups = Object.entries(object(JSON.parse(value.toString('utf8')), 'handed-ahead'));
+    return new Map(
+      groups.map(([name, fields]) => {
+        const { to, left } = object(fields, name);
+        return [name, { to: offsets(to), left: list(left, 'left').map(offsets) }];
+      }),
+    );
+  } catch {
+    return new Map();
+  }
+}

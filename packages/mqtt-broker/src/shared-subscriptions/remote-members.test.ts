@@ -1,0 +1,90 @@
+import { expect, it } from '@jest/globals';
+import { FrameType } from '../cluster/broker-frames.js';
+import {
+  decodeLent,
+  decodeMembership,
+  decodeNews,
+  decodeOutcome,
+  encodeMembership,
+  encodeNews,
+  encodeOutcome,
+  type GroupNews,
+} from '../cluster/group-frames.js';
+import type { PeerBroker } from '../cluster/peer-broker.js';
+import type { Assignment } from '../delivery/session-delivery.js';
+import { StoredMessage } from '../log/stored-message.js';
+import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import type { QoS } from '../protocol/packets.js';
+import { MembersElsewhere } from './remote-members.js';
+
+const MEMBER = { clientId: 'über', group: 'g', filter: 'a/#' };
+
+it('says of members and lent messages what it was told', () => {
+  const terms = { qos: 2, retainAsPublished: true, subscriptionIdentifier: 7 } as const;
+  const news: readonly GroupNews[] = [
+    { is: 'come', ...MEMBER, age: 'new', lifetime: 'durable', ...terms, room: 3 },
+    {
+      is: 'come',
+      ...MEMBER,
+      age: 'known',
+      lifetime: 'transient',
+      ...terms,
+      subscriptionIdentifier: undefined,
+      room: 0,
+    },
+    { is: 'gone', ...MEMBER },
+    { is: 'room', clientId: 'c', room: 65_535 },
+    { is: 'all' },
+  ];
+  for (const one of news) expect(decodeNews(encodeNews(one))).toEqual(one);
+  expect(decodeMembership(encodeMembership(MEMBER))).toEqual(MEMBER);
+  expect(decodeOutcome(encodeOutcome(0xffff_ffff, 'declined'))).toEqual({ number: 0xffff_ffff, outcome: 'declined' });
+  expect(() => decodeOutcome(Buffer.from([0, 0, 0, 1, 9]))).toThrow('not understood here');
+});
+
+it('lends a client no more than it takes, and has back what its broker does not confirm', () => {
+  const sent: Buffer[] = [];
+  const fleeting: Buffer[] = [];
+  const peer = {
+    isHeard: true,
+    send: (type: number, content: Buffer) => type === FrameType.lent && sent.push(content),
+    sendFleeting: (frame: Buffer) => fleeting.push(frame),
+  } as unknown as PeerBroker; // what members need of one
+  const events: string[] = [];
+  const offer = (payload: string, qos: QoS = 1): Assignment => ({
+    message: new OutgoingMessage(
+      {
+        ...{ topicName: `a/${payload}`, payload: Buffer.from(payload), qos, retain: false, properties: undefined },
+        ...{ publisherId: 'p', publishedAtMs: 5, expiresAtMs: undefined },
+      },
+      0,
+      'chunk',
+    ),
+    terms: { qos: 1, retainAsPublished: false, subscriptionIdentifiers: [9] },
+    at: { shard: 3, offset: 2 ** 40 },
+    owner: {
+      settled: (at) => events.push(`settled ${at?.offset}`),
+      returned: ({ message }) => events.push(`returned ${message.payload.toString()}`),
+    },
+    onDetach: 'return',
+  });
+
+  const broker = new MembersElsewhere(peer, 1000);
+  const member = broker.open('c', 'durable');
+  expect(member.take(offer('early'))).toBe('refused'); // it has no connection
+  member.connected(2);
+  expect(['1', '2', '3'].map((payload) => member.take(offer(payload)))).toEqual(['taken', 'taken', 'refused']);
+  expect(member.take(offer('0', 0))).toBe('taken'); // nobody waits for it
+  expect(fleeting).toHaveLength(1);
+  const lent = sent.map(decodeLent);
+  expect(lent[0]).toMatchObject({ clientId: 'c', at: { shard: 3, offset: 2 ** 40 }, terms: offer('1').terms });
+  expect(new StoredMessage(lent[0]?.stored ?? Buffer.alloc(0)).payload.toString()).toBe('1');
+
+  broker.onOutcome(lent[0]?.number ?? 0, 'declined');
+  expect([member.take(offer('1')), member.take(offer('4'))]).toEqual(['refused', 'taken']); // it may not read a/1
+  broker.onOutcome(lent[1]?.number ?? 0, 'done');
+  broker.onOutcome(lent[1]?.number ?? 0, 'done'); // once
+  broker.end();
+  expect(events).toEqual(['returned 1', `settled ${2 ** 40}`, 'returned 4']);
+  expect([member.canTakeMessage, member.inflightCount, member.heldBytes]).toEqual([false, 0, 0]);
+});

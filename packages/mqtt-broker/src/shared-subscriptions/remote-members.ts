@@ -1,0 +1,170 @@
+// Members of share groups on one other broker, as seen from where the messages of all groups are handed out.
+//
+// Invariants:
+//   - A message that was lent is kept here until that broker says what has become of it. If the broker ends before,
+//     other members get the message.
+//   - No more is lent to a client than it takes at one time. What its window has no room for waits with its broker.
+
+import { assert } from '@robustmq/stdx/assert';
+import { encodeFrame, FrameType } from '../cluster/broker-frames.js';
+import { encodeLent, type GroupMembership, type LoanOutcome } from '../cluster/group-frames.js';
+import type { PeerBroker } from '../cluster/peer-broker.js';
+import type { GroupMember } from '../delivery/group-member.js';
+import { lowerQoS } from '../delivery/lower-qos.js';
+import type { Assignment } from '../delivery/session-delivery.js';
+
+interface Loan {
+  readonly member: MemberElsewhere;
+  readonly assignment: Assignment;
+}
+
+const NUMBER_MAX = 0xffff_ffff;
+/** Topics that one client may not read, remembered so that it is not asked again. */
+const DECLINED_MAX = 1000;
+
+export class MembersElsewhere {
+  readonly #peer: PeerBroker;
+  /** Bytes of lent messages that one client may have at one time. */
+  readonly bytesMax: number;
+  readonly #members = new Map<string, MemberElsewhere>();
+  readonly #loans = new Map<number, Loan>();
+  #lastNumber = 0;
+  /** `known`: it has told all members that it had when it began to. */
+  state: 'telling' | 'known' | 'ended' = 'telling';
+
+  constructor(peer: PeerBroker, bytesMax: number) {
+    this.#peer = peer;
+    this.bytesMax = bytesMax;
+  }
+
+  get isHeard(): boolean {
+    return this.#peer.isHeard;
+  }
+
+  get(clientId: string): MemberElsewhere | undefined {
+    return this.#members.get(clientId);
+  }
+
+  open(clientId: string, lifetime: GroupMember['lifetime']): MemberElsewhere {
+    const known = this.#members.get(clientId);
+    if (known?.lifetime === lifetime) return known;
+    const member = new MemberElsewhere(this, clientId, lifetime);
+    this.#members.set(clientId, member);
+    return member;
+  }
+
+  /** The memberships of sessions that end with this broker, or of all sessions. */
+  memberships(whose: 'transient' | 'all'): readonly GroupMembership[] {
+    const found: GroupMembership[] = [];
+    for (const { clientId, lifetime, groups } of this.#members.values())
+      if (whose === 'all' || lifetime === whose) for (const name of groups.values()) found.push({ ...name, clientId });
+    return found;
+  }
+
+  /** Removes a member that belongs to no group any more. */
+  forget(member: MemberElsewhere): void {
+    const { clientId, groups } = member;
+    assert(this.#members.get(clientId) === member, 'an older member does not take away a newer one');
+    if (groups.size === 0) this.#members.delete(clientId);
+  }
+
+  lend(member: MemberElsewhere, assignment: Assignment): void {
+    assert(this.state !== 'ended', 'nothing is lent to a broker that has ended');
+    const { message, terms, at } = assignment;
+    const { clientId } = member;
+    if (lowerQoS(message.qos, terms.qos) === 0) {
+      const content = encodeLent(message, { number: 0, clientId, terms, at: undefined });
+      this.#peer.sendFleeting(encodeFrame(FrameType.lentFleeting, content));
+      return;
+    }
+    message.own(); // it may go to another member later
+    // the oldest loan has ended long before
+    this.#lastNumber = this.#lastNumber === NUMBER_MAX ? 1 : this.#lastNumber + 1;
+    const number = this.#lastNumber;
+    assert(!this.#loans.has(number), 'a number is free when it is given');
+    this.#loans.set(number, { member, assignment });
+    member.heldBytes += message.heldBytes;
+    member.inflightCount++;
+    assert(member.inflightCount <= member.room, 'no more is lent to a client than it takes at one time');
+    this.#peer.send(FrameType.lent, encodeLent(message, { number, clientId, terms, at }));
+  }
+
+  /** Returns the member that had the message: it has room for another one. */
+  onOutcome(number: number, outcome: LoanOutcome): MemberElsewhere | undefined {
+    const loan = this.#loans.get(number);
+    if (loan === undefined) return undefined; // of the time before this broker handed out
+    this.#loans.delete(number);
+    const { member, assignment } = loan;
+    if (outcome === 'declined') member.decline(assignment.message.topicName);
+    this.#end(loan, outcome === 'done' ? 'settled' : 'returned');
+    return member;
+  }
+
+  /** The broker has ended: what it has not confirmed goes to others. */
+  end(): void {
+    this.state = 'ended';
+    for (const member of this.#members.values()) member.room = 0;
+    const loans = [...this.#loans.values()];
+    this.#loans.clear();
+    for (const loan of loans) this.#end(loan, 'returned');
+    assert(this.#loans.size === 0, 'what comes back is lent to others');
+  }
+
+  #end({ member, assignment }: Loan, how: 'settled' | 'returned'): void {
+    member.heldBytes -= assignment.message.heldBytes;
+    assert(member.heldBytes >= 0, 'bytes that come back were lent');
+    member.inflightCount--;
+    assert(member.inflightCount >= 0, 'what was lent comes back once');
+    if (how === 'settled') assignment.owner.settled(assignment.at);
+    else assignment.owner.returned(assignment);
+  }
+}
+
+export class MemberElsewhere implements GroupMember {
+  readonly #broker: MembersElsewhere;
+  readonly clientId: string;
+  readonly lifetime: GroupMember['lifetime'];
+  readonly isLocal = false;
+  /** The groups of the member, by the name of group and filter. */
+  readonly groups = new Map<string, { readonly group: string; readonly filter: string }>();
+  /** Messages that it takes at one time; 0 while it is away. */
+  room = 0;
+  inflightCount = 0;
+  heldBytes = 0;
+  #declined: Set<string> | undefined;
+
+  constructor(broker: MembersElsewhere, clientId: string, lifetime: GroupMember['lifetime']) {
+    this.#broker = broker;
+    this.clientId = clientId;
+    this.lifetime = lifetime;
+  }
+
+  get isConnected(): boolean {
+    return this.room > 0;
+  }
+
+  get canTakeMessage(): boolean {
+    return this.inflightCount < this.room && this.heldBytes <= this.#broker.bytesMax && this.#broker.isHeard;
+  }
+
+  take(assignment: Assignment): 'taken' | 'refused' {
+    const { message, terms } = assignment;
+    const isAcknowledged = lowerQoS(message.qos, terms.qos) > 0;
+    if (this.#declined?.has(message.topicName) || !(isAcknowledged ? this.canTakeMessage : this.isConnected))
+      return 'refused';
+    this.#broker.lend(this, assignment);
+    return 'taken';
+  }
+
+  decline(topicName: string): void {
+    if (this.#declined === undefined || this.#declined.size >= DECLINED_MAX) this.#declined = new Set();
+    this.#declined.add(topicName);
+    assert(this.#declined.size <= DECLINED_MAX, 'so many topics are remembered of a client');
+  }
+
+  /** Called when the client has another connection, or none: its rights to read are asked again. */
+  connected(room: number): void {
+    this.room = room;
+    this.#declined = undefined;
+  }
+}

@@ -1,0 +1,593 @@
+// SUBSCRIBE and UNSUBSCRIBE: what is asked, what is granted, what is kept.
+//
+// A subscription of a durable session is durable before SUBACK says so. It takes effect at once, so that a client which
+// publishes behind its SUBSCRIBE gets its own message. Retained messages follow SUBACK, and show what was published
+// before the SUBSCRIBE.
+
+import { assert } from '@robustmq/stdx/assert';
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { shortText } from '@robustmq/stdx/limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
+import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { isBridge } from '../access/bridge-names.js';
+import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
+import type { ExclusiveFilters } from '../cluster/exclusive-filters.js';
+import type { KnowledgeOfMove, ToldFilters } from '../cluster/filter-announcer.js';
+import type { FilterKind } from '../cluster/filter-table.js';
+import type { SessionPort } from '../delivery/client-port.js';
+import { lowerQoS } from '../delivery/lower-qos.js';
+import { NO_PACKET } from '../engine-api/engine-contract.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { LimitReport } from '../limits/limit-report.js';
+import { SESSION_OPTIONS } from '../limits/option-tables.js';
+import { encodeSuback } from '../protocol/encode.js';
+import type { SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
+import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+import { reasonText } from '../protocol/reason-text.js';
+import { whyImplausible } from '../protocol/replay-start.js';
+import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
+import type { RetainedReader } from '../retained/retained-reader.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import type { HeldSubscription, LinkToClient, Session } from '../session/session.js';
+import type { SessionIndex } from '../session/session-index.js';
+import type { SubscriptionRecord } from '../session/subscription-record.js';
+import type { GroupsOfCluster } from '../shared-subscriptions/group-coordinator.js';
+import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { besideOwn, type IdentifiedRequest } from './auto-subscribe-request.js';
+import { earlierOf } from './earlier-grants.js';
+import { heldLike, isExclusive } from './exclusive-prefix.js';
+import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
+import { answerOld, answerUnsubscribe, inTime } from './suback-codes.js';
+
+export interface SubscriptionsDeps {
+  readonly options: ResolvedEngineOptions;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly reached: LimitReport;
+  readonly index: SessionIndex;
+  readonly retained: RetainedStore;
+  readonly retainedReader: RetainedReader;
+  readonly retainedOnSubscribe: RetainedOnSubscribe;
+  /** The ends of the message shards that the session has not read to: what a new subscription begins at. */
+  readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
+  readonly shareGroups: Pick<GroupsOfCluster, 'came' | 'joined' | 'left'>;
+  readonly replays: ReplaySubscriptions;
+  /** Tells other brokers which filters are wanted here. */
+  readonly told: ToldFilters;
+  readonly changed: ChangedSubscriptions;
+  /** Exclusive filters that clients of other brokers may have. */
+  readonly exclusive: ExclusiveFilters;
+  readonly onGranting: (port: SessionPort) => void;
+}
+
+interface Refused {
+  readonly reasonCode: ReasonCode;
+  /** The reason in words, for people. */
+  readonly why: string;
+}
+
+interface Granted extends HeldSubscription {
+  readonly kept: Promise<void>;
+  /** The client's former subscription to this filter. */
+  readonly before: HeldSubscription | undefined;
+  /** Whether retained messages are sent for the subscription. */
+  readonly retained: 'begin' | 'none';
+}
+
+/** Parts of a subscription's record that do not come from the client. */
+interface Asked {
+  readonly target: SubscriptionTarget;
+  readonly known: SubscriptionRecord | undefined;
+  readonly ends: ReadonlyMap<number, number>;
+  readonly hasRetained: boolean;
+}
+
+interface Enforced {
+  readonly target: SubscriptionTarget;
+  readonly record: SubscriptionRecord;
+  /** Whether a replay begins at its start, or goes on where it is. */
+  readonly replay: 'anew' | 'resume';
+}
+
+/** Subscriptions that each session may have whatever the others hold. */
+const OWN_SUBSCRIPTIONS = 1000;
+assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'a session may have more than its own');
+
+const LATEST = { kind: 'latest' } as const;
+
+/** Serves SUBSCRIBE and UNSUBSCRIBE of all sessions of one broker. */
+export class Subscriptions {
+  readonly #deps: SubscriptionsDeps;
+  /** Subscriptions of those that have more than OWN_SUBSCRIPTIONS, beyond these. */
+  #beyondOwn = 0;
+  /** By exclusive filter, the session on this node that holds it. */
+  readonly #exclusive = new Map<string, Session>();
+  /** Subscriptions that could not be kept, and what the client had before them: a newer one may go back to them. */
+  readonly #notKept = new WeakMap<SubscriptionRecord, HeldSubscription | undefined>();
+
+  constructor(deps: SubscriptionsDeps) {
+    this.#deps = deps;
+  }
+
+  async subscribe(
+    link: LinkToClient,
+    packet: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] | undefined,
+  ): Promise<void> {
+    const { session } = link;
+    assert(session.link === link, 'who subscribes has the session');
+    if (packet.subscriptions.some((asked) => this.#isLocalShare(asked))) {
+      link.port.disconnect(ReasonCode.protocolError, 'No Local is set on a shared subscription'); // [MQTT-3.8.3-4]
+      return;
+    }
+    this.#deps.onGranting(link.port);
+    const { codes, granted, reasonString } = this.#grantAll(session, packet, refusals);
+    const kept = granted.length === 0 || (await this.#keep(session, 'a subscription', granted)) === 'kept';
+    if (!kept) for (const one of granted.reverse()) await this.#takeBack(session, one);
+    const reasonCodes = kept ? codes : codes.map((code) => (code < 0x80 ? ReasonCode.unspecifiedError : code));
+    if (packet.packetId === NO_PACKET) {
+      if (reasonCodes.some(isFailure)) this.#reportUnasked(session, packet, reasonCodes);
+    } else if (link.port.version === 3) {
+      if (kept) answerOld(link, packet, reasonCodes);
+      else link.port.disconnect(ReasonCode.unspecifiedError); // it has no code for that, and asks again
+    } else {
+      const properties = reasonString === undefined ? undefined : { reasonString };
+      const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, link.profile);
+      if (suback) link.port.outbox.write(suback);
+    }
+    link.port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
+    if (kept) await this.#begin(link, granted);
+  }
+
+  /** Puts in force what is not refused. The codes are those of the filters, in their order. [MQTT-3.8.4-6] */
+  #grantAll(
+    session: Session,
+    { packetId, subscriptions, properties }: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] | undefined,
+  ): { readonly codes: readonly ReasonCode[]; readonly granted: Granted[]; readonly reasonString: string | undefined } {
+    const codes: ReasonCode[] = [];
+    const granted: Granted[] = [];
+    const since = this.#deps.sinceFor(session);
+    let reasonString: string | undefined;
+    const identifier = properties?.subscriptionIdentifiers?.[0];
+    for (const [i, asked] of subscriptions.entries()) {
+      const request = packetId === NO_PACKET ? besideOwn(asked, session) : { identifier, ...asked };
+      const refusal = refusals?.[i];
+      const outcome = refusal === undefined ? this.#grant(session, request, since) : refused(refusal);
+      if ('why' in outcome) {
+        codes.push(outcome.reasonCode);
+        reasonString ??= `${JSON.stringify(shortText(asked.topicFilter))}: ${outcome.why}`;
+      } else {
+        granted.push(outcome);
+        codes.push(outcome.record.qos);
+      }
+    }
+    assert(codes.length === subscriptions.length, 'each filter has its reason code [MQTT-3.8.4-6]');
+    return { codes, granted, reasonString };
+  }
+
+  /** SUBACK is on its way: what waited for the new subscriptions follows. */
+  async #begin(link: LinkToClient, granted: readonly Granted[]): Promise<void> {
+    const { session } = link;
+    for (const { record } of granted) {
+      const target = session.subscriptions.get(record.topicFilter)?.target;
+      if (target?.kind === 'replay') this.#deps.replays.granted(session, record);
+      if (target?.kind === 'shared') this.#deps.shareGroups.joined(target);
+    }
+    const wanted = granted.filter(({ retained }) => retained === 'begin');
+    await this.#deps.retainedOnSubscribe.send(session, wanted);
+  }
+
+  async unsubscribe(link: LinkToClient, packet: UnsubscribePacket): Promise<void> {
+    const { session } = link;
+    assert(session.link === link, 'who unsubscribes has the session');
+    const reasonCodes: ReasonCode[] = packet.topicFilters.map((topicFilter) =>
+      this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
+    );
+    // A crash before this is kept brings the subscription back, and UNSUBACK was not seen: the client asks again. What
+    // it asked for before and could not be kept is kept with this.
+    const kept = (await this.#keep(session, 'the end of a subscription')) === 'kept';
+    const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
+    if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
+    if (!kept && link.port.version !== 5) {
+      link.port.disconnect(ReasonCode.unspecifiedError); // UNSUBACK has no code for that
+      return;
+    }
+    if (packet.packetId !== NO_PACKET) answerUnsubscribe(link, packet, codes);
+    link.port.observer?.onUnsubscribed(packet.topicFilters);
+  }
+
+  /**
+   * Puts the subscriptions of a session that was read from storage in force. Returns the numbers of those that cannot
+   * be. Errors: StorageError.
+   */
+  async restore(session: Session, subscriptions: readonly SubscriptionRecord[]): Promise<readonly number[]> {
+    assert(session.subscriptionCount === 0, 'the subscriptions of a session come back once');
+    const dropped: number[] = [];
+    const enforced: Promise<void>[] = [];
+    for (const subscription of subscriptions) {
+      const target = this.#parse(subscription.topicFilter);
+      if (target.kind === 'invalid') {
+        this.#deps.logger.warn(
+          { clientId: session.clientId, why: target.why },
+          'a stored subscription is not valid now; dropped',
+        );
+        dropped.push(subscription.number);
+        continue;
+      }
+      if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target, subscription) === undefined) {
+        this.#deps.logger.warn(
+          { clientId: session.clientId, topicFilter: subscription.topicFilter },
+          'a replay reads what no stream keeps now; dropped',
+        );
+        dropped.push(subscription.number);
+        continue;
+      }
+      enforced.push(this.#enforce(session, { target, record: subscription, replay: 'resume' }));
+    }
+    // callers rely on all filters having been told, so all are awaited
+    for (const outcome of await Promise.allSettled(enforced)) if (outcome.status === 'rejected') throw outcome.reason;
+    return dropped;
+  }
+
+  /** Ends the subscriptions here. They go on at another broker, with the session. */
+  release(session: Session, others: KnowledgeOfMove): void {
+    const { replays, told, clock } = this.#deps;
+    replays.release(session);
+    for (const held of others === 'know' ? [] : session.subscriptions.values()) {
+      const kind = this.#kindOf(session, held);
+      if (held.target.kind !== 'replay' && kind !== 'live') told.leave(held.target.filter, kind, clock.now());
+    }
+    void this.withdrawAll(session, 'elsewhere');
+  }
+
+  /** Whether other brokers have to be asked before subscribe(): takeExclusive(). */
+  needsOthers({ subscriptions }: SubscribePacket): boolean {
+    return subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
+  }
+
+  /**
+   * Takes the exclusive filters of the packet for the session, before it subscribes to them. Returns what subscribe()
+   * is to refuse. Those it did not subscribe to are given back in leaveUnused(). Never rejects.
+   */
+  async takeExclusive(
+    session: Session,
+    { subscriptions }: SubscribePacket,
+    refusals: readonly (ReasonCode | undefined)[] = [],
+  ): Promise<readonly (ReasonCode | undefined)[]> {
+    const { exclusive, logger } = this.#deps;
+    return await Promise.all(
+      subscriptions.map(async (one, i) => {
+        const filter = this.#exclusiveOf(one);
+        if (refusals[i] !== undefined || filter === undefined) return refusals[i];
+        if (this.#isAnothers(filter, session)) return undefined; // refused with the others
+        try {
+          return (await exclusive.take(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
+        } catch (error) {
+          const fields = { clientId: session.clientId, topicFilter: one.topicFilter, error: errorMessage(error) };
+          logger.error(fields, 'it could not be found out whether another client has a filter to itself');
+          return ReasonCode.unspecifiedError;
+        }
+      }),
+    );
+  }
+
+  /** Exclusive filters of the packet that the session does not have after all. */
+  leaveUnused(session: Session, { subscriptions }: SubscribePacket): void {
+    for (const one of subscriptions) {
+      const filter = this.#exclusiveOf(one);
+      if (filter !== undefined && !this.#exclusive.has(filter)) void this.#deps.exclusive.giveBack(filter, session);
+    }
+  }
+
+  /** Whether another client of this node has the exclusive filter. */
+  #isAnothers(filter: string, session: Session): boolean {
+    return (this.#exclusive.get(filter) ?? session) !== session;
+  }
+
+  #exclusiveOf({ topicFilter }: SubscriptionRequest): string | undefined {
+    const target = this.#parse(topicFilter);
+    return target.kind === 'exclusive' ? target.filter : undefined;
+  }
+
+  /**
+   * The record of a session from elsewhere names this broker now, and so do its exclusive filters. Not before: a broker
+   * that was slower would take them from the one that has the session.
+   */
+  takeExclusiveAgain(session: Session): void {
+    for (const { record, target } of session.subscriptions.values())
+      if (target.kind === 'exclusive') void this.#takeAgain(session, record.topicFilter, target.filter);
+  }
+
+  /**
+   * Takes an exclusive filter again after a cut between the brokers. Where another client was faster, the subscription
+   * ends.
+   */
+  async #takeAgain(session: Session, topicFilter: string, filter: string): Promise<void> {
+    const { exclusive, logger } = this.#deps;
+    const fields = { clientId: session.clientId, topicFilter };
+    try {
+      if ((await exclusive.take(filter, session)) === 'taken') return;
+    } catch (error) {
+      logger.error({ ...fields, error: errorMessage(error) }, 'an exclusive subscription could not be noted in meta');
+      return;
+    }
+    if (this.#exclusive.get(filter) !== session) return;
+    this.#withdraw(session, topicFilter, 'elsewhere');
+    logger.warn(fields, 'a subscription has ended: another client has it to itself by now');
+    await session.note(logger, 'subscriptions');
+  }
+
+  /** Ends all subscriptions of a session that ends. Few have ended when it returns; very many end in portions. */
+  async withdrawAll(session: Session, goesOn: 'nowhere' | 'elsewhere' = 'nowhere'): Promise<void> {
+    const filters = session.subscriptions.keys();
+    await inPortions(this.#deps.clock, filters, (topicFilter) => this.#withdraw(session, topicFilter, goesOn));
+  }
+
+  /**
+   * Ends those of the subscriptions that `matches`, and their retained messages, without the client having asked.
+   * Returns their filters; the caller has the change kept.
+   */
+  withdrawWhere(
+    session: Session,
+    topicFilters: readonly string[],
+    matches: (held: HeldSubscription) => boolean,
+  ): readonly string[] {
+    const withdrawn: string[] = [];
+    for (const topicFilter of topicFilters) {
+      const held = session.subscriptions.get(topicFilter);
+      if (held === undefined || !matches(held)) continue;
+      this.#withdraw(session, topicFilter);
+      this.#deps.logger.warn(
+        { clientId: session.clientId, topicFilter },
+        'a subscription is not allowed any more: ended',
+      );
+      withdrawn.push(held.target.filter);
+    }
+    return withdrawn;
+  }
+
+  /** Puts one in force, unless it is refused. */
+  #grant(session: Session, request: IdentifiedRequest, ends: ReadonlyMap<number, number>): Granted | Refused {
+    const { topicFilter, retainHandling } = request;
+    const target = this.#parse(topicFilter);
+    if (target.kind === 'invalid') {
+      if (target.limit === 'reached')
+        this.#deps.reached.reached('topic', { clientId: session.clientId, why: target.why });
+      return target;
+    }
+    const before = heldLike(session, topicFilter, target);
+    const refusal = this.#refusalOf(session, target, before);
+    if (refusal !== undefined) return refusal;
+    const hasRetained = this.#getsRetained(target, { retainHandling, isNew: before === undefined });
+    const record = this.#recordOf(session, request, { target, known: before?.record, ends, hasRetained });
+    const replay = retainHandling === 0 || before === undefined ? 'anew' : 'resume';
+    const kept = this.#enforce(session, { target, record, replay });
+    kept.catch(() => {}); // reported by keep()
+    return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };
+  }
+
+  #isLocalShare({ topicFilter, noLocal }: SubscriptionRequest): boolean {
+    return noLocal && this.#parse(topicFilter).kind === 'shared';
+  }
+
+  #refusalOf(session: Session, target: SubscriptionTarget, before: HeldSubscription | undefined): Refused | undefined {
+    const why = target.kind === 'replay' && before === undefined ? whyImplausible(target.start) : undefined;
+    if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
+    if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
+      return { reasonCode: ReasonCode.implementationSpecificError, why: 'no stream keeps all of it' };
+    if (before === undefined && this.#isFull(session)) return refused(ReasonCode.quotaExceeded);
+    if (target.kind === 'exclusive' && this.#isAnothers(target.filter, session))
+      return { reasonCode: ReasonCode.quotaExceeded, why: 'another client has it to itself' };
+    return undefined;
+  }
+
+  /** A shared subscription gets no retained messages (MQTT5 §4.8.2), and a replay has them in its stream. */
+  #getsRetained(
+    { kind }: SubscriptionTarget,
+    { retainHandling, isNew }: Pick<SubscriptionRequest, 'retainHandling'> & { readonly isNew: boolean },
+  ): boolean {
+    const isWanted = retainHandling === 0 || (retainHandling === 1 && isNew);
+    return isWanted && kind !== 'shared' && kind !== 'replay';
+  }
+
+  /** `known`: the client's former subscription to this filter; `ends`: where a new subscription begins. */
+  #recordOf(
+    session: Session,
+    { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, qos: asked }: IdentifiedRequest,
+    { target, known, ends, hasRetained }: Asked,
+  ): SubscriptionRecord {
+    const { options, retained: store, replays } = this.#deps;
+    const isPinned = target.kind === 'replay' && isBridge(session.clientId);
+    const qos = lowerQoS(asked, options.maximumQoS);
+    // or what it got until now lies before its place
+    const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
+    const isOwed = hasRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
+    // All fields by name: an object that is made by spreading another one takes half as much memory again.
+    return {
+      number: known === undefined ? session.freeNumber() : known.number,
+      topicFilter,
+      qos,
+      noLocal,
+      retainAsPublished,
+      retainHandling,
+      identifier,
+      since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
+      earlier: target.kind === 'shared' || target.kind === 'replay' ? undefined : earlierOf(session, known, qos, ends),
+      retained: isOwed ? 'owed' : known?.retained,
+      shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
+    };
+  }
+
+  /**
+   * The places from which a raised subscription reads what other brokers store; undefined for a new subscription, and
+   * for one that reads nothing.
+   */
+  #sinceRaised(
+    session: Session,
+    { kind, filter }: SubscriptionTarget,
+    known: SubscriptionRecord | undefined,
+  ): SubscriptionRecord['since'] | undefined {
+    if (known === undefined || kind === 'shared' || session.lifetime === 'transient') return undefined;
+    return this.#deps.changed.sinceRaised(session, known, filter);
+  }
+
+  /** Whether the session may have no more subscriptions. A session with few is not refused because others have many. */
+  #isFull({ clientId, subscriptionCount: held }: Session): boolean {
+    const { subscriptionsMax, subscriptionsNodeMax } = this.#deps.options;
+    if (held >= subscriptionsMax) {
+      this.#deps.reached.reached('subscriptions', { clientId, held, bound: subscriptionsMax });
+      return true;
+    }
+    if (held < OWN_SUBSCRIPTIONS || this.#beyondOwn < subscriptionsNodeMax) return false;
+    this.#deps.reached.reached('node_subscriptions', { clientId, held, bound: subscriptionsNodeMax });
+    return true;
+  }
+
+  /** Logs refused automatic subscriptions: the client did not ask for them, so it does not get their reason codes. */
+  #reportUnasked({ clientId }: Session, { subscriptions }: SubscribePacket, codes: readonly ReasonCode[]): void {
+    const refused = subscriptions.flatMap(({ topicFilter }, i) => {
+      const code = codes[i] ?? 0;
+      return code < 0x80 ? [] : [{ topicFilter, reasonCode: `0x${code.toString(16)}` }];
+    });
+    this.#deps.logger.warn({ clientId, refused }, 'automatic subscriptions were refused');
+  }
+
+  #parse(topicFilter: string) {
+    const { topicBytesMax: bytesMax, topicLevelsMax: levelsMax } = this.#deps.options;
+    return parseTopicFilter(topicFilter, { bytesMax, levelsMax });
+  }
+
+  /** Takes effect at once; resolves when what it needs besides the session's record is kept. */
+  async #enforce(session: Session, { target, record, replay }: Enforced): Promise<void> {
+    assert(session.state === 'open', 'a session that has ended subscribes to nothing');
+    const before = heldLike(session, record.topicFilter, target);
+    const kindBefore = before && this.#kindOf(session, before);
+    if (before !== undefined && before.record.topicFilter !== record.topicFilter) this.#dropOtherForm(session, before);
+    session.hold({ record, target });
+    if (before === undefined && session.subscriptionCount > OWN_SUBSCRIPTIONS) this.#beyondOwn++;
+    const { qos, noLocal, retainAsPublished, identifier: subscriptionIdentifier, since, earlier } = record;
+    const subscription = { session, qos, noLocal, retainAsPublished, subscriptionIdentifier, since, earlier };
+    if (target.kind === 'replay') {
+      // A client that asks for no retained messages with Retain Handling gets no history either.
+      const start = record.retainHandling === 2 ? { ...target.start, ...LATEST } : target.start;
+      return this.#deps.replays.begin(session, { record, filter: target.filter, start }, replay);
+    }
+    if (target.kind === 'exclusive') this.#exclusive.set(target.filter, session);
+    if (target.kind === 'shared') this.#deps.index.addShared(target, subscription);
+    else this.#deps.index.add(target.filter, subscription);
+    const { told, changed, shareGroups } = this.#deps;
+    if (before !== undefined && kindBefore !== undefined) changed.replaced(session, before, { kind: kindBefore, qos });
+    const kind = this.#kindOf(session, { target, record });
+    const isKnown = told.hold(target.filter, kind);
+    // behind the new one: never is none known
+    if (kindBefore === 'live' && kind === 'kept') changed.releaseLive(target.filter);
+    else if (kindBefore !== undefined) told.release(target.filter, kindBefore);
+    if (target.kind === 'shared') await shareGroups.came(target, subscription, replay === 'resume' ? 'known' : 'new');
+    await isKnown;
+  }
+
+  /**
+   * Ends an older subscription to this filter with or without `$exclusive/`: the newer one takes its place.
+   * [MQTT-3.8.4-3] Messages of other brokers go on as where the filter is written alike.
+   */
+  #dropOtherForm(session: Session, { record, target }: HeldSubscription): void {
+    session.drop(record.topicFilter);
+    this.#dropExclusive(session, target, 'nowhere');
+    this.#deps.retainedReader.stop(session, target.filter);
+  }
+
+  #dropExclusive(session: Session, { kind, filter }: SubscriptionTarget, goesOn: 'nowhere' | 'elsewhere'): void {
+    if (kind !== 'exclusive' || this.#exclusive.get(filter) !== session) return;
+    this.#exclusive.delete(filter);
+    if (goesOn === 'elsewhere') this.#deps.exclusive.leave(filter, session);
+    else void this.#deps.exclusive.giveBack(filter, session);
+  }
+
+  /** `elsewhere`: another broker has the session, or another client what it had to itself. */
+  #withdraw(session: Session, topicFilter: string, goesOn: 'nowhere' | 'elsewhere' = 'nowhere'): boolean {
+    const held = session.subscriptions.get(topicFilter);
+    if (held === undefined) return false;
+    session.drop(topicFilter);
+    if (session.subscriptionCount >= OWN_SUBSCRIPTIONS) this.#beyondOwn--;
+    assert(this.#beyondOwn >= 0, 'a subscription is withdrawn once');
+    const { target } = held;
+    if (target.kind === 'shared') {
+      assert(this.#deps.index.removeShared(target, session), 'a subscription that is held is in the index');
+      this.#deps.shareGroups.left(target, session);
+      this.#deps.told.release(target.filter, this.#kindOf(session, held));
+    } else if (target.kind === 'replay') this.#deps.replays.end(session, topicFilter);
+    else {
+      this.#dropExclusive(session, target, goesOn);
+      assert(this.#deps.index.remove(target.filter, session), 'a subscription that is held is in the index');
+      const kind = this.#kindOf(session, held);
+      this.#deps.told.release(target.filter, kind);
+      if (kind === 'kept') this.#deps.changed.ended(session, held);
+      this.#deps.retainedReader.stop(session, target.filter); // [MQTT-3.10.4-2]
+    }
+    if (session.subscriptionCount === 0) this.#deps.index.dismiss(session);
+    return true;
+  }
+
+  /**
+   * Goes back to the client's former subscription, as its record says, because the new one could not be kept. If the
+   * subscription has ended since, or a newer one has taken its place, that stays as it is.
+   */
+  async #takeBack(session: Session, { record: taken, before: replaced }: Granted): Promise<void> {
+    let before = replaced;
+    while (before !== undefined && this.#notKept.has(before.record)) before = this.#notKept.get(before.record);
+    this.#notKept.set(taken, before);
+    if (session.subscriptions.get(taken.topicFilter)?.record !== taken) return;
+    const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
+    const isLost = before?.target.kind === 'exclusive' && this.#isAnothers(before.target.filter, session);
+    if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client has it to itself by now');
+    if (before === undefined || isLost || session.state === 'ended') {
+      this.#withdraw(session, taken.topicFilter);
+      return;
+    }
+    const { record, target } = before;
+    try {
+      const enforced = this.#enforce(session, { ...before, replay: 'resume' });
+      if (target.kind === 'exclusive') void this.#takeAgain(session, record.topicFilter, target.filter);
+      await inTime(this.#deps.clock, [enforced]);
+      const held = session.subscriptions.get(record.topicFilter);
+      // their reading may have ended with it
+      if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
+    } catch (error) {
+      this.#deps.logger.error(
+        { ...fields, error: errorMessage(error) },
+        'a subscription is in force, but its place could not be kept',
+      );
+    }
+  }
+
+  /** How messages of other brokers reach the subscription. */
+  #kindOf(session: Session, { target, record: { qos } }: HeldSubscription): FilterKind {
+    if (target.kind === 'shared') return 'shared';
+    const isRead = qos > 0 || this.#deps.changed.isLowered(session, target.filter);
+    return session.lifetime === 'durable' && isRead ? 'kept' : 'live';
+  }
+
+  async #keep(
+    session: Session,
+    what: 'a subscription' | 'the end of a subscription',
+    granted: readonly Granted[] = [],
+  ): Promise<'kept' | 'failed'> {
+    try {
+      if (session.lifetime === 'durable') await session.writer.saveSubscriptions();
+      await inTime(
+        this.#deps.clock,
+        granted.map(({ kept }) => kept),
+      );
+      return 'kept';
+    } catch (error) {
+      this.#deps.logger.error({ clientId: session.clientId, error: errorMessage(error) }, `${what} could not be kept`);
+      return 'failed';
+    }
+  }
+}
+
+function refused(reasonCode: ReasonCode): Refused {
+  return { reasonCode, why: reasonText(reasonCode) ?? 'refused' };
+}

@@ -1,0 +1,201 @@
+// Commands that list the connected clients, and disconnect them.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { BanStore } from '@robustmq/mqtt-broker/access';
+import {
+  type Config,
+  EXIT_CODES,
+  type ExitCode,
+  formatAddress,
+  type LoadedConfig,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { type Command, command } from '../cli-parser/program.js';
+import type { ClientsOfAll, MissingNode } from '../node/all-nodes.js';
+import { ANSWER_OF_ALL_MS_MAX, askStatus, fetchJson, httpAddress } from '../node/control.js';
+import { KICK_MS, shortBan } from '../node/short-ban.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askMetadata } from './ask-metadata.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { printList } from './print-list.js';
+
+export const CLIENT_GROUP = { clients: 'who is connected' };
+
+export interface ClientFlags {
+  readonly matching?: string | undefined;
+  readonly client?: string | undefined;
+  readonly json?: boolean | undefined;
+}
+
+/** How often to look whether a client is gone, in milliseconds. */
+const LOOK_EVERY_MS = 100;
+
+export interface ClientWork {
+  readonly list: (flags: ConfigFlags & ClientFlags) => Promise<ExitCode>;
+  readonly kick: (flags: ConfigFlags & ClientFlags) => Promise<ExitCode>;
+}
+
+export function clientCommands({ list, kick }: ClientWork): Command<Promise<ExitCode>>[] {
+  return [
+    command({
+      typed: 'clients list',
+      about: 'list the clients that are connected, on whichever node',
+      args: {},
+      flags: {
+        ...CONFIG_FLAGS,
+        ...JSON_FLAG,
+        matching: { type: 'string', describe: 'only those with this text in their client id, user name or address' },
+      },
+      examples: [{ typed: 'clients list --matching press', does: 'of all presses' }],
+      run: list,
+    }),
+    command({
+      typed: 'clients kick <client>',
+      about: `disconnect a client; it may come back after ${KICK_MS / 1000} seconds`,
+      args: { client: { type: 'string', demandOption: true, describe: 'its client id' } },
+      flags: CONFIG_FLAGS,
+      examples: [{ typed: 'clients kick press-4', does: '`bans add client press-4` keeps it away' }],
+      run: kick,
+    }),
+  ];
+}
+
+export async function listClients(
+  loaded: LoadedConfig,
+  { matching = '', json }: ClientFlags,
+  { print, remark }: AccessTerminal,
+): Promise<ExitCode> {
+  const { total, clients, missing } = await findClients(loaded, matching);
+  printList(clients, {
+    ...{ json, print },
+    inWords: ({ clientId, username, address: from, mqtt, node }) => {
+      const where = node === undefined ? '' : `, on node ${node}`;
+      return `${clientId}${username === undefined ? '' : ` (${username})`} from ${from}, MQTT ${mqtt}${where}`;
+    },
+  });
+  if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that answered' : ''}`);
+  else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
+  sayMissing(missing, remark);
+  return EXIT_CODES.ok;
+}
+
+/** Earlier versions know of themselves only. Errors: RuntimeError, when the server of this configuration cannot say. */
+async function findClients(loaded: LoadedConfig, matching: string): Promise<ClientsOfAll> {
+  const address = await httpAddress(loaded);
+  await askStatus(address); // it is one of ours
+  const query = new URLSearchParams({ matching });
+  const url = `http://${formatAddress(address)}/clients?${query}`;
+  const answer = (await fetchJson(url, { token: address.token, atMostMs: ANSWER_OF_ALL_MS_MAX })) as ClientsOfAll; // one of ours answers so
+  return { ...answer, missing: answer.missing ?? [] };
+}
+
+export function sayMissing(missing: readonly MissingNode[], remark: AccessTerminal['remark']): void {
+  for (const { node, reason } of missing) remark(`node ${node} did not say: ${reason}`);
+}
+
+/** `config` reaches the metadata of the running cluster. */
+export async function kickClient(
+  { loaded, config }: { readonly loaded: LoadedConfig; readonly config: Config },
+  { client = '' }: ClientFlags,
+  { print }: AccessTerminal,
+): Promise<ExitCode> {
+  print(
+    await askMetadata(config, (meta) =>
+      kick(client, { meta, clock: systemClock, find: () => findClients(loaded, client) }),
+    ),
+  );
+  return EXIT_CODES.ok;
+}
+
+interface KickDeps {
+  readonly meta: MetaClient;
+  readonly clock: Clock;
+  readonly find: () => Promise<ClientsOfAll>;
+}
+
+/**
+ * Returns what came of it. A ban needs the metadata only: `find` may fail. Errors: STILL_CONNECTED, when the client is
+ * there after the time of the ban, or its node does not say that it is gone; MetaError.
+ */
+export async function kick(client: string, { meta, clock, find }: KickDeps): Promise<string> {
+  const store = new BanStore(meta, clock);
+  const ban = (await store.listKept()).find(({ kind, value }) => kind === 'client' && value === client);
+  const isBanned = ban !== undefined && (ban.untilMs ?? Number.POSITIVE_INFINITY) > clock.wallTime();
+  // Now that the metadata has answered, a node learns from it which others to ask.
+  const found = await find().catch(() => undefined);
+  // A ban that is over by this clock may still hold on the nodes: it is not cut short while it keeps the client away.
+  const mayHold = isBanned || (ban !== undefined && isAway(client, found));
+  if (!mayHold) await store.add(shortBan(client, clock));
+  const connection = connectionOf(client, found);
+  if (connection !== undefined) await untilGone(connection, { clock, find });
+  else if (found !== undefined && found.missing.length > 0) throw maybeConnected(client, found.missing.map(silence));
+  return isBanned ? `${client} is banned already` : kickedInWords(client, found);
+}
+
+function stillConnected(connection: Connection): RuntimeError {
+  const why = 'its node does not hear the metadata, or is of an earlier version and its clock is ahead';
+  const todo = `Look at that node with \`status\`, or use \`bans add client ${connection.clientId}\``;
+  return new RuntimeError(
+    'STILL_CONNECTED',
+    `${inWords(connection)} is still connected after ${KICK_MS / 1000} s: ${why}. ${todo}`,
+  );
+}
+
+function maybeConnected(client: string, why: readonly string[]): RuntimeError {
+  const todo = `Repeat this when all nodes answer, or use \`bans add client ${client}\``;
+  return new RuntimeError('STILL_CONNECTED', `${client} may still be connected: ${why.join('; ')}. ${todo}`);
+}
+
+const silence = ({ node, reason }: MissingNode): string => `node ${node} did not say (${reason})`;
+
+type Connection = ClientsOfAll['clients'][number];
+
+const connectionOf = (client: string, found: ClientsOfAll | undefined): Connection | undefined =>
+  found?.clients.find(({ clientId }) => clientId === client);
+
+function inWords({ clientId, address, node }: Connection): string {
+  return `${clientId} from ${address}${node === undefined ? '' : ` on node ${node}`}`;
+}
+
+/** Looks for as long as the ban holds. Errors: STILL_CONNECTED. */
+async function untilGone(connection: Connection, { clock, find }: Pick<KickDeps, 'clock' | 'find'>): Promise<void> {
+  const untilMs = clock.now() + KICK_MS;
+  for (;;) {
+    const seen = await lookFor(connection, find);
+    if (seen === 'gone') return;
+    if (clock.now() >= untilMs)
+      throw seen === 'there' ? stillConnected(connection) : maybeConnected(connection.clientId, [seen.unknown]);
+    await pause(clock, LOOK_EVERY_MS);
+  }
+}
+
+async function lookFor(
+  { clientId, address, node }: Connection,
+  find: KickDeps['find'],
+): Promise<'there' | 'gone' | { readonly unknown: string }> {
+  try {
+    const found = await find();
+    const now = connectionOf(clientId, found);
+    if (now !== undefined) return now.address === address ? 'there' : 'gone'; // it came back
+    const missing = found.missing.find((one) => one.node === node);
+    return missing === undefined ? 'gone' : { unknown: silence(missing) };
+  } catch (error) {
+    return { unknown: errorMessage(error) };
+  }
+}
+
+/** `found`: the clients with this text in their id, as far as it is known. */
+export function kickedInWords(client: string, found: ClientsOfAll | undefined): string {
+  const it = connectionOf(client, found);
+  if (it !== undefined) return `${inWords(it)} is disconnected`;
+  return isAway(client, found) ? `${client} was not connected` : `${client} is disconnected, if it was connected`;
+}
+
+/** Whether the client is certainly away: all nodes have answered, and with all clients that they were asked for. */
+function isAway(client: string, found: ClientsOfAll | undefined): boolean {
+  if (found === undefined || found.missing.length > 0 || found.total > found.clients.length) return false;
+  return connectionOf(client, found) === undefined;
+}

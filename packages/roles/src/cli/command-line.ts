@@ -1,0 +1,240 @@
+// The command line that all apps share, as a table.
+//
+// Every command loads this file and what it imports. What only some commands need, import() loads when one of them is
+// typed: a command that asks a running server is to answer at once.
+
+import { fstatSync } from 'node:fs';
+import {
+  type ExitCode,
+  type LoadedConfig,
+  loadConfig,
+  printConfig,
+  type RunContext,
+  runMain,
+  withVisibleMarks,
+} from '@robustmq/node-runtime';
+import { type Command, command, type Program, readCommand } from '../cli-parser/program.js';
+import { commandOf } from '../cli-parser/typed-command.js';
+import type { App } from '../node/app.js';
+import { asRunning, showStatus, stopNode } from '../node/control.js';
+import { ACCESS_GROUPS, accessCommands } from './access-command-line.js';
+import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
+import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
+import { changeCommands } from './change-commands.js';
+import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
+import { dashboardCommand, printLink } from './dashboard-command.js';
+import { loadWithIdentity } from './directory-identity.js';
+import { insightCommands } from './insight-commands.js';
+import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
+import { localNode } from './local-node.js';
+import { META_GROUP, recoveryCommands } from './recovery/recovery-commands.js';
+import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
+import { retryCommands } from './retry-commands.js';
+import { sessionCommands } from './session-commands.js';
+import { tryRules, tryRulesCommand } from './try-rules.js';
+import { watchCommands } from './watch-commands.js';
+
+type Outcome = Promise<ExitCode | undefined>;
+
+/** Runs the command of this process, and ends it with the documented exit code. */
+export async function runApp(app: App, argv: readonly string[]): Promise<void> {
+  await runMain(async (context) => (await readCommand(programOf(app, context), argv))?.(), { program: app.name });
+}
+
+const GROUPS = {
+  config: 'look at the configuration',
+  ...CLIENT_GROUP,
+  ...RETAINED_GROUP,
+  ...BROKER_GROUP,
+  ...BRIDGE_GROUP,
+  ...ACCESS_GROUPS,
+  ...JOURNAL_GROUP,
+  ...META_GROUP,
+};
+
+export function programOf(app: App, context: Required<RunContext>): Program<Outcome> {
+  const load = (flags: ConfigFlags) => loadFor(app, context, flags);
+  /** Loads the configuration for commands that speak with a running cluster. */
+  const running = (flags: ConfigFlags) => asRunning(load(flags));
+  /** Loads the configuration for commands that work on the existing data directory of a node. */
+  const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
+  const remark = (text: string) => process.stderr.write(`${text}\n`);
+  const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
+  return {
+    name: app.name,
+    about: app.summary,
+    version: app.version,
+    groups: GROUPS,
+    commands: [
+      ...serverCommands(app, context, load),
+      dashboardCommand(async (flags) => printLink(load(flags), terminal)),
+      ...changeCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...insightCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...watchCommands((work) => async (flags) => work(load(flags), flags, { ...terminal, stop: context.stopSignal })),
+      ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...configCommands(app, load),
+      ...clientCommands({
+        list: async (flags) => listClients(load(flags), flags, terminal),
+        kick: async (flags) => kickClient({ loaded: load(flags), config: await running(flags) }, flags, terminal),
+      }),
+      ...sessionCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...bridgeCommands({ load, running, terminal }),
+      ...retryCommands(load, terminal),
+      ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
+      tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
+      ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
+      ...recoveryCommands({
+        repair: async (flags) => {
+          const isRead = process.stdout.isTTY === true;
+          return (await import('./recovery/repair-command.js')).repairNode(existing(flags), flags, {
+            ...terminal,
+            isRead,
+          });
+        },
+        recover: async (flags) =>
+          (await import('./recovery/recover-command.js')).recoverCluster(existing(flags), flags, terminal),
+        restore: async (flags) =>
+          (await import('./recovery/restore-command.js')).restoreCluster(load(flags), flags, print),
+        repairMeta: async (flags) =>
+          (await import('./recovery/meta-repair.js')).repairMeta(existing(flags).config, flags, print),
+        restoreMeta: async (flags) =>
+          (await import('./recovery/meta-restore.js')).restoreMeta(load(flags).config, flags, print),
+      }),
+    ],
+    examples: [
+      { typed: 'start', does: 'data in ./data' },
+      { typed: 'start --config robust-server.toml', does: 'settings of your own' },
+      { typed: 'status', does: 'how it is' },
+      { typed: 'dashboard', does: 'a link that logs in' },
+      { typed: 'users add ann', does: 'a user, for any machine' },
+    ],
+    epilogue: `Settings: defaults < file < environment (ROBUSTMQ_…) < --set. All of them: ${app.name} config print`,
+  };
+}
+
+function serverCommands(
+  app: App,
+  context: Required<RunContext>,
+  load: (flags: ConfigFlags) => LoadedConfig,
+): Command<Outcome>[] {
+  return [
+    command({
+      typed: 'start',
+      about: 'start in the foreground',
+      args: {},
+      flags: START_FLAGS,
+      examples: [
+        { typed: 'start --data-path /var/lib/robustmq', does: 'keep everything there' },
+        { typed: 'start --local 1/3', does: 'the first of three nodes on this machine' },
+        { typed: "start --set 'mqtt.listeners.tcp.bind=[::]:1884'", does: 'listen on another port' },
+      ],
+      run: async (flags) => {
+        const loaded = load(flags);
+        const { runNode } = await import('../node/node.js');
+        return runNode({ app, context, loaded, load: () => load(flags) });
+      },
+    }),
+    command({
+      typed: 'stop',
+      about: 'stop the server of this configuration, orderly',
+      args: {},
+      flags: {
+        ...CONFIG_FLAGS,
+        'when-safe': { type: 'boolean', describe: 'wait until no copy of a message is missing, 10 minutes at most' },
+      },
+      examples: [
+        { typed: 'stop --data-path /var/lib/robustmq', does: 'the server that keeps its data there' },
+        { typed: 'stop --when-safe', does: 'to restart one node of a cluster after the other' },
+      ],
+      run: async (flags) => {
+        const loaded = loadToFind(app, context, flags);
+        if (flags.whenSafe) await (await import('./safe-stop.js')).untilSafe(loaded, print);
+        return stopNode(loaded, print);
+      },
+    }),
+    command({
+      typed: 'status',
+      about: 'say how that server is; exit code 0 when it is ready or stands by',
+      args: {},
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      examples: [
+        { typed: 'status --data-path /var/lib/robustmq', does: 'of the server that keeps its data there' },
+        { typed: 'status --no-json', does: 'in words also where no terminal is' },
+      ],
+      run: async (flags) => {
+        const asJson = flags.json ?? process.stdout.isTTY !== true;
+        return showStatus(loadToFind(app, context, flags), { print, format: asJson ? 'json' : 'words' });
+      },
+    }),
+    command({
+      typed: 'version',
+      about: 'print the version',
+      args: {},
+      flags: {},
+      examples: [],
+      run: async () => print(`${app.name} ${app.version}`),
+    }),
+  ];
+}
+
+function configCommands(app: App, load: (flags: ConfigFlags) => LoadedConfig): Command<Outcome>[] {
+  return [
+    command({
+      typed: 'config check',
+      about: 'say whether a server would start with it, without starting',
+      args: {},
+      flags: CONFIG_FLAGS,
+      examples: [{ typed: 'config check --config robust-server.toml', does: 'names all that is wrong' }],
+      run: async (flags) => {
+        const loaded = load(flags);
+        const { checkConfig } = await import('./config-check.js');
+        await checkConfig({ app, loaded }, print);
+        return print('the configuration is valid');
+      },
+    }),
+    command({
+      typed: 'config print',
+      about: 'print every setting and where it came from',
+      args: {},
+      flags: CONFIG_FLAGS,
+      examples: [
+        { typed: 'config print > robust-server.toml', does: 'a file to begin with, where defaults are comments' },
+      ],
+      run: async (flags) => {
+        const isNewFile = fstatSync(process.stdout.fd).isFile();
+        return print(printConfig(load(flags), isNewFile ? 'comments' : 'settings').trimEnd());
+      },
+    }),
+  ];
+}
+
+function loadFor(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
+  const local = flags.local === undefined ? undefined : localNode(flags.local);
+  return loadConfig({
+    file: flags.config,
+    environment: context.environment,
+    set: [...(local?.set ?? []), ...(flags.set ?? []), ...(flags.bootstrap ? ['meta.bootstrap=true'] : [])],
+    dataPath: flags.dataPath ?? local?.dataPath,
+    ...(app.fixed ? { program: app.fixed } : {}),
+  });
+}
+
+/** Settings that a start of this program needs may be left out: the data directory alone leads to a running server. */
+function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
+  try {
+    return loadFor(app, context, flags);
+  } catch (error) {
+    try {
+      return loadFor({ ...app, fixed: {} }, context, flags);
+    } catch {
+      throw error;
+    }
+  }
+}
+
+/** Names that clients and operators chose are among it, and must not read as others. */
+function print(text: string): undefined {
+  process.stdout.write(`${withVisibleMarks(text)}\n`);
+}

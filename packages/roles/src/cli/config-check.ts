@@ -1,0 +1,105 @@
+// `config check`: finds everything in a configuration that a start would refuse, without starting. Files are read, none
+// is written, and only a server that runs on the same data directory is asked, for its stored access rules. Its ports
+// are no fault.
+
+import { checkBroker } from '@robustmq/mqtt-broker';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
+import {
+  checkDataDirectory,
+  collidingListeners,
+  type LoadedConfig,
+  loadHttpTls,
+  otherStorages,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { loadRpcTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
+import { systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { checkServerUrl } from '@robustmq/storage-adapter/external';
+import { nodeDisk } from '@robustmq/wal';
+import { serverOn } from '../data-directory/running-server.js';
+import { asRunning } from '../node/control.js';
+import type { AppIdentity } from '../node/node.js';
+import { metaClientFor } from '../rpc-clients/meta-client.js';
+import { checkBridges } from '../start/bridge-role.js';
+import { brokerOptions } from '../start/broker-role.js';
+import { bridgeWarnings, filesInUrl } from '../start/configuration-warnings.js';
+import { whyUnreached } from '../start/meta-role.js';
+import { withSetting } from '../start/storage-role.js';
+import { askMetadata } from './ask-metadata.js';
+
+/** Prints warnings. Rejects with CONFIG_INVALID, and all that is wrong. */
+export async function checkConfig(
+  { app, loaded }: { readonly app: AppIdentity; readonly loaded: LoadedConfig },
+  print: (line: string) => unknown,
+): Promise<void> {
+  const { config } = loaded;
+  const { roles, data_path: path, cluster_name: clusterName, node_id: nodeId, meta, journal } = config;
+  const disk = nodeDisk();
+  const problems: string[] = collidingListeners(config, process.platform);
+  const check = async (work: () => Promise<unknown>): Promise<void> => {
+    await work().catch((error: unknown) => problems.push(errorMessage(error)));
+  };
+  await check(() => checkDataDirectory({ path, clusterName, nodeId, metadata: meta.backend }, disk));
+  if (roles.includes('journal')) {
+    for (const directory of journal.data_dirs) {
+      if (await disk.exists(directory)) continue;
+      problems.push(`journal.data_dirs: ${directory} does not exist: mount its disk, or create it for a new one`);
+    }
+  }
+  for (const warning of loaded.warnings ?? []) print(`warning: ${warning}`);
+  const unreached = whyUnreached(config);
+  if (unreached !== undefined) print(`warning: ${unreached}`);
+  await check(() => loadRpcTls(config.grpc.tls));
+  if (config.http.bind !== 'off') await check(() => loadHttpTls(config.http.tls));
+  if (meta.backend === 'etcd') {
+    const deps = { clock: systemClock, prng: createPrng('check'), logger: nullLogger };
+    await check(async () => (await metaClientFor(config, deps)).close());
+  }
+  for (const name of ['postgres', 'redis'] as const) {
+    const { url } = config.storage[name];
+    await check(async () => {
+      if (url === undefined) return;
+      try {
+        checkServerUrl(url, { hasSentinels: name === 'redis' && config.storage.redis.sentinels.length > 0 });
+      } catch (error) {
+        throw withSetting(error, `storage.${name}.url`);
+      }
+    });
+  }
+  await check(() => loadTlsFiles(filesInUrl(config.storage.postgres.url), 'storage.postgres.url'));
+  if (roles.includes('broker')) {
+    const options = brokerOptions({ app, config, loaded, log: nullLogger });
+    const deps = { clock: systemClock, logger: warningsTo(print), storages: [...otherStorages(config)] };
+    problems.push(...(await checkBroker(options, deps)));
+    await check(() => checkBridges(config));
+    for (const warning of [...(await bridgeWarnings(config)), ...(await storedRuleWarnings(loaded))])
+      print(`warning: ${warning}`);
+  }
+  const [only] = problems;
+  if (only === undefined) return;
+  const all = `${problems.length} things are wrong:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;
+  throw new RuntimeError('CONFIG_INVALID', problems.length === 1 ? only : all);
+}
+
+/** Access rules in the metadata can only be read through a server that is running. */
+async function storedRuleWarnings(loaded: LoadedConfig): Promise<readonly string[]> {
+  const { data_path: dataPath, mqtt } = loaded.config;
+  if ((await serverOn(dataPath).catch(() => undefined)) === undefined) return [];
+  try {
+    return await askMetadata(await asRunning(loaded), (meta) => new AccessStore(meta).ruleWarnings(mqtt.acl.rules));
+  } catch (error) {
+    return [`the access rules in the metadata were not checked: ${errorMessage(error)}`];
+  }
+}
+
+/** Prints the warnings of a start as lines for people. */
+function warningsTo(print: (line: string) => unknown): Logger {
+  const say = (fields: object | string, message?: string): void => {
+    const details = typeof fields === 'string' ? fields : Object.values(fields).join(', ');
+    print(`warning: ${message === undefined ? details : `${message} (${details})`}`);
+  };
+  return { ...nullLogger, warn: say, error: say };
+}

@@ -1,0 +1,28 @@
+import { EXIT_CODES, type ExitCode, formatAddress, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { type Command, command } from '../cli-parser/program.js';
+import { asRunning, httpAddress } from '../node/control.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askMetadata } from './ask-metadata.js';
+import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
+
+export function dashboardCommand(run: (flags: ConfigFlags) => Promise<ExitCode>): Command<Promise<ExitCode>> {
+  return command({
+    typed: 'dashboard',
+    about: 'print a link that logs in to the dashboard; it is good for one login within an hour',
+    args: {},
+    flags: CONFIG_FLAGS,
+    examples: [{ typed: 'dashboard --data-path /var/lib/robustmq', does: 'of the server that keeps its data there' }],
+    run,
+  });
+}
+
+/** Errors: USAGE, where the server has no dashboard; NO_ANSWER; MetaError. */
+export async function printLink(loaded: LoadedConfig, { print }: Pick<AccessTerminal, 'print'>): Promise<ExitCode> {
+  if (loaded.config.http.login === 'off')
+    throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard');
+  const address = await httpAddress(loaded);
+  const { linkTo, newCode } = await import('../http-api/logins.js');
+  const code = await askMetadata(await asRunning(loaded), newCode);
+  print(linkTo(formatAddress(address), code));
+  return EXIT_CODES.ok;
+}

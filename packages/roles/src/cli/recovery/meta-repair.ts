@@ -1,0 +1,56 @@
+// robust-server meta repair: what is left to do when a majority of the metadata nodes is lost for good.
+
+import { join } from 'node:path';
+import { planRepair, type RepairPlan, repairQuorum } from '@robustmq/meta-raft';
+import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { createPrng } from '@robustmq/stdx/prng';
+import { nodeDisk } from '@robustmq/wal';
+import { metaRefusal } from '../../recovery/meta-directory-error.js';
+import { randomSeed } from '../../rpc-clients/random-seed.js';
+import type { RepairFlags } from './recovery-flags.js';
+
+/** Prints what it would do; with `--confirm` does it. Guide: docs/recovery.md. */
+export async function repairMeta(
+  config: Config,
+  { confirm }: RepairFlags,
+  print: (line: string) => unknown,
+): Promise<ExitCode> {
+  const options = {
+    nodeId: config.node_id,
+    clusterName: config.cluster_name,
+    dataDirectory: join(config.data_path, 'meta'),
+  };
+  const deps = { disk: nodeDisk(), clock: systemClock, prng: createPrng(randomSeed()) };
+  try {
+    if (!confirm) {
+      for (const line of linesOf(await planRepair(options, deps))) print(line);
+      print('nothing was changed; run it again with --confirm to do this');
+      return EXIT_CODES.ok;
+    }
+    const done = await repairQuorum(options, deps);
+    for (const line of linesOf(done)) print(line);
+    print(`done; what was changed is kept, as it was, in ${done.backup}`);
+    print(
+      `start this node, then add others to it: each with meta.join = true, an empty directory, and an id other than ${done.lost.join(', ')}`,
+    );
+    return EXIT_CODES.ok;
+  } catch (error) {
+    throw metaRefusal(error);
+  }
+}
+
+function linesOf(plan: RepairPlan): string[] {
+  const { node, cluster, role, voters, lost, last, commitIndex, appliedIndex, revision, entry } = plan;
+  const unsure = last.index - commitIndex;
+  return [
+    `node ${node} of "${cluster}" is a ${role}; the voters are ${voters.join(', ')}`,
+    `its log ends at index ${last.index}, term ${last.term}; its state is at index ${appliedIndex}, revision ${revision}`,
+    unsure > 0
+      ? `the last ${unsure} entries are not known to be committed; they are kept`
+      : 'all of its log is known to be committed',
+    `lost: what was acknowledged by the others after index ${last.index} and never reached this node`,
+    `given up for ever: ${lost.join(', ')}; these ids are never used again, and their nodes are turned away`,
+    `node ${node} becomes the only voter by entry ${entry.index} of term ${entry.term}; the cluster gets the id ${plan.nextClusterId} (now ${plan.clusterId})`,
+  ];
+}

@@ -1,0 +1,39 @@
+// robust-server meta restore: a new cluster from a snapshot, when all disks of the old one are lost.
+
+import { type MetaError, restoreSnapshot } from '@robustmq/meta-raft';
+import { type Config, EXIT_CODES, type ExitCode, openDataDirectory, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { CodedError } from '@robustmq/stdx/coded-error';
+import { createPrng } from '@robustmq/stdx/prng';
+import { nodeDisk } from '@robustmq/wal';
+import { randomSeed } from '../../rpc-clients/random-seed.js';
+import type { RestoreFlags } from './recovery-flags.js';
+
+/** Fills the metadata of an empty data directory. Guide: docs/recovery.md. */
+export async function restoreMeta(
+  config: Config,
+  { from }: RestoreFlags,
+  print: (line: string) => unknown,
+): Promise<ExitCode> {
+  const { node_id: nodeId, cluster_name: clusterName } = config;
+  const disk = nodeDisk();
+  await using directory = await openDataDirectory(
+    { path: config.data_path, clusterName, nodeId, metadata: config.meta.backend },
+    { disk, clock: systemClock },
+  );
+  try {
+    const { keys, revision } = await restoreSnapshot(
+      { file: from, directory: directory.within('meta'), clusterName, nodeId },
+      { disk, prng: createPrng(randomSeed()) },
+    );
+    print(`done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is a cluster of its own now`);
+    print('start it, then add others to it: each with meta.join = true, an empty directory, and an id of its own');
+    return EXIT_CODES.ok;
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    const { code, message } = error as MetaError; // the only coded errors of restoring
+    throw new RuntimeError(code === 'DIRECTORY_MISMATCH' ? 'DATA_PATH_MISMATCH' : 'DATA_PATH_CORRUPT', message, {
+      cause: error,
+    });
+  }
+}

@@ -1,0 +1,297 @@
+// robust-server recover: most nodes are gone for good, and the others go on without them.
+//
+// It looks first, on a copy, and says what will be and what is lost. Who types the numbers of the lost nodes has it
+// done: by the node itself when it runs, which starts anew for it, and here when it does not.
+
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline/promises';
+import type { Readable } from 'node:stream';
+import { type GiveUpReport, giveUpNodes, listJournalNodes, lookAtGivingUp } from '@robustmq/journal-engine/client';
+import { copyMetadata, type RepairPlan } from '@robustmq/meta-raft';
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import {
+  type Config,
+  EXIT_CODES,
+  type ExitCode,
+  formatAddress,
+  type LoadedConfig,
+  limitedSignal,
+  listNodes,
+  openDataDirectory,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
+import { forgetHolders } from '../../claim/claim-record.js';
+import { asRunning } from '../../node/control.js';
+import { carryOutRecovery } from '../../recovery/apply-recovery.js';
+import { nothingToRecover, type Survey, whoIsLost } from '../../recovery/lost-nodes.js';
+import { metaRefusal } from '../../recovery/meta-directory-error.js';
+import { goneOnWithout } from '../../recovery/recovered-nodes.js';
+import { orderPath, type RecoveryOrder, writeOrder } from '../../recovery/recovery-request.js';
+import { type LoneMetadata, openAlone } from '../../recovery/standalone-metadata.js';
+import { answeringNodes } from '../../rpc-clients/node-probe.js';
+import { askMetadata } from '../ask-metadata.js';
+import type { RecoverFlags } from './recovery-flags.js';
+
+export interface RecoverTerminal {
+  readonly print: (line: string) => unknown;
+  readonly input: Readable & { readonly isTTY?: boolean };
+}
+
+/** Whether a majority answers is known after so many milliseconds: an election takes one or two seconds. */
+const ANSWER_MS_MAX = 6_000;
+/** A node that runs looks for orders every second; then it closes what it has open, and opens it again. */
+const TAKEN_MS_MAX = 60_000;
+const LOOK_EVERY_MS = 100;
+/** A copy of a running node may be torn. */
+const COPIES_MAX = 3;
+
+/** Guide: docs/recovery.md. */
+export async function recoverCluster(
+  loaded: LoadedConfig,
+  flags: RecoverFlags,
+  { print, input }: RecoverTerminal,
+): Promise<ExitCode> {
+  const running = await asRunning(loaded).catch((error: unknown) => {
+    if (error instanceof RuntimeError && error.code === 'NO_ANSWER') return undefined; // it is stopped, and alone
+    throw error;
+  });
+  const config = running ?? loaded.config;
+  if (config.meta.backend === 'etcd')
+    throw new RuntimeError(
+      'USAGE',
+      'the metadata is in an etcd of yours (meta.backend): recover that with its own tools',
+    );
+  const wanted = flags.lost === undefined ? undefined : numbersIn(flags.lost);
+  const isLed = running !== undefined && (await hasMajority(running));
+  const looked = isLed ? await lookAtLiving(config, wanted) : await lookAtCopy(config, wanted);
+  if ('nobodyLost' in looked) {
+    print(nothingToRecover(looked.nobodyLost));
+    return EXIT_CODES.ok;
+  }
+  const { survey, lost, report } = looked;
+  for (const line of describe(survey, lost, report)) print(line);
+  if (wanted === undefined && !(await isConfirmed(lost, input))) {
+    print(`nothing was changed; to do this, add --lost ${lost.join(',')}`);
+    return EXIT_CODES.ok;
+  }
+  if (isLed) await giveUpLiving(config, lost);
+  else await giveUpHere(config, { lost, addresses: onlyOf(survey.addresses, lost) }, print);
+  for (const line of nextSteps(survey, lost)) print(line);
+  return EXIT_CODES.ok;
+}
+
+/** The result when all other nodes answer, or there are none. */
+interface NobodyLost {
+  readonly nobodyLost: Survey;
+}
+
+interface Looked {
+  readonly survey: Survey;
+  readonly lost: readonly number[];
+  readonly report: GiveUpReport;
+}
+
+/**
+ * Whether a majority of the configured nodes listens. Otherwise they need not be waited for. The look that follows
+ * knows the true members.
+ */
+async function hasMajority(config: Config): Promise<boolean> {
+  const { peers } = config.meta;
+  const others = [...peers].filter(([node]) => node !== config.node_id);
+  const there = await answeringNodes(new Map(others.map(([node, address]) => [node, formatAddress(address)])));
+  if (peers.size > 1 && there.size + 1 <= peers.size / 2) return false;
+  const limit = limitedSignal({ afterMs: ANSWER_MS_MAX, clock: systemClock });
+  return await askMetadata(config, (meta) => meta.get('nodes/', { signal: limit.signal }))
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => limit.end());
+}
+
+/**
+ * The metadata is whole, and only journal nodes may be lost. Which, is for a person to say: one that is stopped is not
+ * lost.
+ */
+async function lookAtLiving(config: Config, wanted: readonly number[] | undefined): Promise<Looked | NobodyLost> {
+  return await askMetadata(config, async (meta) => {
+    const survey = await surveyOf(config, meta, undefined);
+    if (wanted === undefined)
+      throw new RuntimeError(
+        'USAGE',
+        `a majority of the metadata nodes runs, so there is nothing to recover: replace a lost node instead. If all disks with some of the messages are gone for good, name their nodes: --lost ${survey.silent.join(',') || '…'}`,
+      );
+    return await lookAround(config, meta, {
+      survey: { ...survey, silent: survey.silent.filter((node) => wanted.includes(node)) },
+      wanted,
+    });
+  });
+}
+
+/** Looks at a copy of this node's metadata that goes on alone, because no node can be asked about the others. */
+function lookAtCopy(config: Config, wanted: readonly number[] | undefined): Promise<Looked | NobodyLost> {
+  return onCopy(config, async ({ meta: { client }, plan }) =>
+    lookAround(config, client, { survey: await surveyOf(config, client, plan), wanted }),
+  );
+}
+
+async function lookAround(
+  { node_id: survivor }: Config,
+  meta: MetaClient,
+  { survey, wanted }: { readonly survey: Survey; readonly wanted: readonly number[] | undefined },
+): Promise<Looked | NobodyLost> {
+  const lost = whoIsLost(survey, wanted);
+  if (lost.length === 0) return { nobodyLost: survey };
+  const nowMs = systemClock.wallTime();
+  return { survey, lost, report: await lookAtGivingUp(meta, { nodes: lost, survivor, nowMs }) };
+}
+
+async function onCopy<Result>(config: Config, look: (alone: LoneMetadata) => Promise<Result>): Promise<Result> {
+  const disk = nodeDisk();
+  const directory = join(config.data_path, `recover-look-${process.pid}`);
+  const from = join(config.data_path, 'meta');
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await copyMetadata({ from, to: directory }, { disk });
+      await using alone = await openAlone(config, { directory, disk });
+      return await look(alone);
+    } catch (error) {
+      if (attempt === COPIES_MAX || error instanceof RuntimeError) throw metaRefusal(error);
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
+  }
+}
+
+async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | undefined): Promise<Survey> {
+  const { node_id: self } = config;
+  const registered = await listNodes(meta);
+  const journal = (await listJournalNodes(meta)).map(({ node }) => node);
+  const voters = plan?.voters ?? [self];
+  const others = [...new Set([...(plan?.lost ?? []), ...journal])]
+    .filter((node) => node !== self)
+    .sort((a, b) => a - b);
+  const addresses = new Map(
+    others.flatMap((node) => {
+      const peer = config.meta.peers.get(node);
+      const address =
+        registered.find(({ nodeId }) => nodeId === node)?.addresses['grpc'] ?? (peer && formatAddress(peer));
+      return address === undefined ? [] : [[node, address] as const];
+    }),
+  );
+  const answering = await answeringNodes(addresses);
+  const silent = others.filter((node) => !answering.has(node));
+  const goneOn = plan ? await goneOnWithout(config, plan, onlyOf(addresses, [...answering])) : [];
+  const runs = (await directoryHolder(config.data_path)) !== undefined || (await isHeldElsewhere(config.data_path));
+  return { self, runs, voters, answering: [...answering], silent, addresses, goneOn, last: plan?.last };
+}
+
+async function isConfirmed(lost: readonly number[], input: RecoverTerminal['input']): Promise<boolean> {
+  if (input.isTTY !== true) return false;
+  const lines = createInterface({ input, output: process.stderr });
+  try {
+    const typed = await lines.question(
+      `type the numbers of these nodes to give them up for ever (${lost.join(',')}): `,
+    );
+    return typed.trim() !== '' && numbersIn(typed).join() === lost.join();
+  } finally {
+    lines.close();
+  }
+}
+
+async function giveUpLiving(config: Config, nodes: readonly number[]): Promise<void> {
+  await askMetadata(config, async (meta) => {
+    await giveUpNodes(meta, { nodes, survivor: config.node_id, nowMs: systemClock.wallTime() });
+    await forgetHolders(meta, nodes);
+  });
+}
+
+function onlyOf(addresses: ReadonlyMap<number, string>, nodes: readonly number[]): ReadonlyMap<number, string> {
+  return new Map([...addresses].filter(([node]) => nodes.includes(node)));
+}
+
+async function giveUpHere(config: Config, order: RecoveryOrder, print: RecoverTerminal['print']): Promise<void> {
+  const disk = nodeDisk();
+  await writeOrder(disk, config.data_path, order);
+  if ((await directoryHolder(config.data_path)) === undefined && (await isDoneHere(config, disk))) {
+    print('done; start this node');
+    return;
+  }
+  print('this node runs: it starts anew without them …');
+  const deadlineMs = systemClock.now() + TAKEN_MS_MAX;
+  while (await disk.exists(orderPath(config.data_path))) {
+    if (systemClock.now() > deadlineMs)
+      throw new RuntimeError(
+        'STOP_DEADLINE',
+        `the node has not done it within ${TAKEN_MS_MAX / 1000} s: end its process and start it again, and it will. If the other nodes are to be started instead, remove ${orderPath(config.data_path)} first`,
+      );
+    await pause(systemClock, LOOK_EVERY_MS);
+  }
+  print('done; `status` says when it is ready');
+}
+
+/** False when the node was started at this very moment: then it does it. */
+async function isDoneHere(config: Config, disk: Disk): Promise<boolean> {
+  const { data_path: path, cluster_name: clusterName, node_id: nodeId } = config;
+  try {
+    await using _held = await openDataDirectory({ path, clusterName, nodeId }, { disk });
+    await carryOutRecovery(config, { disk });
+    return true;
+  } catch (error) {
+    if (error instanceof RuntimeError && error.code === 'DATA_PATH_IN_USE') return false;
+    throw metaRefusal(error);
+  }
+}
+
+function describe(
+  { self, voters, answering, addresses, last }: Survey,
+  lost: readonly number[],
+  { shards, lost: ranges, isDone }: GiveUpReport,
+): string[] {
+  const where = (node: number) => `${node} (${addresses.get(node) ?? 'its address is not known'})`;
+  const lines = [
+    `no answer from node ${lost.map(where).join(', ')}`,
+    ...(last
+      ? [
+          `the metadata goes on with node ${self} alone, instead of ${voters.join(', ')}; its log ends at index ${last.index}, term ${last.term}`,
+        ]
+      : []),
+    `${shards} shards go on with the disks that are left`,
+  ];
+  const shown = ranges.slice(0, RANGES_SHOWN);
+  for (const { shard, from, to, end } of shown)
+    lines.push(
+      `LOST: shard ${shard}, offsets ${from} to ${end === 'known' ? to - 1 : 'its end'}: only those nodes had them`,
+    );
+  if (ranges.length > shown.length) lines.push(`LOST: ${ranges.length - shown.length} more ranges of other shards`);
+  if (ranges.length === 0) lines.push('no record is known to be only on those nodes');
+  lines.push('may be lost: what those nodes acknowledged in their last moments and this one never received');
+  if (!isDone) lines.push('no journal node is left: start one with an empty directory, and run this again');
+  lines.push(
+    `given up for ever: node ${lost.join(', ')}. Keep them switched off; emptied, and under other ids, they are welcome`,
+  );
+  if (answering.length > 0 && last)
+    lines.push(
+      `node ${answering.join(', ')} answers and keeps its messages: start it without the role meta, as the guide says`,
+    );
+  return lines;
+}
+
+const RANGES_SHOWN = 20;
+
+function nextSteps({ self }: Survey, lost: readonly number[]): string[] {
+  return [
+    `then add as many nodes as were lost, so that one may be lost again: each with an empty data_path, a node_id that is not ${lost.join(', ')}, meta.join = true, and node ${self} in meta.peers`,
+  ];
+}
+
+function numbersIn(text: string): number[] {
+  const words = text.split(/[\s,]+/).filter((word) => word !== '');
+  if (words.length === 0 || !words.every((word) => /^[1-9]\d*$/.test(word)))
+    throw new RuntimeError('USAGE', `--lost takes node ids, as in 2,3, not "${text}"`);
+  return [...new Set(words.map(Number))].sort((a, b) => a - b);
+}

@@ -1,0 +1,73 @@
+// `brokers remove`: takes a lost node out of the metadata, out of the journal and off the list, in this order. Each
+// step can be repeated: after an error the command goes on where it was.
+
+import { forgetJournalNode, listJournalNodes, setJournalNodeMode } from '@robustmq/journal-engine/client';
+import { type MetaClient, removeMember } from '@robustmq/meta-raft/client';
+import { type Config, EXIT_CODES, type ExitCode, formatAddress, RuntimeError } from '@robustmq/node-runtime';
+import { loadRpcTls } from '@robustmq/node-runtime/tls';
+import { systemClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { forgetNode } from '../../claim/silent-nodes.js';
+import { reachable } from '../../rpc-clients/local-address.js';
+import { changeMetadata } from '../ask-metadata.js';
+import { awaitOffline, respondsWith } from './await-offline.js';
+
+/** The command gives up when no further copy was made for this long. */
+const STUCK_MS = 120_000;
+const LOOK_EVERY_MS = 2_000;
+
+type Print = (line: string) => unknown;
+
+/** `config` reaches the running cluster. Errors: USAGE, when the node is there; NOT_SAFE; MetaError. */
+export async function removeNode(config: Config, node: number, print: Print): Promise<ExitCode> {
+  await changeMetadata(
+    config,
+    () => `removed node ${node}`,
+    async (meta) => {
+      if ((await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) })) === 'online')
+        throw new RuntimeError('USAGE', `node ${node} is there: stop it first, and then remove it`);
+      const isMember = config.meta.backend === 'embedded' && (await removeFromMetadata(config, node)) === 'removed';
+      if (isMember) print(`node ${node} is no member of the metadata any more`);
+      const hadRecords = await emptyInJournal(meta, node, print);
+      const wasListed = await forgetNode(meta, node);
+      if (!isMember && !hadRecords && !wasListed)
+        throw new RuntimeError('USAGE', `no node ${node} is known here; \`brokers list\` names those that are`);
+    },
+  );
+  print(`node ${node} is removed. Its id is used up: another node needs another one`);
+  return EXIT_CODES.ok;
+}
+
+async function removeFromMetadata({ grpc }: Config, node: number): Promise<'removed' | 'unknown'> {
+  const tls = await loadRpcTls(grpc.tls);
+  const address = formatAddress(reachable(grpc.bind));
+  return removeMember(node, { address, secret: grpc.secret, credentials: tls?.client }, { clock: systemClock });
+}
+
+/** Has the others make the copies that the node had; returns whether the journal knew the node. */
+async function emptyInJournal(meta: MetaClient, node: number, print: Print): Promise<boolean> {
+  if ((await setJournalNodeMode(meta, node, 'drains')) === 'unknown') return false;
+  print('where too few nodes are left for all copies, start the node that replaces it meanwhile');
+  let least = Number.POSITIVE_INFINITY;
+  let sinceMs = systemClock.now();
+  for (;;) {
+    const left = (await listJournalNodes(meta)).find((one) => one.node === node);
+    const count = (left?.segments ?? 0) + (left?.shards ?? 0);
+    if (count === 0) break;
+    if (count < least) {
+      print(`the other nodes make copies of what node ${node} had: ${count} are left`);
+      sinceMs = systemClock.now();
+    }
+    least = Math.min(least, count);
+    if (systemClock.now() - sinceMs > STUCK_MS)
+      throw new RuntimeError(
+        'NOT_SAFE',
+        `${count} copies of node ${node} are left, and nobody makes them: too few other nodes are there, or their disks are full. Start the node that replaces it, and repeat this`,
+      );
+    await pause(systemClock, LOOK_EVERY_MS);
+  }
+  if ((await forgetJournalNode(meta, node)) === 'is live')
+    throw new RuntimeError('USAGE', `node ${node} takes part in the journal: stop it first`);
+  print(`node ${node} keeps no records any more`);
+  return true;
+}

@@ -1,0 +1,51 @@
+// robust-server repair: a node that does not start because something in its data directory is damaged.
+
+import { createInterface } from 'node:readline/promises';
+import type { Readable } from 'node:stream';
+import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
+import { nodeDisk } from '@robustmq/wal';
+import { damageInWords, repairPrompt } from '../../recovery/damage-messages.js';
+import { metaRefusal } from '../../recovery/meta-directory-error.js';
+import { type DirectoryDamage, repairDirectory } from '../../recovery/repair-directory.js';
+import type { RepairDirectoryFlags } from './recovery-flags.js';
+
+export interface RepairTerminal {
+  readonly print: (line: string) => unknown;
+  readonly input: Readable & { readonly isTTY?: boolean };
+  /** Whether people read what is printed. */
+  readonly isRead: boolean;
+}
+
+/** Guide: docs/disks.md. The exit code is 0 when a start takes the directory. */
+export async function repairNode(
+  { config }: LoadedConfig,
+  { yes = false, json }: RepairDirectoryFlags,
+  { print, input, isRead }: RepairTerminal,
+): Promise<ExitCode> {
+  const disk = nodeDisk();
+  const asJson = json ?? !isRead;
+  try {
+    const damage = await repairDirectory(config, disk, 'look');
+    const canRepair = damage.needsRepair && damage.refusal === undefined;
+    if (!asJson) for (const line of damageInWords(damage)) print(line);
+    const isRepaired = canRepair && (yes || (!asJson && (await isConfirmed(damage, input))));
+    if (isRepaired) await repairDirectory(config, disk, 'repair');
+    if (asJson) print(JSON.stringify({ ...damage, isRepaired }, null, 2));
+    else if (isRepaired)
+      print('repaired; the damaged files are kept in before-repair-… beside the new ones. Start this node');
+    else if (canRepair) print('nothing was changed; to do this, add --yes');
+    return isRepaired || !damage.needsRepair ? EXIT_CODES.ok : EXIT_CODES.runtime;
+  } catch (error) {
+    throw metaRefusal(error);
+  }
+}
+
+async function isConfirmed(damage: DirectoryDamage, input: RepairTerminal['input']): Promise<boolean> {
+  if (input.isTTY !== true) return false;
+  const lines = createInterface({ input, output: process.stderr });
+  try {
+    return (await lines.question(repairPrompt(damage))).trim() === 'yes';
+  } finally {
+    lines.close();
+  }
+}

@@ -1,0 +1,70 @@
+// Retained messages, from the command line.
+
+import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
+import type { Done, RetainedList } from '../api-schemas/index.js';
+import { type Command, command } from '../cli-parser/program.js';
+import { plural } from '../http-api/words.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askApi } from './ask-api.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+
+export const RETAINED_GROUP = { retained: 'messages that the broker keeps for who subscribes later' };
+
+interface RetainedFlags extends ConfigFlags {
+  readonly filter?: string | undefined;
+  readonly json?: boolean | undefined;
+  readonly confirm?: number | undefined;
+}
+
+type Work = (loaded: LoadedConfig, flags: RetainedFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+
+export function retainedCommands(run: (work: Work) => (flags: RetainedFlags) => Promise<ExitCode>) {
+  const commands: Command<Promise<ExitCode>>[] = [
+    command({
+      typed: 'retained list [filter]',
+      about: 'list them by topic, 1,000 at most',
+      args: { filter: { type: 'string', describe: "only of these topics, such as 'garden/#'" } },
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      examples: [{ typed: "retained list 'garden/#'", does: 'topic and payload of each' }],
+      run: run(list),
+    }),
+    command({
+      typed: 'retained remove <filter>',
+      about: 'say how many there are, and remove them when that number is confirmed',
+      args: { filter: { type: 'string', demandOption: true, describe: "of which topics, such as 'garden/#'" } },
+      flags: { ...CONFIG_FLAGS, confirm: { type: 'number', describe: 'the number that was said' } },
+      examples: [{ typed: "retained remove 'old/#' --confirm 412", does: 'only when there are 412' }],
+      run: run(remove),
+    }),
+  ];
+  return commands;
+}
+
+const list: Work = async (loaded, { filter = '#', json }, { print, remark }) => {
+  const query = new URLSearchParams({ filter, limit: '1000' });
+  const { items, total } = await askApi<RetainedList>(loaded, { method: 'GET', path: `/retained?${query}` });
+  if (json) print(JSON.stringify(items, undefined, 2));
+  else
+    for (const { topic, payload } of items)
+      print(`${topic} ${payload.text ?? `0x${payload.hex}`}${payload.isCut ? '…' : ''}`);
+  if (total > items.length) remark(`and ${total - items.length} more`);
+  if (total === 0) remark(`nothing is retained on ${filter}`);
+  return EXIT_CODES.ok;
+};
+
+const remove: Work = async (loaded, { filter = '', confirm }, { print }) => {
+  if (confirm === undefined) {
+    const query = new URLSearchParams({ filter, limit: '1' });
+    const { total } = await askApi<RetainedList>(loaded, { method: 'GET', path: `/retained?${query}` });
+    if (total === 0) print(`nothing is retained on ${filter}`);
+    else
+      print(
+        `${plural(total, 'retained message matches', 'retained messages match')} ${filter}. To remove them, add --confirm ${total}`,
+      );
+    return EXIT_CODES.ok;
+  }
+  const query = new URLSearchParams({ filter, confirm: String(confirm) });
+  const { say } = await askApi<Done>(loaded, { method: 'DELETE', path: `/retained?${query}` });
+  print(say);
+  return EXIT_CODES.ok;
+};

@@ -1,0 +1,77 @@
+// Commands that show everything about one client, and end its session.
+
+import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
+import type { Client, EndedClient } from '../api-schemas/index.js';
+import { type Command, command } from '../cli-parser/program.js';
+import type { AccessTerminal } from './access-commands.js';
+import { askApi } from './ask-api.js';
+import { sayMissing } from './client-commands.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { timeOf } from './insight-commands.js';
+
+interface SessionFlags extends ConfigFlags {
+  readonly client: string;
+  readonly json?: boolean | undefined;
+}
+
+type Work = (loaded: LoadedConfig, flags: SessionFlags, terminal: AccessTerminal) => Promise<ExitCode>;
+
+export function sessionCommands(run: (work: Work) => (flags: SessionFlags) => Promise<ExitCode>) {
+  const args = { client: { type: 'string', demandOption: true, describe: 'its client id' } } as const;
+  const commands: Command<Promise<ExitCode>>[] = [
+    command({
+      typed: 'clients show <client>',
+      about: 'say everything about one: subscriptions, what waits for it, what happened',
+      args,
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      examples: [{ typed: 'clients show press-4', does: 'also while it is away' }],
+      run: run(show),
+    }),
+    command({
+      typed: 'clients forget <client>',
+      about: 'end its session: its subscriptions, and what waits for it, are gone',
+      args,
+      flags: CONFIG_FLAGS,
+      examples: [{ typed: 'clients forget press-4', does: 'of a device that was taken away' }],
+      run: run(forget),
+    }),
+  ];
+  return commands;
+}
+
+const show: Work = async (loaded, { client: id, json }, { print, remark }) => {
+  const client = await askApi<Client>(loaded, { method: 'GET', path: `/client?${new URLSearchParams({ id })}` });
+  if (json) print(JSON.stringify(client, undefined, 2));
+  else for (const line of clientInWords(client)) print(line);
+  sayMissing(client.missing, remark);
+  return EXIT_CODES.ok;
+};
+
+export function clientInWords({ subscriptions, events, ...client }: Omit<Client, 'missing'>): string[] {
+  const { id, node, user, address, mqtt, say, waiting = 0, oldestMs, keepAliveS, sessionEndsS, will } = client;
+  const oldest = oldestMs === undefined ? '' : `, the oldest since ${new Date(oldestMs).toLocaleString('en-GB')}`;
+  const session =
+    { 0: 'ends with the connection' }[sessionEndsS ?? -1] ?? `kept for ${sessionEndsS} s after it has left`;
+  const facts: readonly (readonly [string, string | undefined])[] = [
+    ['State', say ?? `connected to node ${node}`],
+    ['User', user],
+    ['Address', address],
+    ['MQTT', mqtt && `${mqtt}${keepAliveS ? `, keep alive ${keepAliveS} s` : ''}`],
+    ['Waiting', waiting === 0 ? 'nothing' : `${waiting} messages${oldest}`],
+    ['Session', sessionEndsS === null ? 'kept for ever' : session],
+    ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
+  ];
+  return [
+    id,
+    ...facts.flatMap(([name, value]) => (value === undefined ? [] : [`  ${name.padEnd(8)} ${value}`])),
+    ...subscriptions.map(({ filter, qos }) => `  subscribed to ${filter}, QoS ${qos}`),
+    ...events.toReversed().map((event) => `  ${timeOf(event.atMs)}  ${event.say}`),
+  ];
+}
+
+const forget: Work = async (loaded, { client: id }, { print }) => {
+  const query = new URLSearchParams({ id, session: 'true' });
+  const { say } = await askApi<EndedClient>(loaded, { method: 'DELETE', path: `/client?${query}` });
+  print(say);
+  return EXIT_CODES.ok;
+};

@@ -1,0 +1,152 @@
+// Commands that watch what is published, and what goes on between a client and the broker.
+
+import { EXIT_CODES, type ExitCode, type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import type { LiveEvents, Payload, Topics, Trace, TraceEntry, TraceOf } from '../api-schemas/index.js';
+import { type Command, command } from '../cli-parser/program.js';
+import type { AccessTerminal } from './access-commands.js';
+import { logInToApi } from './ask-api.js';
+import { sayMissing } from './client-commands.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { timeOf } from './insight-commands.js';
+
+export interface WatchTerminal extends AccessTerminal {
+  /** Aborts when the command is to end. */
+  readonly stop: AbortSignal;
+}
+
+type Run = <Flags extends ConfigFlags>(
+  work: (loaded: LoadedConfig, flags: Flags, terminal: WatchTerminal) => Promise<ExitCode>,
+) => (flags: Flags) => Promise<ExitCode>;
+
+/** Time in which the nodes count before the busiest topics are known. */
+const COUNT_MS = 3_000;
+
+export function watchCommands(run: Run): Command<Promise<ExitCode>>[] {
+  return [
+    command({
+      typed: 'subscribe <filter>',
+      about: 'print what is published to the topics of a filter, on all nodes, until Ctrl-C',
+      args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
+      flags: {
+        ...CONFIG_FLAGS,
+        ...JSON_FLAG,
+        count: { type: 'number', describe: 'end after so many messages' },
+      },
+      examples: [{ typed: "subscribe 'hello/#'", does: 'in one window, and `publish hello/world hi` in another' }],
+      run: run(subscribe),
+    }),
+    command({
+      typed: 'topics [filter]',
+      about: `print the busiest topics, counted for ${COUNT_MS / 1000} seconds`,
+      args: { filter: { type: 'string', describe: 'only these, as a filter or as words' } },
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG, limit: { type: 'number', default: 20, describe: 'how many' } },
+      examples: [{ typed: "topics 'garden/#'", does: 'messages a second and the last value of each' }],
+      run: run(listTopics),
+    }),
+    command({
+      typed: 'trace <value>',
+      about: 'print each packet of a client, and where its messages go, until Ctrl-C',
+      args: { value: { type: 'string', demandOption: true, describe: 'a client id, or a filter with a wildcard' } },
+      flags: {
+        ...CONFIG_FLAGS,
+        ...JSON_FLAG,
+        of: {
+          choices: ['client', 'user', 'address', 'topic'] as const,
+          describe: 'what <value> is, where it is neither',
+        },
+        payloads: { type: 'boolean', default: false, describe: 'print the beginning of each payload, too' },
+      },
+      examples: [
+        { typed: 'trace press-4', does: 'also before it connects' },
+        { typed: "trace 'garden/#'", does: 'whatever is published there, and to whom it goes' },
+      ],
+      run: run(trace),
+    }),
+  ];
+}
+
+interface WatchFlags extends ConfigFlags {
+  readonly json?: boolean | undefined;
+}
+
+async function subscribe(
+  loaded: LoadedConfig,
+  { filter, json, count = Number.POSITIVE_INFINITY }: WatchFlags & { filter: string; count?: number | undefined },
+  { print, remark, stop }: WatchTerminal,
+): Promise<ExitCode> {
+  const api = await logInToApi(loaded);
+  const done = new AbortController();
+  const query = new URLSearchParams({ of: 'messages', name: filter });
+  let left = count;
+  let isListening = false;
+  for await (const [name, data] of api.live(query, AbortSignal.any([stop, done.signal]))) {
+    if (name !== 'messages') continue;
+    if (!isListening) remark(`waiting for messages to ${filter}; Ctrl-C ends it`);
+    isListening = true;
+    const { items, more } = data as LiveEvents['messages']; // by its name
+    for (const { topic = filter, ...message } of items.slice(0, left))
+      print(json ? JSON.stringify({ topic, ...message }) : `${topic} ${textOf(message.payload)}`);
+    if (more > 0) remark(`and ${more} more, which came too fast`);
+    left -= items.length;
+    if (left <= 0) done.abort();
+  }
+  return EXIT_CODES.ok;
+}
+
+const textOf = ({ text, hex = '', isCut }: Payload): string => `${text ?? `0x${hex}`}${isCut ? '…' : ''}`;
+
+async function listTopics(
+  loaded: LoadedConfig,
+  { filter = '#', json, limit }: WatchFlags & { filter?: string | undefined; limit: number },
+  { print, remark, stop }: WatchTerminal,
+): Promise<ExitCode> {
+  const api = await logInToApi(loaded);
+  const query = new URLSearchParams({ matching: filter, sort: 'rate', limit: String(limit) });
+  const look = () => api.ask<Topics>({ method: 'GET', path: `/topics?${query}` });
+  await look(); // the nodes begin to count
+  await pause(systemClock, COUNT_MS, stop);
+  const { items, missing } = await look();
+  if (json) print(JSON.stringify(items, undefined, 2));
+  else
+    for (const { path, rate, value } of items)
+      print(`${rate.toFixed(1).padStart(9)}/s  ${path}${value === undefined ? '' : `  ${oneLine(textOf(value))}`}`);
+  if (items.length === 0) remark('nobody has published meanwhile, and nothing is retained');
+  sayMissing(missing, remark);
+  return EXIT_CODES.ok;
+}
+
+const VALUE_LENGTH_MAX = 60;
+const oneLine = (text: string): string =>
+  text.length > VALUE_LENGTH_MAX || text.includes('\n') ? `${text.split('\n')[0]?.slice(0, VALUE_LENGTH_MAX)}…` : text;
+
+interface TraceFlags {
+  readonly value: string;
+  readonly of?: TraceOf | undefined;
+  readonly payloads: boolean;
+}
+
+async function trace(
+  loaded: LoadedConfig,
+  { value, of = /[#+]/.test(value) ? 'topic' : 'client', payloads, json }: WatchFlags & TraceFlags,
+  { print, remark, stop }: WatchTerminal,
+): Promise<ExitCode> {
+  const api = await logInToApi(loaded);
+  const { id, untilMs } = await api.ask<Trace>({ method: 'POST', path: '/traces', body: { of, value, payloads } });
+  remark(`waiting for packets of the ${of} ${value}; Ctrl-C ends it`);
+  const limit = limitedSignal({ afterMs: untilMs - systemClock.wallTime(), clock: systemClock });
+  const query = new URLSearchParams({ of: 'trace', id });
+  for await (const [name, data] of api.live(query, AbortSignal.any([stop, limit.signal]))) {
+    const { items } = name === 'trace' ? (data as LiveEvents['trace']) : { items: [] }; // by its name
+    for (const entry of items) print(json ? JSON.stringify(entry) : entryInWords(entry));
+  }
+  limit.end();
+  await api.ask({ method: 'DELETE', path: `/traces?${new URLSearchParams({ id })}` });
+  return EXIT_CODES.ok;
+}
+
+const ARROWS = { in: '→', out: '←', broker: '·' } as const;
+
+const entryInWords = ({ atMs, client, way, say, payload }: TraceEntry): string =>
+  `${timeOf(atMs)}  ${client || '(no client id)'} ${ARROWS[way]} ${say}${payload === undefined ? '' : `: ${textOf(payload)}`}`;

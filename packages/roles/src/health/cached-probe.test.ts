@@ -1,0 +1,35 @@
+import { expect, it } from '@jest/globals';
+import type { CheckResult } from '@robustmq/node-runtime';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { lastLook } from './cached-probe.js';
+
+const GOOD: CheckResult = { ok: true };
+const BAD: CheckResult = { ok: false, reason: 'the metadata cannot be reached' };
+
+it('who asks often is answered at once, with what was seen last; who comes later waits for a new look', async () => {
+  const clock = new ManualClock();
+  const looks: ((result: CheckResult) => void)[] = [];
+  const check = lastLook(() => new Promise((resolve) => looks.push(resolve)), clock);
+  const end = async (look: number, result: CheckResult) => {
+    looks[look]?.(result);
+    await Promise.resolve();
+  };
+
+  const first = check();
+  await end(0, GOOD);
+  expect(await first).toBe(GOOD);
+  for (let asked = 0; asked < 2; asked++) {
+    clock.advance(500);
+    expect(check()).toBe(GOOD);
+  }
+  expect(looks).toHaveLength(2); // one at a time
+  await end(1, BAD);
+  expect(check()).toBe(BAD);
+  await end(2, BAD);
+
+  clock.advance(60_000);
+  const late = check();
+  expect(late).toBeInstanceOf(Promise);
+  await end(3, GOOD);
+  expect(await late).toBe(GOOD);
+});

@@ -1,0 +1,41 @@
+// Which metadata nodes do not answer while a start waits for them, said in the log and to those who ask for the status.
+
+import { formatAddress } from '@robustmq/node-runtime';
+import type { Node } from '../node/node.js';
+import { answeringNodes } from '../rpc-clients/node-probe.js';
+
+/** Nodes that are started together are there by then, in milliseconds. */
+const FIRST_LOOK_MS = 2_000;
+const LOOK_EVERY_MS = 1_000;
+/** Removed nodes hold up no start, because a majority of the members is enough. The setting may still name them. */
+const WHAT_TO_DO = 'Start the nodes that are to be there, and take removed ones out of meta.peers';
+
+/** Looks who answers until it is disposed of. */
+export function watchMissingPeers({
+  config,
+  clock,
+  log,
+  steps,
+}: Pick<Node, 'config' | 'clock' | 'log' | 'steps'>): Disposable {
+  const others = [...config.meta.peers].filter(([id]) => id !== config.node_id);
+  const addresses = new Map(others.map(([id, address]) => [id, formatAddress(address)]));
+  let state: 'watching' | 'over' = 'watching';
+  let said = '';
+  const look = async (): Promise<void> => {
+    const there = await answeringNodes(addresses);
+    if (state === 'over') return;
+    const missing = [...addresses].filter(([id]) => !there.has(id)).map(([id, address]) => `node ${id} (${address})`);
+    const text = missing.length === 0 ? '' : `waiting for ${missing.join(' and ')}: no answer`;
+    if (text !== said && text !== '') log.warn(`${text}. ${WHAT_TO_DO}`);
+    said = text;
+    steps.note(text === '' ? undefined : text);
+    timer = clock.setTimer(LOOK_EVERY_MS, () => void look());
+  };
+  let timer = clock.setTimer(FIRST_LOOK_MS, () => void look());
+  return {
+    [Symbol.dispose]: () => {
+      state = 'over';
+      timer.cancel();
+    },
+  };
+}

@@ -1,0 +1,94 @@
+// Errors of requests to the API: each becomes an answer of the type application/problem+json.
+
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { shortText } from '@robustmq/stdx/limited-log';
+import type { z } from 'zod';
+import type { ApiError } from '../api-schemas/index.js';
+
+const KINDS = {
+  WRONG_INPUT: { status: 400, title: 'The request is not as the route wants it' },
+  WRONG_CONFIG: { status: 400, title: 'The configuration cannot be read' },
+  LOGIN_NEEDED: { status: 401, title: 'Nobody is logged in' },
+  WRONG_LOGIN: { status: 401, title: 'This login is not right' },
+  NO_ROLE: { status: 403, title: 'This user has no role in the dashboard' },
+  NOT_ALLOWED: { status: 403, title: 'Your role may not do this' },
+  UNSAFE_LOGIN: { status: 403, title: 'A login from here could be read on its way' },
+  FOREIGN_PAGE: { status: 403, title: 'The request comes from a page of another site' },
+  UNKNOWN_HOST: { status: 403, title: 'The server does not know itself by this name' },
+  NO_ROUTE: { status: 404, title: 'There is no such route' },
+  NO_CLIENT: { status: 404, title: 'There is no such client' },
+  NO_METHOD: { status: 405, title: 'The route does not know this method' },
+  TOO_LARGE: { status: 413, title: 'The request is too large' },
+  NO_JSON: { status: 415, title: 'The body is not sent as JSON' },
+  TOO_MANY: { status: 429, title: 'Too many requests' },
+  FAILED: { status: 500, title: 'The server failed' },
+  NOT_READY: { status: 503, title: 'The server cannot answer this now' },
+} as const satisfies Readonly<Record<string, { readonly status: number; readonly title: string }>>;
+
+export type ApiFailureCode = keyof typeof KINDS;
+
+interface Details {
+  /** Advice in a sentence. */
+  readonly todo?: string;
+  readonly fields?: ApiError['fields'];
+  /** Seconds after which another attempt may succeed. */
+  readonly retryAfterS?: number;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export class ApiFailure extends Error {
+  readonly code: ApiFailureCode;
+  readonly details: Details;
+
+  constructor(code: ApiFailureCode, detail: string, details: Details = {}) {
+    super(detail);
+    this.code = code;
+    this.details = details;
+  }
+
+  /** The error with advice for this program: robust-server is not everywhere. */
+  in(program: string): ApiFailure {
+    const { todo } = this.details;
+    if (todo === undefined) return this;
+    return new ApiFailure(this.code, this.message, {
+      ...this.details,
+      todo: todo.replace(/: robust-server (?=[a-z]+)/, `: ${program} `),
+    });
+  }
+
+  get status(): number {
+    return KINDS[this.code].status;
+  }
+
+  get body(): ApiError {
+    const { todo, fields } = this.details;
+    return {
+      ...KINDS[this.code],
+      ...{ code: this.code, detail: this.message },
+      ...(todo === undefined ? {} : { todo }),
+      ...(fields === undefined ? {} : { fields }),
+    };
+  }
+}
+
+const FIELDS_NAMED_MAX = 20;
+
+/** Names the first fields that are wrong, and counts the others. */
+export function wrongInput(error: z.ZodError): ApiFailure {
+  const all = error.issues.flatMap((issue) =>
+    issue.code === 'unrecognized_keys'
+      ? issue.keys.map((key) => ({ path: [...issue.path, key], say: 'the route does not know this field' }))
+      : [{ path: issue.path, say: issue.message }],
+  );
+  const fields = all.slice(0, FIELDS_NAMED_MAX).map(({ path, say }) => ({ field: shortText(path.join('.')), say }));
+  const named = fields.map(({ field, say }) => (field === '' ? say : `${field}: ${say}`));
+  if (all.length > fields.length) named.push(`and ${all.length - fields.length} more`);
+  return new ApiFailure('WRONG_INPUT', named.join('; '), { fields });
+}
+
+/** Whatever was thrown, as an answer. What the caller could not have caused is the server's failure. */
+export function asFailure(error: unknown): ApiFailure {
+  if (error instanceof ApiFailure) return error;
+  const isPassing = error instanceof CodedError && error.next !== 'never';
+  return new ApiFailure(isPassing ? 'NOT_READY' : 'FAILED', errorMessage(error), isPassing ? { retryAfterS: 2 } : {});
+}

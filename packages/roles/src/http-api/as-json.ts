@@ -1,0 +1,56 @@
+// Messages as the API has them.
+
+import { isUtf8 } from 'node:buffer';
+import type { MessageProperties } from '@robustmq/mqtt-broker';
+import { MiB } from '@robustmq/stdx/byte-size';
+import type { Payload, TopicMessage } from '../api-schemas/index.js';
+
+/** `bytes`: how long the whole payload is, of which this may be the beginning. */
+export function payloadOf(payload: Buffer, bytes: number, bytesMax = Number.POSITIVE_INFINITY): Payload {
+  const shown = payload.length > bytesMax ? payload.subarray(0, bytesMax) : payload;
+  const isCut = shown.length < bytes;
+  const text = isCut ? wholeCharacters(shown) : shown;
+  if (isUtf8(text)) return { bytes, text: text.toString('utf8'), isCut };
+  return { bytes, hex: shown.toString('hex'), isCut };
+}
+
+/** Drops the first bytes of a character whose last ones are cut off. */
+function wholeCharacters(bytes: Buffer): Buffer {
+  for (let end = bytes.length, back = 0; back < 4 && end > 0; back++) {
+    const byte = bytes[--end] ?? 0;
+    if ((byte & 0xc0) === 0x80) continue; // within a character
+    const length = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : byte >= 0xc0 ? 2 : 1;
+    return end + length > bytes.length ? bytes.subarray(0, end) : bytes;
+  }
+  return bytes;
+}
+
+/** Of a larger payload only the beginning is shown. */
+const MESSAGE_BYTES_MAX = MiB;
+
+interface PublishedMessage {
+  readonly payload: Buffer;
+  readonly payloadBytes?: number;
+  readonly qos: 0 | 1 | 2;
+  readonly retain: boolean;
+  readonly publisherId: string | undefined;
+  readonly properties: MessageProperties | undefined;
+}
+
+export function messageOf(message: PublishedMessage, atMs: number): TopicMessage {
+  const { payload, payloadBytes = payload.length, qos, retain, publisherId, properties } = message;
+  const named = propertiesOf(properties);
+  return {
+    ...{ atMs, qos, isRetained: retain, payload: payloadOf(payload, payloadBytes, MESSAGE_BYTES_MAX) },
+    ...(publisherId ? { publisher: publisherId } : {}),
+    ...(Object.keys(named).length > 0 ? { properties: named } : {}),
+  };
+}
+
+/** The properties as text, by name; those that a client has made up come behind the others. */
+function propertiesOf(properties: MessageProperties = {}): Record<string, string> {
+  const { userProperties = [], correlationData, ...others } = properties;
+  const named = Object.entries(others).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));
+  const data = correlationData === undefined ? [] : [['correlationData', correlationData.toString('hex')]];
+  return Object.fromEntries([...named, ...data, ...userProperties]);
+}

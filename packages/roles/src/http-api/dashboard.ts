@@ -1,0 +1,135 @@
+// The dashboard of a node: its pages, and the API that they and the commands speak with.
+
+import type { IncomingMessage } from 'node:http';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { HttpHandler } from '@robustmq/node-runtime';
+import * as z from 'zod';
+import { Flow, FlowQuery, LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
+import type { AllNodes } from '../node/all-nodes.js';
+import { ChangeLog } from '../node/change-log.js';
+import type { Node } from '../node/node.js';
+import { ApiFailure } from './api-error.js';
+import { type ApiRoute, route, serveApi } from './api-server.js';
+import { Cluster } from './cluster.js';
+import { flowNow } from './flow.js';
+import { LiveStreams } from './live.js';
+import { liveParts } from './live-parts.js';
+import { type Identity, Logins } from './logins.js';
+import { MassDisconnects } from './mass-disconnect.js';
+import { withOpenApi } from './openapi.js';
+import { overview } from './overview.js';
+import { servePages } from './pages.js';
+import { accessRoutes } from './routes/access-routes.js';
+import { bridgeRetryRoutes } from './routes/bridge-retry-routes.js';
+import { bridgeRoute } from './routes/bridge-route.js';
+import { clientRoutes } from './routes/client-routes.js';
+import { openLogins } from './routes/login-routes.js';
+import { nodeRoutes } from './routes/node-routes.js';
+import { retainedRoutes } from './routes/retained-routes.js';
+import { topicRoutes } from './routes/topic-routes.js';
+import { traceRoutes } from './routes/trace-routes.js';
+import { historyRoute } from './topic-history.js';
+import { whyRoute } from './why.js';
+
+export interface Dashboard {
+  /** Answers on the paths of the dashboard and of the API. */
+  readonly handler: HttpHandler;
+  /** The user who sends a request; undefined when nobody is logged in. Errors: ApiFailure; MetaError. */
+  readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
+}
+
+const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async () => undefined };
+
+/** `allNodes` is asked at each request: there is another one when the metadata has answered. */
+export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard {
+  const { app, config, clock, facts, context, recalled, addresses, log } = node;
+  if (config.http.login === 'off') return NO_DASHBOARD;
+  const silentNodes = async () => (await facts.silentNodes?.list()) ?? [];
+  const cluster = new Cluster(clock, allNodes, silentNodes);
+  let known: Logins | undefined;
+  const meta = () => {
+    if (facts.meta === undefined) throw notReady('The metadata was not heard yet.');
+    return facts.meta;
+  };
+  const logins = () => {
+    known ??= new Logins(meta(), clock);
+    return known;
+  };
+  const changes = () => new ChangeLog(meta(), clock);
+  const { routes: loginRoutes, identify } = openLogins({ config, version: app.version, clock, logins });
+  const ofCluster = {
+    ...{ program: app.name, config, addresses, cluster, wallTime: () => clock.wallTime() },
+    disconnects: new MassDisconnects(cluster),
+    silentNodes,
+  };
+  const stopping = AbortSignal.any([context.stopSignal, recalled]);
+  const streams = new LiveStreams(clock, {
+    parts: liveParts({ clock, cluster, overview: ofCluster }),
+    stopping,
+  });
+  const broker = () => brokerOf(facts.broker);
+  const routes: ApiRoute[] = [
+    ...loginRoutes,
+    route({
+      ...{ method: 'GET', path: '/overview', role: 'view', about: 'Answers with problems, numbers and nodes' },
+      ...{ input: OverviewQuery, output: Overview },
+      answer: ({ history }) => overview(ofCluster, history),
+    }),
+    ...clientRoutes({ cluster, clock, meta }),
+    whyRoute({ program: app.name, cluster, clock }),
+    ...accessRoutes({ clock, cluster, config: () => node.reread.config ?? config, meta, changes }),
+    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, allNodes, reload: () => facts.reload }),
+    bridgeRoute(cluster),
+    ...bridgeRetryRoutes(cluster),
+    ...topicRoutes({ cluster, broker }),
+    ...retainedRoutes(broker),
+    ...traceRoutes(cluster, clock),
+    historyRoute({ clock, cluster, broker }),
+    route({
+      ...{ method: 'GET', path: '/flow', role: 'view', about: 'Says who publishes and who receives' },
+      ...{ input: FlowQuery, output: Flow },
+      answer: (query) => flowNow(cluster, query),
+    }),
+    ...liveRoutes(streams, identify),
+  ];
+  const hosts = [config.advertise_host, ...config.http.hosts];
+  const api = serveApi(withOpenApi(routes, app.version), {
+    ...{ program: app.name, clock, log: log.child({ part: 'dashboard' }), hosts, identify },
+    noteChange: (change) => changes().add(change),
+  });
+  const pages = servePages(app.pages ?? []);
+  return {
+    handler: async (request, response) => (await api(request, response)) || (await pages(request, response)),
+    identify,
+  };
+}
+
+function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiRoute[] {
+  return [
+    route({
+      ...{ method: 'GET', path: '/live', role: 'view', kind: 'streams', about: 'Sends changes as server-sent events' },
+      ...{ input: LiveQuery, output: LiveStream },
+      answer: async (input, caller, { request, response }) => {
+        const roleNow = async () => (await identify(request))?.role;
+        await streams.serve(input, caller, { response, roleNow });
+        return {};
+      },
+    }),
+    route({
+      ...{ method: 'POST', path: '/live/pong', role: 'view', about: 'Answers the event ping of a live stream' },
+      ...{ input: LivePong, output: z.object({}) },
+      answer: async ({ id }) => {
+        streams.pong(id);
+        return {};
+      },
+    }),
+  ];
+}
+
+function brokerOf(broker: RunningBroker | undefined): RunningBroker {
+  if (broker !== undefined) return broker;
+  throw notReady('This node does not serve clients now.', 'Open the dashboard of another node.');
+}
+
+const notReady = (say: string, todo?: string): ApiFailure =>
+  new ApiFailure('NOT_READY', say, { retryAfterS: 2, ...(todo === undefined ? {} : { todo }) });

@@ -1,0 +1,239 @@
+// GET /live: server-sent events for one tab.
+//
+// Each part is told at its own pace, and only when something has changed. A browser that does not read gets the newest
+// state when it reads again, and nothing of what came between: nothing waits for it here.
+
+import { randomUUID } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
+import type { Clock } from '@robustmq/stdx/clock';
+import { nextTurn, pause } from '@robustmq/stdx/pause';
+import { type LiveEvents, LivePart, type LiveQuery, type Role } from '../api-schemas/index.js';
+import { ApiFailure, asFailure } from './api-error.js';
+import { type Caller, checkRole } from './api-server.js';
+import { jsonText } from './json-text.js';
+
+/** The largest number of streams that this node serves, for all tabs together. */
+const STREAMS_MAX = 32;
+/** The rest is reserved for other users. */
+const USER_STREAMS_MAX = 24;
+/**
+ * A reader that has stopped goes unnoticed until the socket buffers are full, which takes hours at the rate of a
+ * stream. So while a limit is reached, readers have to answer a ping.
+ */
+const PING = { everyMs: 15_000, answerMs: 15_000 } as const;
+/** How often a stream checks that its login is still valid. */
+const LOGIN_CHECK_MS = 3_000;
+const TICK_MS = 250;
+/**
+ * A part that takes long, because there is much to look at or the node is busy, is asked less often: it is under way
+ * for a twentieth of the time, but comes at least at a fourth of its pace.
+ */
+const SLOWER = { timesTook: 20, timesEvery: 4 } as const;
+/** A connection without a byte for longer is closed by the server, and by proxies. */
+const SILENCE_MS = 15_000;
+
+export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'group'> & {
+  /** Names of parts, some perhaps of a later version. */
+  readonly of: readonly string[];
+  readonly open: readonly string[];
+  readonly sort: 'name' | 'rate';
+  readonly filter: string;
+  readonly group: boolean;
+};
+
+/** Returns the news of one part of a stream; undefined: there are none. */
+export type Teller<Part extends LivePart> = () => Promise<LiveEvents[Part] | undefined>;
+
+export interface LivePartDeps<Part extends LivePart> {
+  /** How often it is asked. */
+  readonly everyMs: number;
+  /** The role that a user needs to see this part, where not everybody who is logged in may see it. */
+  readonly role?: Role;
+  /** Begins the part for one stream. */
+  readonly begin: (input: LiveInput, caller: Caller) => Teller<Part>;
+}
+
+interface Listener {
+  readonly response: ServerResponse;
+  /** The role that the user has by now; undefined after a logout. */
+  readonly roleNow: () => Promise<Role | undefined>;
+}
+
+interface Stream {
+  readonly id: string;
+  readonly caller: Caller;
+  /** When it was opened, or its reader answered a ping. */
+  confirmedMs: number;
+  /** When the ping was sent that is not answered yet. */
+  pingedMs: number | undefined;
+}
+
+export type LiveParts = { readonly [Part in LivePart]?: LivePartDeps<Part> };
+
+/** Serves the live streams of one node. */
+export class LiveStreams {
+  readonly #clock: Clock;
+  readonly #parts: LiveParts;
+  /** Aborts when the node stops: a stream must not hold it up. */
+  readonly #stopping: AbortSignal;
+  readonly #streams = new Map<string, Stream>();
+
+  constructor(clock: Clock, { parts, stopping }: { readonly parts: LiveParts; readonly stopping: AbortSignal }) {
+    this.#clock = clock;
+    this.#parts = parts;
+    this.#stopping = stopping;
+  }
+
+  /** Resolves when the stream has ended. `roleNow` is asked now and then. Errors: TOO_MANY. */
+  async serve(input: LiveInput, caller: Caller, { response, roleNow }: Listener): Promise<void> {
+    const limit = this.#limitFor(caller.name);
+    if (limit !== undefined)
+      throw new ApiFailure('TOO_MANY', limit, {
+        ...{ retryAfterS: 10, todo: 'Close a tab, or open the dashboard of another node.' },
+      });
+    const { tellers, refused } = this.#begin(input, caller);
+    const stream: Stream = { id: randomUUID(), caller, confirmedMs: this.#clock.now(), pingedMs: undefined };
+    this.#streams.set(stream.id, stream);
+    const closed = new AbortController();
+    response.once('close', () => closed.abort());
+    if (response.destroyed) closed.abort(); // its client left while the login was checked
+    const end = AbortSignal.any([closed.signal, this.#stopping]);
+    try {
+      response.writeHead(200, {
+        'content-type': 'text/event-stream; charset=utf-8',
+        'cache-control': 'no-store',
+        'x-accel-buffering': 'no', // nginx would gather the events
+      });
+      response.write('retry: 2000\n\n');
+      for (const { body } of refused) response.write(eventOf('trouble', body));
+      if (response.req.method !== 'HEAD') await this.#run(tellers, { response, end, roleNow, stream });
+    } finally {
+      this.#streams.delete(stream.id);
+    }
+    if (!response.destroyed) await new Promise<void>((resolve) => response.once('close', resolve).end());
+  }
+
+  /** The reader of a stream has answered a ping. The id of a stream that has ended is ignored. */
+  pong(id: string): void {
+    const stream = this.#streams.get(id);
+    if (stream === undefined) return;
+    stream.confirmedMs = this.#clock.now();
+    stream.pingedMs = undefined;
+  }
+
+  /** The limit that keeps this user from opening another stream, as a sentence. */
+  #limitFor(user: string): string | undefined {
+    if (this.#streams.size >= STREAMS_MAX) return `${STREAMS_MAX} pages are live on this node, which is its limit.`;
+    const own = [...this.#streams.values()].filter(({ caller }) => caller.name === user);
+    if (own.length < USER_STREAMS_MAX) return undefined;
+    return `${user} has ${USER_STREAMS_MAX} live pages on this node, which is the limit for one user.`;
+  }
+
+  /** Sends a ping when one is due. Returns whether the reader is taken to be there. */
+  #checkReader(stream: Stream, write: (text: string) => void): boolean {
+    const nowMs = this.#clock.now();
+    if (stream.pingedMs !== undefined) return nowMs - stream.pingedMs < PING.answerMs;
+    if (nowMs - stream.confirmedMs >= PING.everyMs && this.#limitFor(stream.caller.name) !== undefined) {
+      stream.pingedMs = nowMs;
+      write(eventOf('ping', { id: stream.id }));
+    }
+    return true;
+  }
+
+  /**
+   * Begins all known parts of a stream. A page may be of a later version than this server, and ask for parts that it
+   * does not know.
+   */
+  #begin(input: LiveInput, caller: Caller) {
+    const tellers: RunningPart[] = [];
+    const refused: ApiFailure[] = [];
+    for (const name of new Set(input.of))
+      try {
+        tellers.push(this.#beginPart(name, input, caller));
+      } catch (error) {
+        refused.push(asFailure(error));
+      }
+    const [first] = refused;
+    if (first !== undefined && tellers.length === 0) throw first;
+    return { tellers, refused };
+  }
+
+  #beginPart(name: string, input: LiveInput, caller: Caller): RunningPart {
+    const { success, data: part } = LivePart.safeParse(name);
+    const deps = success ? this.#parts[part] : undefined;
+    if (part === undefined || deps === undefined)
+      throw new ApiFailure('WRONG_INPUT', `This server has no live part ${JSON.stringify(name)}.`, {
+        todo: `It has: ${LivePart.options.join(', ')}.`,
+      });
+    if (deps.role !== undefined) checkRole(deps.role, caller);
+    return { part, everyMs: deps.everyMs, tell: deps.begin(input, caller), dueMs: 0, isBusy: false };
+  }
+
+  async #run(
+    parts: readonly RunningPart[],
+    { response, end, roleNow, stream }: Listener & { readonly end: AbortSignal; readonly stream: Stream },
+  ): Promise<void> {
+    let writtenMs = this.#clock.now();
+    const roleOf = watchRole(this.#clock, stream.caller.role, roleNow);
+    const write = (text: string) => {
+      if (end.aborted || response.writableEnded) return; // a part may answer when the stream is over
+      response.write(text);
+      writtenMs = this.#clock.now();
+    };
+    while (!end.aborted) {
+      const nowMs = this.#clock.now();
+      for (const one of parts) {
+        if (one.isBusy || one.dueMs > nowMs || response.writableNeedDrain) continue;
+        one.dueMs = nowMs + one.everyMs;
+        one.isBusy = true; // a silent node holds up its own part only
+        void one
+          .tell()
+          .then((data) => {
+            if (data !== undefined) write(eventOf(one.part, data));
+          })
+          .catch((error: unknown) => {
+            write(eventOf('trouble', asFailure(error).body));
+          })
+          .finally(() => {
+            const tookMs = this.#clock.now() - nowMs;
+            const pauseMs = Math.min(SLOWER.timesTook * tookMs, SLOWER.timesEvery * one.everyMs);
+            one.dueMs = Math.max(one.dueMs, nowMs + pauseMs);
+            one.isBusy = false;
+          });
+        await nextTurn(this.#clock); // the first answer of each part takes milliseconds: its code is compiled
+      }
+      if (nowMs - writtenMs >= SILENCE_MS && !response.writableNeedDrain) write(':\n\n');
+      const role = roleOf();
+      if (role === undefined) write(eventOf('end', { say: 'You are logged out.' }));
+      if (role !== stream.caller.role) return; // a browser opens the stream again, with what its user may see now
+      if (!this.#checkReader(stream, write)) response.destroy();
+      await pause(this.#clock, TICK_MS, end);
+    }
+  }
+}
+
+/** Returns the role as last known, and checks it in the background: metadata that stalls must not stall the stream. */
+function watchRole(clock: Clock, first: Role, roleNow: Listener['roleNow']): () => Role | undefined {
+  let role: Role | undefined = first;
+  let dueMs = clock.now() + LOGIN_CHECK_MS;
+  const check = async (): Promise<void> => {
+    dueMs = Number.POSITIVE_INFINITY;
+    role = await roleNow().catch((error: unknown) => ([401, 403].includes(asFailure(error).status) ? undefined : role));
+    dueMs = clock.now() + LOGIN_CHECK_MS;
+  };
+  return () => {
+    if (clock.now() >= dueMs) void check();
+    return role;
+  };
+}
+
+interface RunningPart {
+  readonly part: LivePart;
+  readonly everyMs: number;
+  readonly tell: () => Promise<object | undefined>;
+  dueMs: number;
+  isBusy: boolean;
+}
+
+/** JSON has no line ends, so one line is enough. */
+const eventOf = (name: string, data: object): string => `event: ${name}\ndata: ${jsonText(data)}\n\n`;

@@ -1,0 +1,91 @@
+// Limits how fast passwords and link codes can be guessed, without locking out others at the same address: behind a
+// proxy everybody has the same one.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { CodedError } from '@robustmq/stdx/coded-error';
+import type { LoginRequest } from '../api-schemas/index.js';
+import { Allowance } from './allowance.js';
+import { ApiFailure } from './api-error.js';
+import type { Identity } from './logins.js';
+
+/** Failed logins from one address: for each user name, and for links. */
+const PER_ACCOUNT = { times: 10, periodMs: 60_000 } as const;
+/** Wrong passwords from one address, for all user names together. */
+const PER_ADDRESS = { times: 100, periodMs: 60_000 } as const;
+const FAMILIAR_MAX = 1000;
+/** No user has a longer name, and a header may bring a much longer one. */
+const NAME_CHARACTERS_MAX = 1024;
+
+type Check = () => Promise<Identity | undefined>;
+
+interface Limit {
+  readonly allowance: Allowance;
+  readonly key: string;
+  /** The reason of a refusal. */
+  readonly detail: string;
+}
+
+export class LoginThrottle {
+  readonly #accounts: Allowance;
+  readonly #addresses: Allowance;
+  /** Accounts that have logged in from their address, the oldest first. PER_ADDRESS does not apply to them. */
+  readonly #familiar = new Set<string>();
+  /** Checks in flight. A program sends its password with many requests at once, and that is one attempt. */
+  readonly #inFlight = new Map<string, ReturnType<Check>>();
+
+  constructor(clock: Clock) {
+    this.#accounts = new Allowance(clock, PER_ACCOUNT);
+    this.#addresses = new Allowance(clock, PER_ADDRESS);
+  }
+
+  /** Runs `check`, which resolves to undefined for a wrong login. Errors: TOO_MANY; those of `check`. */
+  attempt(address: string, given: LoginRequest, check: Check): ReturnType<Check> {
+    if ('code' in given) {
+      const detail = `${PER_ACCOUNT.times} links from your address were wrong.`;
+      return counted([{ allowance: this.#accounts, key: address, detail }], check);
+    }
+    const key = JSON.stringify([address, given.name, given.password]);
+    const attempt =
+      this.#inFlight.get(key) ??
+      this.#tryPassword(address, given.name, check).finally(() => this.#inFlight.delete(key));
+    this.#inFlight.set(key, attempt);
+    return attempt;
+  }
+
+  async #tryPassword(address: string, name: string, check: Check): ReturnType<Check> {
+    const account = `${address} ${name.slice(0, NAME_CHARACTERS_MAX)}`;
+    const forName = `${PER_ACCOUNT.times} logins with this name from your address were wrong.`;
+    const forAll = `${PER_ADDRESS.times} logins from your address were wrong.`;
+    const limits = [{ allowance: this.#accounts, key: account, detail: forName }];
+    if (!this.#familiar.has(account)) limits.push({ allowance: this.#addresses, key: address, detail: forAll });
+    const identity = await counted(limits, check);
+    if (identity === undefined) return undefined;
+    this.#familiar.delete(account);
+    this.#familiar.add(account);
+    const [oldest = account] = this.#familiar;
+    if (this.#familiar.size > FAMILIAR_MAX) this.#familiar.delete(oldest);
+    return identity;
+  }
+}
+
+/** An attempt counts from its start, or any number of them could be made at once. */
+async function counted(limits: readonly Limit[], check: Check): ReturnType<Check> {
+  for (const { allowance, key, detail } of limits) {
+    const retryAfterS = allowance.secondsLeft(key);
+    if (retryAfterS !== undefined)
+      throw new ApiFailure('TOO_MANY', detail, { retryAfterS, todo: `Try again in ${retryAfterS} s.` });
+  }
+  for (const { allowance, key } of limits) allowance.use(key);
+  const refund = () => {
+    for (const { allowance, key } of limits) allowance.refund(key);
+  };
+  try {
+    const identity = await check();
+    if (identity !== undefined) refund();
+    return identity;
+  } catch (error) {
+    // A full hash queue counts: it tells that the password is not the one that was right before.
+    if (!(error instanceof CodedError && error.code === 'QUOTA_EXCEEDED')) refund();
+    throw error;
+  }
+}

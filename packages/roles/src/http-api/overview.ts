@@ -1,0 +1,163 @@
+// GET /overview, for the whole cluster, from whichever node was asked.
+
+import type { Config } from '@robustmq/node-runtime';
+import type { Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
+import type { SilentNode } from '../claim/silent-nodes.js';
+import type { MissingNode } from '../node/all-nodes.js';
+import { clientsInWords } from '../node/in-words.js';
+import { listenersOf } from '../node/listeners.js';
+import { fromHere } from '../rpc-clients/local-address.js';
+import type { Cluster } from './cluster.js';
+import type { MassDisconnects } from './mass-disconnect.js';
+import { SPANS, wholeSteps } from './number-over-time.js';
+import { problemsOf } from './problems.js';
+import type { Answer, Input } from './questions.js';
+import { typedIn } from './words.js';
+
+export interface OverviewDeps {
+  /** The name of the program that runs, for commands to be typed. */
+  readonly program: string;
+  readonly config: Config;
+  readonly addresses: Map<string, string>;
+  readonly cluster: Cluster;
+  readonly disconnects: MassDisconnects;
+  readonly wallTime: () => number;
+  /** Nodes that served clients and cannot be reached, though nobody has stopped them. */
+  readonly silentNodes: () => Promise<readonly SilentNode[]>;
+}
+
+type NodeAnswer = Answer<'node'> & { readonly node: number };
+
+interface Look {
+  readonly answers: readonly NodeAnswer[];
+  readonly missing: readonly MissingNode[];
+  readonly silent: readonly SilentNode[];
+}
+
+export async function overviewNow(deps: OverviewDeps): Promise<OverviewNow> {
+  return await nowOf(await look(deps), deps);
+}
+
+export async function overview(deps: OverviewDeps, span: Input<'history'>['span']): Promise<Overview> {
+  const { config, addresses, cluster, wallTime } = deps;
+  const [found, asked] = await Promise.all([look(deps), cluster.ask('history', { span }, 'everybody')]);
+  const nowMs = wallTime();
+  const answers = asked.answers.map((answer) => byClockOfHere(answer, wholeSteps(nowMs - answer.nowMs, span)));
+  const points = addUp(answers);
+  const { everyMs, steps } = SPANS[span];
+  const beginMs = nowMs - everyMs * steps;
+  return {
+    ...(await nowOf(found, deps)),
+    answeredBy: config.node_id,
+    cluster: config.cluster_name,
+    mqtt: listenersOf({ config, addresses }).map(
+      ({ scheme, address, path }) => `${scheme}://${fromHere(address)}${path}`,
+    ),
+    anonymous: clientsInWords(config),
+    history: {
+      everyMs,
+      endMs: points.at(-1)?.atMs ?? nowMs,
+      points: evenly(points, everyMs),
+      begins: answers.flatMap(({ node, sinceMs }) => (sinceMs > beginMs ? [{ node, atMs: sinceMs }] : [])),
+    },
+  };
+}
+
+async function look({ cluster, silentNodes }: OverviewDeps): Promise<Look> {
+  const [{ answers, missing }, silent] = await Promise.all([cluster.ask('node', {}, 'everybody'), silentNodes()]);
+  const answered = new Set(answers.map(({ node }) => node)); // it is cut off from the metadata only
+  return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)) };
+}
+
+/** Compares only nodes that report both their present and their earlier number of clients. */
+async function massDisconnects(
+  now: readonly NodeAnswer[],
+  { cluster, disconnects, wallTime }: OverviewDeps,
+): Promise<Problem[]> {
+  const atMs = wallTime();
+  const { answers } = await cluster.ask('history', { span: '15min' }, 'everybody');
+  const clientsOf = new Map(now.map(({ node, clients }) => [node, clients]));
+  const known = answers.filter(({ node }) => clientsOf.has(node));
+  const moments = addUp(known.map((answer) => byClockOfHere(answer, wholeSteps(atMs - answer.nowMs, '15min'))));
+  const clients = known.reduce((sum, { node }) => sum + (clientsOf.get(node) ?? 0), 0);
+  const before = moments.map((moment) => ({ atMs: moment.atMs, clients: moment.clients ?? 0 }));
+  return await disconnects.problems([...before.filter((count) => count.atMs < atMs), { atMs, clients }]);
+}
+
+async function nowOf({ answers, missing, silent }: Look, deps: OverviewDeps): Promise<OverviewNow> {
+  const { program, wallTime } = deps;
+  const nodes = nodeRows({ answers, missing, silent });
+  const clients = answers.reduce((sum, one) => sum + one.clients, 0);
+  const add = (name: 'in' | 'out') => answers.reduce((sum, { now }) => sum + now[name], 0);
+  const ackMs = answers.flatMap(({ now }) => now.ackMs ?? []);
+  const problems = [...problemsOf(nodes, answers), ...(await massDisconnects(answers, deps))];
+  problems.sort((one, other) => Number(other.grave) - Number(one.grave));
+  return {
+    atMs: wallTime(),
+    problems: problems.map((one) => ({
+      ...one,
+      todo: one.todo.map((advice) => typedIn(program, advice)),
+    })),
+    now: { clients, in: add('in'), out: add('out'), ackMs: ackMs.length === 0 ? null : Math.max(...ackMs) },
+    away: answers.reduce((sum, { away }) => sum + away, 0),
+    nodes,
+    missing: [...missing],
+  };
+}
+
+type StateOfNode = Pick<NodeRow, 'state'> & Partial<Pick<NodeRow, 'sinceMs' | 'roles'>>;
+
+function nodeRows({ answers, missing, silent }: Look): NodeRow[] {
+  const answering = answers.map(({ node, isReady, state, roles, version, clients, diskUsed, isDrained }) => ({
+    ...{ node, isReady, state, roles, version, clients },
+    ...(diskUsed === undefined ? {} : { diskUsed }),
+    ...(isDrained ? { isDrained } : {}),
+  }));
+  const absent = new Map<number, StateOfNode>();
+  for (const { node, reason } of missing) absent.set(node, { state: `silent: ${reason}` });
+  for (const { node, since, roles } of silent)
+    absent.set(node, { state: 'silent', sinceMs: Date.parse(since), roles: [...roles] });
+  const others = Array.from(absent, ([node, standing]) => ({ node, isReady: false, roles: [], ...standing }));
+  return [...answering, ...others].sort((one, other) => one.node - other.node);
+}
+
+/** The clock of a node may be wrong: its newest numbers are as new as those of all others. */
+function byClockOfHere<Of extends Answer<'history'>>(answer: Of, aheadMs: number): Of {
+  const points = answer.points.map((point) => ({ ...point, atMs: point.atMs + aheadMs }));
+  return { ...answer, sinceMs: answer.sinceMs + aheadMs, points };
+}
+
+type Moment = Figures & { readonly atMs: number };
+
+/** Sums of the nodes, for each moment that all have noted which were there then. */
+function addUp(answers: readonly Answer<'history'>[]): Moment[] {
+  const sums = new Map<number, Moment>();
+  const newest = Math.min(...answers.map(({ points }) => points.at(-1)?.atMs ?? Number.POSITIVE_INFINITY));
+  for (const { points } of answers)
+    for (const { atMs, ...point } of points) {
+      if (atMs > newest) continue; // the others have not noted it yet
+      const sum = sums.get(atMs);
+      sums.set(atMs, {
+        atMs,
+        clients: (sum?.clients ?? 0) + point.clients,
+        in: (sum?.in ?? 0) + point.in,
+        out: (sum?.out ?? 0) + point.out,
+        ackMs: sum?.ackMs == null ? point.ackMs : Math.max(sum.ackMs, point.ackMs ?? 0),
+      });
+    }
+  return [...sums.values()].sort((one, other) => one.atMs - other.atMs);
+}
+
+const UNKNOWN: Figures = { clients: null, in: null, out: null, ackMs: null };
+
+/** One point for each step: those that no node has noted, because none ran, are not known. */
+function evenly(moments: readonly Moment[], everyMs: number): Figures[] {
+  const points: Figures[] = [];
+  let beforeMs = moments[0]?.atMs ?? 0;
+  for (const { atMs, ...figures } of moments) {
+    for (let missing = (atMs - beforeMs) / everyMs; missing > 1; missing--) points.push(UNKNOWN);
+    points.push(figures);
+    beforeMs = atMs;
+  }
+  return points;
+}

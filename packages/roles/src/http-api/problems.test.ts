@@ -1,0 +1,43 @@
+import { expect, it } from '@jest/globals';
+import type { NodeRow } from '../api-schemas/index.js';
+import { problemsOf } from './problems.js';
+
+const META = ['meta'];
+const BROKER = ['broker', 'journal'];
+const there = (node: number, roles: string[]) => ({ node, roles, isReady: true, state: 'ready', version: '1.0.0' });
+const silent = (node: number, roles: string[]) => ({ node, roles, isReady: false, state: 'silent' });
+
+/** What follows from silent nodes, by the first problem. */
+const follows = (...nodes: NodeRow[]) => problemsOf(nodes, [])[0]?.more;
+
+it('says whether the cluster goes on by the nodes that have the metadata', () => {
+  const goesOn = 'The others take the clients.';
+  const three = [there(1, META), there(2, META), there(3, META)];
+  expect(follows(...three, there(4, BROKER), silent(5, BROKER))).toBe(goesOn);
+  expect(follows(there(1, META), silent(2, META), silent(3, META), there(4, BROKER), there(5, BROKER))).toBe(
+    '1 of 3 nodes with metadata are there: the cluster needs 2 to go on.',
+  );
+  expect(follows(there(1, META), there(2, META), silent(3, META))).toBe(
+    `${goesOn} One more silent node would stop the cluster.`,
+  );
+});
+
+it('shows failing writes once for all nodes that share the cause, with what to do', () => {
+  const told = [1, 2].map((node) => {
+    const text = `writes have stalled for ${node + 5} s. Start the standby`;
+    return { node, problems: [text], remarks: [text] };
+  });
+  expect(problemsOf([there(1, BROKER), there(2, BROKER)], told)).toMatchObject([
+    { grave: true, say: 'Nodes 1, 2: writes have stalled for 6 s', todo: [{ say: 'Start the standby.' }] },
+  ]);
+});
+
+it('says why a node is not ready, and what to do', () => {
+  const node = { ...there(1, BROKER), isReady: false, state: 'not ready: registration: late; storage: it is full' };
+  const [problem, ...others] = problemsOf([node], [{ node: 1, problems: ['it is full. Free 3 MiB', 'late'] }]);
+  expect([problem?.say, problem?.todo[0], others]).toEqual([
+    'Node 1 is not ready: it is full',
+    { say: 'Free 3 MiB.' },
+    [],
+  ]);
+});

@@ -1,0 +1,145 @@
+// Says what is wrong, what follows from it, and what to do: the first thing on the first page.
+
+import type { NodeRow, Problem } from '../api-schemas/index.js';
+import type { Answer } from './questions.js';
+import { DROPS, DROPS_TODO, sentence } from './words.js';
+
+/** The report of a node, besides its health. */
+type Told = Pick<Answer<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };
+
+/** A disk with less room will soon be full. */
+const FULL = 0.9;
+const LOSING_MAX = 5;
+
+/** The gravest first. */
+export function problemsOf(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
+  const full = nodes.filter(({ diskUsed = 0 }) => diskUsed > FULL);
+  const losing = told.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
+  return [
+    ...badNodes(nodes, told),
+    ...degradedNodes(nodes, told),
+    ...full.map(diskFull),
+    ...told.flatMap(({ node, remarks = [], problems = [] }) =>
+      remarks.filter((text) => !problems.includes(text)).map((text) => remarked(node, text)),
+    ),
+    ...losing.slice(0, LOSING_MAX).map(clientLoses),
+  ];
+}
+
+const diskFull = ({ node, diskUsed = 0 }: NodeRow): Problem => ({
+  id: `node-${node}-disk`,
+  grave: false,
+  say: `The disk of node ${node} is ${Math.floor(100 * diskUsed)} % full`,
+  more: 'A node without room takes no messages that have to be kept.',
+  todo: [{ say: 'Make room on it, or keep messages for a shorter time: see "A full disk" in the manual.' }],
+});
+
+/** Checks of health name the command that helps behind what they found. */
+function remarked(node: number, text: string): Problem {
+  const [, found = text, command] = /^(.*): ((?:robust-server|broker-only) .*)$/.exec(text) ?? [];
+  const { say, todo } = splitAdvice(found);
+  return {
+    id: `node-${node}-${say.replaceAll(/\d+/g, 'n')}`,
+    grave: false,
+    say: `Node ${node}: ${say}`,
+    todo: command === undefined ? todo : [{ say: 'See what it is about.', command }],
+  };
+}
+
+/** Health checks say why in their first sentence, and what to do in the others. */
+function splitAdvice(text: string): Pick<Problem, 'say' | 'todo'> {
+  const [, say = text, advice] = /^(.*?)\. ([A-Z/].*)$/s.exec(text) ?? [];
+  return { say, todo: advice === undefined ? [] : [{ say: /[.?]$/.test(advice) ? advice : `${advice}.` }] };
+}
+
+/** Nodes that share a failure, such as that of their database, appear as one problem. */
+function degradedNodes(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
+  const byCause = new Map<string, { readonly text: string; readonly affected: number[] }>();
+  for (const { node, problems = [] } of told) {
+    if (nodes.some((row) => row.node === node && isBad(row))) continue;
+    for (const text of problems) {
+      const cause = splitAdvice(text).say.replaceAll(/\d+/g, 'n');
+      const known = byCause.get(cause);
+      byCause.set(cause, { text: known?.text ?? text, affected: [...(known?.affected ?? []), node] });
+    }
+  }
+  return Array.from(byCause, ([cause, { text, affected }]) => {
+    const { say, todo } = splitAdvice(text);
+    const who = `${affected.length === 1 ? 'Node' : 'Nodes'} ${affected.join(', ')}`;
+    return { id: `degraded-${cause}`, grave: true, say: `${who}: ${say}`, todo };
+  });
+}
+
+function clientLoses({ client, reason, sinceMs }: NonNullable<Told['losing']>[number]): Problem {
+  return {
+    ...{ id: `client-${client}-loses`, grave: false, client, sinceMs },
+    say: `${client} loses messages`,
+    more: sentence(DROPS[reason] ?? reason),
+    todo: DROPS_TODO[reason] ?? [],
+  };
+}
+
+const isBad = ({ isReady, state }: NodeRow): boolean => !isReady && !state.startsWith('standing by');
+
+function badNodes(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
+  const bad = nodes.filter(isBad);
+  const silent = bad.filter(({ version }) => version === undefined);
+  return [
+    ...(silent.length === 0 ? [] : [silentNodes(silent, nodes)]),
+    ...bad.filter((node) => !silent.includes(node)).map((row) => notReady(row, told)),
+  ];
+}
+
+const NAMED_MAX = 4;
+
+/** One problem for all: when one node hears nobody, that is one trouble and not many. */
+function silentNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Problem {
+  const sinceMs = silent.flatMap((node) => node.sinceMs ?? []);
+  const isOne = silent.length === 1;
+  const names = silent.map(({ node }) => node).join(', ');
+  const these =
+    silent.length > NAMED_MAX
+      ? `${silent.length} of ${all.length} nodes`
+      : `Nodes ${names.replace(/, (\d+)$/, ' and $1')}`;
+  return {
+    id: isOne ? `node-${names}-silent` : 'nodes-silent',
+    grave: true,
+    say: isOne ? `Node ${names} is silent` : `${these} are silent`,
+    more: whatFollows(silent, all),
+    ...(sinceMs.length === 0 ? {} : { sinceMs: Math.min(...sinceMs) }),
+    todo: [
+      { say: 'Look whether the machine and the server on it run.', command: 'robust-server status' },
+      {
+        say: 'If the server runs, look at its network: it comes back by itself. If it does not, start it: it catches up by itself.',
+      },
+      { say: 'If its disk is lost, see "Replace one node" in the manual: docs/recovery.md.' },
+    ],
+  };
+}
+
+function notReady({ node, state }: NodeRow, told: readonly Told[]): Problem {
+  const cause = told.find((one) => one.node === node)?.problems?.[0];
+  const { say, todo } = splitAdvice(cause ?? state.replace(/^not ready: /, ''));
+  return {
+    id: `node-${node}-not-ready`,
+    grave: true,
+    say: `Node ${node} is not ready: ${say}`,
+    todo: [...todo, { say: 'Read the end of its log; health names each check.', command: 'robust-server status' }],
+  };
+}
+
+/**
+ * The nodes with metadata decide whether the cluster goes on. The roles of a node that fell silent just now are not
+ * known.
+ */
+function whatFollows(silent: readonly NodeRow[], all: readonly NodeRow[]): string {
+  const voters = all.filter(({ roles }) => roles.length === 0 || roles.includes('meta'));
+  const left = voters.filter((node) => !isBad(node)).length;
+  const majority = Math.floor(voters.length / 2) + 1;
+  if (left < majority)
+    return `${left} of ${voters.length} nodes with metadata are there: the cluster needs ${majority} to go on.`;
+  const isNext = left === majority && silent.some((node) => voters.includes(node));
+  return isNext
+    ? 'The others take the clients. One more silent node would stop the cluster.'
+    : 'The others take the clients.';
+}

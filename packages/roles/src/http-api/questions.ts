@@ -1,0 +1,335 @@
+// The questions of nodes to each other for the dashboard: by name, with JSON in and out, over the call Ask of
+// proto/robustmq/node. Both sides check with the same schema. Fields are added, never given another meaning: the other
+// node may run the version before or after this one.
+
+import * as z from 'zod';
+import { OrphanedQueue, Payload, qos, TopicMessage, Trace, TraceEntry, TraceOf } from '../api-schemas/index.js';
+
+const topicRow = z.object({
+  path: z.string(),
+  rate: z.number(),
+  topics: z.number(),
+  /** Nodes of earlier versions ask for it: topics that were retained before anybody looked. */
+  retained: z.number(),
+  /** Some of the topics, where the question asks for them. */
+  sample: z.array(z.number()).optional(),
+  isBranch: z.boolean(),
+  value: Payload.optional(),
+  atMs: z.number().optional(),
+  isRetained: z.boolean(),
+});
+
+/** Messages a second, and milliseconds to an acknowledgement. */
+const rates = z.object({ in: z.number(), out: z.number(), ackMs: z.number().nullable() });
+
+const fate = z.enum([
+  'got',
+  'behind',
+  'away',
+  'not kept',
+  'slow',
+  'queue full',
+  'too large',
+  'no local',
+  'revoked',
+  'nobody',
+]);
+
+const clientState = z.enum(['now', 'away', 'slow', 'losing']);
+
+const clientRow = z.object({
+  id: z.string(),
+  state: clientState,
+  user: z.string().optional(),
+  address: z.string().optional(),
+  mqtt: z.string().optional(),
+  sinceMs: z.number().optional(),
+  waiting: z.number(),
+  in: z.number().optional(),
+  out: z.number().optional(),
+});
+
+const eventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit']);
+
+const brokerEvent = z.object({
+  number: z.number(),
+  /** Later versions may know more kinds. */
+  kind: eventKind,
+  atMs: z.number(),
+  lastMs: z.number(),
+  count: z.number(),
+  client: z.string().optional(),
+  user: z.string().optional(),
+  address: z.string().optional(),
+  topic: z.string().optional(),
+  action: z.string().optional(),
+  reason: z.string(),
+});
+
+const rightAnswer = z.enum(['allow', 'deny', 'part']);
+
+const rightChange = z.object({
+  client: z.string(),
+  user: z.string().optional(),
+  action: z.enum(['publish', 'subscribe']),
+  topic: z.string(),
+  was: rightAnswer,
+  becomes: rightAnswer,
+  why: z.string().optional(),
+});
+
+export const QUESTIONS = {
+  /** How the node is. */
+  node: {
+    input: z.object({}),
+    answer: z.object({
+      isReady: z.boolean(),
+      state: z.string(),
+      roles: z.array(z.string()),
+      version: z.string(),
+      clients: z.number(),
+      away: z.number(),
+      now: rates,
+      diskUsed: z.number().optional(),
+      isDrained: z.boolean().optional(),
+      /** Remarks of health checks that are worth knowing though the node is ready. */
+      remarks: z.array(z.string()).optional(),
+      /** Why the node is not ready, or why its writes fail, each with what to do; the most serious first. */
+      problems: z.array(z.string()).optional(),
+      /** Clients that lost messages in the last half minute, those with most first. */
+      losing: z
+        .array(z.object({ client: z.string(), reason: z.string(), count: z.number(), sinceMs: z.number() }))
+        .optional(),
+    }),
+  },
+  /** The numbers of the node at each step of a span, the oldest first. */
+  history: {
+    input: z.object({ span: z.enum(['15min', 'day']) }),
+    answer: z.object({
+      /** When the node began to count. */
+      sinceMs: z.number(),
+      /** The clock of the node: it may be another one than here. */
+      nowMs: z.number(),
+      points: z.array(rates.extend({ atMs: z.number(), clients: z.number() })),
+    }),
+  },
+  /** A number in the messages that are published at the node. It remembers the number from the first question on. */
+  numbers: {
+    input: z.object({ topic: z.string(), field: z.array(z.string()) }),
+    answer: z.object({
+      sinceMs: z.number(),
+      /** The clock of the node. */
+      nowMs: z.number(),
+      /** When a message was last not read, because too many came. */
+      skippedMs: z.number().optional(),
+      steps: z.array(
+        z.object({ atMs: z.number(), value: z.number(), least: z.number(), most: z.number(), count: z.number() }),
+      ),
+    }),
+  },
+  /** The bridges that the node has now. */
+  bridges: {
+    input: z.object({}),
+    answer: z.object({
+      bridges: z.array(
+        z.object({
+          name: z.string(),
+          state: z.enum(['connecting', 'connected', 'waiting', 'held']),
+          nextMs: z.number().optional(),
+          why: z.string().optional(),
+          behindMs: z.number(),
+          acknowledgedMs: z.number().optional(),
+          refused: z.number(),
+        }),
+      ),
+      orphaned: z.array(OrphanedQueue.omit({ node: true, say: true })).optional(),
+    }),
+  },
+  /** Has the node that runs the bridge retry at once, and perhaps resend its dead letters. */
+  'retry bridge': {
+    input: z.object({ name: z.string(), resend: z.boolean() }),
+    answer: z.object({
+      running: z.array(z.string()),
+      letters: z.number().optional(),
+      unrouted: z.number().optional(),
+      hasMore: z.boolean().optional(),
+    }),
+  },
+  /** Rows of the tree of topics. */
+  topics: {
+    input: z.object({
+      /** Null is the first level. */
+      open: z.array(z.string().nullable()),
+      matching: z.string().optional(),
+      sort: z.enum(['name', 'rate']),
+      limit: z.number(),
+      /** Rows of all branches together. */
+      limitAll: z.number().optional(),
+      after: z.string().optional(),
+      since: z.number().optional(),
+      isSampled: z.boolean().optional(),
+    }),
+    answer: z.object({
+      rows: z.array(topicRow),
+      more: z.array(z.object({ branch: z.string().nullable(), count: z.number() })),
+      round: z.number(),
+      rate: z.number(),
+      oneOf: z.number(),
+      uncounted: z.number(),
+      uncountedSample: z.array(z.number()).optional(),
+    }),
+  },
+  topic: {
+    input: z.object({ name: z.string() }),
+    answer: z.object({
+      rate: z.number(),
+      /** For how long the node has counted messages. */
+      countedMs: z.number().default(0),
+      last: TopicMessage.optional(),
+      retained: TopicMessage.optional(),
+    }),
+  },
+  /** Messages of a topic behind a number, and without one from now on. */
+  messages: {
+    input: z.object({ name: z.string(), behind: z.number().optional() }),
+    answer: z.object({ messages: z.array(TopicMessage), number: z.number(), more: z.number() }),
+  },
+  /** The sessions of the node that would get a message. */
+  receivers: {
+    input: z.object({ topic: z.string(), qos, bytes: z.number(), publisher: z.string() }),
+    answer: z.object({
+      receivers: z.array(
+        z.object({
+          client: z.string(),
+          fate,
+          waiting: z.number(),
+          group: z.object({ name: z.string(), members: z.number() }).optional(),
+        }),
+      ),
+      more: z.number(),
+    }),
+  },
+  clients: {
+    input: z.object({
+      matching: z.string(),
+      state: clientState.optional(),
+      top: z.enum(['in', 'out', 'waiting']).optional(),
+      after: z.string().optional(),
+      limit: z.number(),
+    }),
+    answer: z.object({ total: z.number(), clients: z.array(clientRow) }),
+  },
+  client: {
+    input: z.object({ id: z.string() }),
+    answer: z.object({
+      /** Undefined for a client that is not connected and has no session. */
+      client: clientRow
+        .extend({
+          expirySeconds: z.number(),
+          keepAliveS: z.number().optional(),
+          oldestMs: z.number().optional(),
+          subscriptions: z.array(z.object({ filter: z.string(), qos, noLocal: z.boolean() })),
+          will: z.object({ topic: z.string(), qos, retain: z.boolean(), payload: Payload }).optional(),
+        })
+        .optional(),
+    }),
+  },
+  /** Disconnects the client, and ends its session. */
+  'end client': {
+    input: z.object({ id: z.string(), session: z.boolean() }),
+    answer: z.object({ was: z.enum(['connected', 'away', 'unknown']) }),
+  },
+  events: {
+    input: z.object({
+      client: z.string().optional(),
+      topic: z.string().optional(),
+      kind: eventKind.optional(),
+      limit: z.number(),
+      beforeMs: z.number().optional(),
+      sinceMs: z.number().optional(),
+    }),
+    answer: z.object({
+      events: z.array(brokerEvent),
+      /** When the broker of the node started. */
+      sinceMs: z.number().optional(),
+      /** The start of the broker, or the time of the last event that it discarded. */
+      completeSinceMs: z.number().optional(),
+    }),
+  },
+  'begin trace': {
+    input: z.object({ id: z.string(), of: TraceOf, value: z.string(), payloads: z.boolean(), forMs: z.number() }),
+    answer: z.object({ state: z.enum(['begun', 'full']) }),
+  },
+  'end trace': { input: z.object({ id: z.string() }), answer: z.object({}) },
+  traces: { input: z.object({}), answer: z.object({ traces: z.array(Trace) }) },
+  /** Entries of a trace behind a number. */
+  trace: {
+    input: z.object({ id: z.string(), behind: z.number(), limit: z.number() }),
+    answer: z.object({ entries: z.array(TraceEntry.omit({ id: true, node: true }).extend({ number: z.number() })) }),
+  },
+  /** Whether a request of this client would be allowed, and why. */
+  judge: {
+    input: z.object({
+      client: z.string(),
+      user: z.string().optional(),
+      /** Undefined: only whether the client may connect. */
+      action: z.enum(['publish', 'subscribe']).optional(),
+      topic: z.string(),
+    }),
+    answer: z.object({
+      ban: z.string().optional(),
+      decision: z.enum(['allow', 'deny', 'undecided', 'invalid']),
+      /** The topic after the rewrite rules. */
+      topic: z.string(),
+      why: z.string().optional(),
+    }),
+  },
+  /** The clients that would lose or gain a right if these rules took the place of those of that name. */
+  'try rules': {
+    input: z.object({ name: z.string(), rules: z.array(z.string()), limit: z.number() }),
+    answer: z.object({ lost: z.array(rightChange), gained: z.array(rightChange), more: z.number() }),
+  },
+  /** Filters and topics that are nearly written like this one. */
+  nearest: {
+    input: z.object({ topic: z.string() }),
+    answer: z.object({
+      filter: z.object({ text: z.string(), count: z.number(), difference: z.number() }).optional(),
+      topic: z.object({ text: z.string(), difference: z.number() }).optional(),
+    }),
+  },
+  /** The clients that publish to the topics of a filter on the node, gathered as the flow picture has them. */
+  publishers: {
+    input: z.object({ filter: z.string(), by: z.enum(['first level', 'filter']), isGrouped: z.boolean().optional() }),
+    answer: z.object({
+      topics: z.array(z.object({ path: z.string(), rate: z.number(), qos, payloadBytes: z.number() })),
+      /** The busiest, with their rates in all topics. */
+      publishers: z.array(z.object({ client: z.string(), rate: z.number(), count: z.number().optional() })),
+      more: z.object({ count: z.number(), rate: z.number() }),
+      /** Without a client: all who are not among the busiest. */
+      published: z.array(z.object({ group: z.string(), client: z.string().optional(), rate: z.number() })),
+    }),
+  },
+  /** The sessions of the node that get these topics. */
+  flow: {
+    input: z.object({
+      topics: z.array(
+        z.object({ path: z.string(), group: z.string(), rate: z.number(), qos, payloadBytes: z.number() }),
+      ),
+    }),
+    answer: z.object({
+      receivers: z.array(
+        z.object({ group: z.string(), client: z.string(), rate: z.number(), fate, waiting: z.number() }),
+      ),
+      /** Receivers that were not looked at. */
+      more: z.number(),
+    }),
+  },
+} as const;
+
+export type Questions = typeof QUESTIONS;
+export type QuestionName = keyof Questions;
+export type Input<Name extends QuestionName> = z.output<Questions[Name]['input']>;
+export type Answer<Name extends QuestionName> = z.output<Questions[Name]['answer']>;
+export type RightChange = z.output<typeof rightChange>;
+export type BrokerEvent = z.output<typeof brokerEvent>;
+export type Fate = z.output<typeof fate>;

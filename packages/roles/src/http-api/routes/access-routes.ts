@@ -1,0 +1,228 @@
+// Routes for users, rules and bans, and for the changes to them.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { AccessStore, BanStore } from '@robustmq/mqtt-broker/access';
+import type { Config } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import * as z from 'zod';
+import {
+  AddBan,
+  BanQuery,
+  Bans,
+  Changes,
+  Done,
+  Named,
+  RemoveUser,
+  Rules,
+  SetRules,
+  SetUser,
+  TriedRules,
+  Users,
+} from '../../api-schemas/index.js';
+import type { ChangeLog } from '../../node/change-log.js';
+import {
+  banAdded,
+  banLifted,
+  passwordSet,
+  roleSet,
+  rulesRemoved,
+  rulesSet,
+  userRemoved,
+} from '../../node/change-words.js';
+import { configuredUserWarning, nameWarning } from '../../node/name-warning.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import type { Cluster } from '../cluster.js';
+import { plural, rightInWords, rightsInWords } from '../words.js';
+
+const CHANGES_SHOWN = 200;
+
+/** Losses that `POST /rules/try` names, and as many gains. */
+const TRIED_MAX = 100;
+
+export interface AccessDeps {
+  readonly cluster: Cluster;
+  readonly clock: Clock;
+  /** The configuration in force. */
+  readonly config: () => Pick<Config, 'mqtt'>;
+  /** Errors: NOT_READY, while the metadata was not heard yet. */
+  readonly meta: () => MetaClient;
+  readonly changes: () => ChangeLog;
+}
+
+export function accessRoutes(deps: AccessDeps): ApiRoute[] {
+  return [...userRoutes(deps), ...ruleRoutes(deps), ...banRoutes(deps)];
+}
+
+const nothing = z.strictObject({});
+
+function warned<Answer extends Done>(answer: Answer, found: readonly (string | undefined)[]): Answer {
+  const warnings = found.filter((warning) => warning !== undefined);
+  return warnings.length === 0 ? answer : { ...answer, say: `${answer.say} Warning: ${warnings[0]}.`, warnings };
+}
+
+function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
+  const store = (): AccessStore => new AccessStore(meta());
+  return [
+    route({
+      ...{ method: 'GET', path: '/users', role: 'admin', about: 'Lists users' },
+      ...{ input: nothing, output: Users },
+      answer: async () => {
+        const users = await store().users();
+        return { items: users.map(({ name, role }) => ({ name, ...(role && { role }) })) };
+      },
+    }),
+    route({
+      ...{ method: 'POST', path: '/users', role: 'admin', about: 'Adds or changes a user' },
+      ...{ input: SetUser, output: Done },
+      changes: ({ name, password, role }) =>
+        password === undefined && role !== undefined ? roleSet(name, role) : passwordSet(name, role),
+      answer: async ({ name, password, role }) => {
+        if (password !== undefined) {
+          await asInput('name', store().setUser(name, password, { ...(role && { role }) }));
+          const warnings = [await configuredUserWarning(config().mqtt.auth, name), nameWarning(name)];
+          return warned({ say: `${name} may log in, on every node.` }, warnings);
+        }
+        if (role !== undefined && !(await store().setRole(name, role))) throw noUser(name);
+        return { say: role === 'none' ? `${name} has no role any more.` : `${name} has the role ${role}.` };
+      },
+    }),
+    route({
+      ...{ method: 'DELETE', path: '/users', role: 'admin', about: 'Removes a user, and closes its connections' },
+      ...{ input: RemoveUser, output: Done },
+      changes: ({ name }) => userRemoved(name),
+      answer: async ({ name, connections = 'close' }) => {
+        if ((await store().removeUser(name, { connections })) === 'unknown') throw noUser(name);
+        const warning = await configuredUserWarning(config().mqtt.auth, name);
+        if (warning !== undefined) return warned({ say: `${name} is removed from the metadata.` }, [warning]);
+        const outcome = connections === 'keep' ? 'stay open' : 'are closed on every node';
+        return { say: `${name} cannot log in any more. Its connections ${outcome}.` };
+      },
+    }),
+    route({
+      ...{ method: 'GET', path: '/changes', role: 'admin', about: 'Lists who has changed what' },
+      ...{ input: nothing, output: Changes },
+      answer: async () => ({ items: [...(await changes().newest(CHANGES_SHOWN))] }),
+    }),
+  ];
+}
+
+const noUser = (name: string): ApiFailure =>
+  new ApiFailure('WRONG_INPUT', `There is no user ${name}.`, {
+    todo: 'Give a password to add the user.',
+    fields: [{ field: 'name', say: 'no such user' }],
+  });
+
+function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
+  const store = (): AccessStore => new AccessStore(meta());
+  const withWarnings = async <Answer extends Done>(change: SetRules, answer: Answer) =>
+    warned(answer, await store().ruleWarnings(config().mqtt.acl.rules, change));
+  return [
+    route({
+      ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in their order' },
+      ...{ input: nothing, output: Rules },
+      answer: async () => {
+        const { rules: configured, default: byDefault } = config().mqtt.acl;
+        const items = (await store().rules()).map(({ name, rules }) => ({ name, rules: [...rules] }));
+        const hasRules = configured.length > 0 || items.some(({ rules }) => rules.length > 0);
+        const otherwise = byDefault === 'deny-with-rules' ? (hasRules ? 'deny' : 'allow') : byDefault;
+        return { configured: [...configured], items, otherwise };
+      },
+    }),
+    route({
+      ...{ method: 'POST', path: '/rules', role: 'admin', about: 'Adds or replaces a set of access rules' },
+      ...{ input: SetRules, output: Done },
+      changes: ({ name, rules }) => rulesSet(name, rules),
+      answer: async ({ name, rules }) => {
+        await asInput('rules', store().setRules(name, rules));
+        return await withWarnings(
+          { name, rules },
+          { say: `${name}: ${plural(rules.length, 'rule')} in force, on every node.` },
+        );
+      },
+    }),
+    route({
+      ...{ method: 'POST', path: '/rules/try', role: 'admin', about: 'Says whom access rules would stop or let in' },
+      ...{ input: SetRules, output: TriedRules },
+      answer: async ({ name, rules }) => {
+        await asInput('rules', store().checkRules(name, rules));
+        return await withWarnings({ name, rules }, await tryRules(cluster, { name, rules }));
+      },
+    }),
+    route({
+      ...{ method: 'DELETE', path: '/rules', role: 'admin', about: 'Removes a set of access rules' },
+      ...{ input: Named, output: Done },
+      changes: ({ name }) => rulesRemoved(name),
+      answer: async ({ name }) => {
+        const outcome = await store().removeRules(name);
+        return { say: outcome === 'removed' ? `${name} is removed.` : `There are no rules ${name}.` };
+      },
+    }),
+  ];
+}
+
+/** Asks each node for the clients that it has. */
+async function tryRules(cluster: Cluster, given: SetRules): Promise<TriedRules> {
+  const { answers, missing } = await cluster.ask('try rules', { ...given, limit: TRIED_MAX });
+  const named = (change: 'lost' | 'gained') =>
+    answers.flatMap(({ node, [change]: changes }) =>
+      changes.map((one) => {
+        const { client, user, topic, action: does } = one;
+        return { client, user, node, change, does, topic, say: rightInWords(one) };
+      }),
+    );
+  const [lost, gained] = [named('lost'), named('gained')];
+  const items = [...lost.slice(0, TRIED_MAX), ...gained.slice(0, TRIED_MAX)];
+  const beyond = answers.reduce((sum, answer) => sum + answer.more, 0);
+  return {
+    say: rightsInWords({ lost: lost.length, gained: gained.length, beyond }),
+    ...{ items, more: lost.length + gained.length + beyond - items.length, missing: [...missing] },
+  };
+}
+
+function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
+  const store = (): BanStore => new BanStore(meta(), clock);
+  return [
+    route({
+      ...{ method: 'GET', path: '/bans', role: 'operate', about: 'Lists bans' },
+      ...{ input: nothing, output: Bans },
+      answer: async () => ({
+        items: (await store().list()).map(({ kind, value, untilMs, reason }) => ({
+          ...{ kind, value, reason },
+          ...(untilMs !== undefined && { untilMs }),
+        })),
+      }),
+    }),
+    route({
+      ...{ method: 'POST', path: '/bans', role: 'operate', about: 'Bans clients, users or addresses' },
+      ...{ input: AddBan, output: Done },
+      changes: banAdded,
+      answer: async ({ kind, value, forMs, reason }) => {
+        const untilMs = forMs === undefined ? undefined : clock.wallTime() + forMs;
+        await asInput('value', store().add({ kind, value, reason, untilMs }));
+        const say = `The ${kind} ${value} is banned, on every node. Who is connected is sent away.`;
+        return warned({ say }, [nameWarning(value)]);
+      },
+    }),
+    route({
+      ...{ method: 'DELETE', path: '/bans', role: 'operate', about: 'Lifts a ban' },
+      ...{ input: BanQuery, output: Done },
+      changes: banLifted,
+      answer: async (ban) => {
+        const outcome = await store().remove(ban);
+        return {
+          say: `The ${ban.kind} ${ban.value} ${outcome === 'removed' ? 'may connect again' : 'was not banned'}.`,
+        };
+      },
+    }),
+  ];
+}
+
+/** Turns the refusal of a store into a mistake in the caller's input. */
+async function asInput(field: string, work: Promise<void>): Promise<void> {
+  await work.catch((error: { readonly code?: unknown; readonly message?: unknown }) => {
+    if (error.code !== 'INVALID_OPTION') throw error;
+    const say = String(error.message);
+    throw new ApiFailure('WRONG_INPUT', say, { fields: [{ field, say }] });
+  });
+}

@@ -1,0 +1,55 @@
+// POST /bridge/retry and POST /bridge/resend.
+
+import { BridgeName, Done } from '../../api-schemas/index.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import type { Cluster } from '../cluster.js';
+import type { Answer, Input } from '../questions.js';
+import { plural } from '../words.js';
+
+export function bridgeRetryRoutes(cluster: Cluster): ApiRoute[] {
+  return [
+    route({
+      ...{ method: 'POST', path: '/bridge/retry', role: 'operate', about: 'Has a waiting bridge retry at once' },
+      ...{ input: BridgeName, output: Done },
+      changes: ({ name }) => `had the bridge ${name} retry`,
+      answer: async ({ name }) => {
+        await askOwner(cluster, { name, resend: false });
+        return { say: `${name} retries now; \`bridges list\` shows the result.` };
+      },
+    }),
+    route({
+      ...{ method: 'POST', path: '/bridge/resend', role: 'operate', about: 'Resends the dead letters of a bridge' },
+      ...{ input: BridgeName, output: Done },
+      changes: ({ name }) => `resent the dead letters of the bridge ${name}`,
+      answer: async ({ name }) => {
+        const { letters = 0, unrouted = 0, hasMore } = await askOwner(cluster, { name, resend: true });
+        const count = `${hasMore ? 'more than ' : ''}${plural(letters, 'dead letter', 'dead letters')}`;
+        const done =
+          letters === 0 && !hasMore
+            ? `${name} has no dead letters to resend.`
+            : `${name} resends ${count}; \`bridges list\` shows the progress.`;
+        return {
+          say: unrouted === 0 ? done : `${done} Not sent, because out has no route for their topics: ${unrouted}.`,
+        };
+      },
+    }),
+  ];
+}
+
+async function askOwner(cluster: Cluster, asked: Input<'retry bridge'>): Promise<Answer<'retry bridge'>> {
+  const { answers, missing } = await cluster.ask('retry bridge', asked);
+  const answer = answers.find(({ running }) => running.includes(asked.name));
+  if (answer !== undefined) return answer;
+  const name = JSON.stringify(asked.name);
+  if (missing.length > 0) {
+    const silent = missing.map(({ node }) => `node ${node}`).join(', ');
+    throw new ApiFailure('NOT_READY', `No node that answers runs a bridge called ${name}; no answer from ${silent}.`, {
+      todo: 'Try again when all nodes answer and run this version.',
+    });
+  }
+  const running = answers.flatMap((one) => one.running).sort();
+  throw new ApiFailure('WRONG_INPUT', `No bridge called ${name} runs; running: ${running.join(', ') || 'none'}.`, {
+    todo: 'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
+  });
+}

@@ -1,0 +1,156 @@
+// GET /clients, GET /client, DELETE /client, GET /events.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import {
+  type ApiEvent,
+  Client,
+  ClientQuery,
+  type ClientRow,
+  Clients,
+  ClientsQuery,
+  EndClientQuery,
+  EndedClient,
+  Events,
+  EventsQuery,
+} from '../../api-schemas/index.js';
+import type { SilentNode } from '../../claim/silent-nodes.js';
+import type { MissingNode } from '../../node/all-nodes.js';
+import { clientEnded } from '../../node/change-words.js';
+import { banShortly, KICK_MS } from '../../node/short-ban.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import type { Cluster } from '../cluster.js';
+import type { Answer, Input } from '../questions.js';
+import { eventOf, stateInWords } from '../words.js';
+
+const EVENTS_OF_CLIENT_MAX = 20;
+/** The expiry interval of a session that never ends, as MQTT has it. */
+const NEVER = 0xffff_ffff;
+
+export interface ClientDeps {
+  readonly cluster: Cluster;
+  readonly clock: Clock;
+  /** Errors: NOT_READY. */
+  readonly meta: () => MetaClient;
+}
+
+export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
+  return [
+    route({
+      ...{ method: 'GET', path: '/clients', role: 'view', about: 'Lists clients and sessions' },
+      ...{ input: ClientsQuery, output: Clients },
+      answer: async ({ node: only, top, ...query }) => {
+        const { answers, missing } = await cluster.ask('clients', { ...query, top });
+        const meant = answers.filter(({ node }) => only === undefined || node === only);
+        const rows = meant.flatMap(({ node, clients }) => clients.map((client) => rowOf(client, node)));
+        const byId = (a: ClientRow, b: ClientRow) => (a.id < b.id ? -1 : 1);
+        rows.sort(top === undefined ? byId : (a, b) => (b[top] ?? 0) - (a[top] ?? 0) || byId(a, b));
+        const items = rows.slice(0, query.limit);
+        const isMore = rows.length > items.length || meant.some(({ clients }) => clients.length === query.limit);
+        const next = top === undefined && isMore ? items.at(-1)?.id : undefined;
+        const total = meant.reduce((sum, answer) => sum + answer.total, 0);
+        return { items, total, ...(next === undefined ? {} : { next }), missing: [...missing] };
+      },
+    }),
+    route({
+      ...{ method: 'GET', path: '/client', role: 'view', about: 'Says all about one client' },
+      ...{ input: ClientQuery, output: Client },
+      answer: async ({ id }, { role }) => {
+        const [found, happened] = await Promise.all([
+          findClient(cluster, id),
+          findEvents(cluster, { client: id, limit: EVENTS_OF_CLIENT_MAX }),
+        ]);
+        const { client, node, missing } = found;
+        if (client === undefined || node === undefined) throw noClient(id, missing);
+        const { expirySeconds, keepAliveS, oldestMs, subscriptions, will, ...row } = client;
+        return {
+          ...rowOf(row, node),
+          ...{ keepAliveS, oldestMs, subscriptions, events: happened.items, missing: [...missing] },
+          sessionEndsS: expirySeconds === NEVER ? null : expirySeconds,
+          ...(will === undefined ? {} : { will: role === 'view' ? { ...will, payload: undefined } : will }),
+        };
+      },
+    }),
+    route({
+      ...{ method: 'DELETE', path: '/client', role: 'operate', about: 'Disconnects a client' },
+      ...{ input: EndClientQuery, output: EndedClient },
+      changes: clientEnded,
+      answer: async ({ id, session }) => {
+        const { client, missing } = await findClient(cluster, id);
+        if (client === undefined) throw noClient(id, missing);
+        const isAway = client.state === 'away';
+        if (!isAway) await banShortly(id, meta(), clock); // most clients are back at once otherwise
+        await cluster.ask('end client', { id, session });
+        const gone = session ? ' Its session is over, and what waited for it is gone.' : '';
+        if (isAway) return { say: `${id} was away.${gone}` };
+        return { say: `${id} is disconnected.${gone} It may come back after ${KICK_MS / 1000} seconds.` };
+      },
+    }),
+    route({
+      ...{ method: 'GET', path: '/events', role: 'view', about: 'Lists what happened, the newest first' },
+      ...{ input: EventsQuery, output: Events },
+      answer: async ({ after, ...query }) =>
+        findEvents(
+          cluster,
+          { ...query, ...(after === undefined ? {} : { beforeMs: after }) },
+          await cluster.offlineBrokers(),
+        ),
+    }),
+  ];
+}
+
+type FoundClient = NonNullable<Answer<'client'>['client']>;
+
+/**
+ * Finds a client. Where several nodes have it, the one to which it is connected; it moves from one to another now and
+ * then.
+ */
+export async function findClient(
+  cluster: Cluster,
+  id: string,
+): Promise<{ readonly client?: FoundClient; readonly node?: number; readonly missing: readonly MissingNode[] }> {
+  const { answers, missing } = await cluster.ask('client', { id });
+  const found = answers.flatMap(({ node, client }) => (client === undefined ? [] : [{ node, client }]));
+  return { ...(found.find(({ client }) => client.state !== 'away') ?? found[0]), missing };
+}
+
+/** The newest first. `next` is the time before which the older ones lie. `offline` nodes count as missing. */
+export async function findEvents(
+  cluster: Cluster,
+  query: Input<'events'>,
+  offline: readonly SilentNode[] = [],
+): Promise<Events> {
+  const { answers, missing } = await cluster.ask('events', query);
+  const all = answers.flatMap(({ node, events }) => events.map((event) => eventOf(event, node)));
+  const items: ApiEvent[] = all.sort((one, other) => other.lastMs - one.lastMs).slice(0, query.limit);
+  const next = items.length === query.limit ? items.at(-1)?.lastMs : undefined;
+  const asked = new Set([...answers, ...missing].map(({ node }) => node));
+  const gone = offline.flatMap(({ node, since }) =>
+    asked.has(node) ? [] : [{ node, reason: `it has been offline since ${since}, so its events are not known` }],
+  );
+  const oldestMs = Math.min(...items.map(({ atMs }) => atMs));
+  const begins = answers.flatMap(({ node, sinceMs = 0 }) => (sinceMs > oldestMs ? [{ node, atMs: sinceMs }] : []));
+  // A node of an earlier version does not say how far back its events go.
+  const completeSinceMs = Math.max(...answers.map((answer) => answer.completeSinceMs ?? Number.NaN));
+  return {
+    items,
+    ...(next === undefined ? {} : { next: String(next) }),
+    ...(begins.length === 0 ? {} : { begins }),
+    ...(Number.isFinite(completeSinceMs) ? { completeSinceMs } : {}),
+    missing: [...missing, ...gone],
+  };
+}
+
+function rowOf(client: Answer<'clients'>['clients'][number], node: number): ClientRow {
+  const { state, waiting } = client;
+  return { ...client, node, say: stateInWords(state, waiting) };
+}
+
+function noClient(id: string, missing: readonly MissingNode[]): ApiFailure {
+  const silent = missing.map(({ node }) => `node ${node}`).join(', ');
+  const unless = silent === '' ? '' : `, unless it is at ${silent}, which did not answer`;
+  return new ApiFailure('NO_CLIENT', `${JSON.stringify(id)} is not connected and has no session${unless}.`, {
+    todo: 'Its events say what happened before.',
+  });
+}

@@ -1,0 +1,39 @@
+// Health, metrics and the other routes below `/` that a login is needed for, because http.open does not name them.
+
+import { timingSafeEqual } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import type { Config, HttpHandler } from '@robustmq/node-runtime';
+import { ApiFailure, asFailure } from '../api-error.js';
+import { refuse } from '../api-server.js';
+import type { Identity } from '../logins.js';
+
+interface ClosedRoutesDeps {
+  readonly config: Pick<Config, 'http'>;
+  /** Lets in the commands of this machine. */
+  readonly token: string | undefined;
+  readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
+}
+
+/** Any role may read these routes. */
+export function closedRoutes({ config, token, identify }: ClosedRoutesDeps): HttpHandler {
+  const open = new Set<string>(config.http.open);
+  return async (request, response) => {
+    const [, name = ''] = (request.url ?? '').split(/[/?]/);
+    if (open.has(name) || isToken(request, token)) return false;
+    try {
+      if ((await identify(request)) !== undefined) return false;
+      throw new ApiFailure('LOGIN_NEEDED', `/${name} needs a login here, because http.open does not name it.`, {
+        todo: 'Send the name and password of a user who has a role, as curl --user does.',
+        headers: { 'www-authenticate': 'Basic realm="RobustMQ", charset="UTF-8"' },
+      });
+    } catch (error) {
+      await refuse(request, response, asFailure(error));
+      return true;
+    }
+  };
+}
+
+function isToken({ headers }: IncomingMessage, token: string | undefined): boolean {
+  const [given, right] = [Buffer.from(headers.authorization ?? ''), Buffer.from(`Bearer ${token}`)];
+  return token !== undefined && given.length === right.length && timingSafeEqual(given, right);
+}

@@ -1,0 +1,108 @@
+// POST /login, GET /login, POST /logout.
+
+import type { IncomingMessage } from 'node:http';
+import { TLSSocket } from 'node:tls';
+import { type Config, isLoopback } from '@robustmq/node-runtime';
+import type { Clock } from '@robustmq/stdx/clock';
+import * as z from 'zod';
+import { Login, LoginRequest } from '../../api-schemas/index.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import { LoginThrottle } from '../login-throttle.js';
+import type { Identity, Logins } from '../logins.js';
+import { basicLogin, cookieIn } from '../request-checks.js';
+
+export interface LoginDeps {
+  readonly config: Pick<Config, 'cluster_name' | 'http'>;
+  readonly version: string;
+  readonly clock: Clock;
+  /** Errors: NOT_READY, while the metadata was not heard yet. */
+  readonly logins: () => Logins;
+}
+
+/** Servers of several clusters may run on one machine, and browsers tell cookies apart by the host alone. */
+const cookieName = ({ cluster_name }: LoginDeps['config']): string => `robustmq-${cluster_name}`;
+
+/** A browser does not let plain HTTP replace a secure cookie (RFC 6265bis, 5.7), so that one has a name of its own. */
+const SECURE_PREFIX = '__Host-';
+
+const isHttps = ({ socket, headers }: IncomingMessage): boolean =>
+  socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
+
+interface OpenLogins {
+  readonly routes: readonly ApiRoute[];
+  /** The user who sends the request; undefined when nobody is logged in. Errors: as of a login. */
+  readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
+}
+
+/** People log in once and have a cookie, programs send a name and a password with each request (RFC 7617). */
+export function openLogins(deps: LoginDeps): OpenLogins {
+  const { config, version, clock, logins } = deps;
+  const throttle = new LoginThrottle(clock);
+
+  /** Errors: UNSAFE_LOGIN, TOO_MANY, WRONG_LOGIN, NO_ROLE; MetaError. */
+  const check = async (given: LoginRequest, { socket }: IncomingMessage): Promise<Identity> => {
+    const address = socket.remoteAddress ?? '';
+    const isEncrypted = socket instanceof TLSSocket;
+    if (config.http.login === 'safe' && !isEncrypted && !isLoopback(address.replace(/^::ffff:/, ''))) throw unsafe();
+    const identity = await throttle.attempt(address, given, async () =>
+      'code' in given ? await logins().takeCode(given.code) : await logins().userWith(given),
+    );
+    if (identity !== undefined) return identity;
+    throw refused(given);
+  };
+
+  const cookie = (prefix: string, value: string, seconds: number) => {
+    const attributes = `Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${prefix === SECURE_PREFIX ? '; Secure' : ''}`;
+    return `${prefix}${cookieName(config)}=${value}; ${attributes}`;
+  };
+  const routes = [
+    route({
+      ...{ method: 'POST', path: '/login', role: undefined, about: 'Logs in, and sets a cookie for 12 hours' },
+      ...{ input: LoginRequest, output: Login },
+      answer: async (given, _caller, { request, response }) => {
+        const identity = await check(given, request);
+        const { value, seconds } = await logins().sign('code' in given ? identity : { name: identity.name });
+        response.setHeader('set-cookie', cookie(isHttps(request) ? SECURE_PREFIX : '', value, seconds));
+        return { ...identity, version };
+      },
+    }),
+    route({
+      ...{ method: 'GET', path: '/login', role: 'view', about: 'Says who is logged in' },
+      ...{ input: z.strictObject({}), output: Login },
+      answer: async (_, { name, role }) => ({ name, role, version }),
+    }),
+    route({
+      ...{ method: 'POST', path: '/logout', role: undefined, about: 'Removes the cookie' },
+      ...{ input: z.strictObject({}), output: z.object({}) },
+      answer: async (_, _caller, { request, response }) => {
+        const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
+        response.setHeader(
+          'set-cookie',
+          prefixes.map((prefix) => cookie(prefix, '', 0)),
+        );
+        return {};
+      },
+    }),
+  ];
+  const identify = async (request: IncomingMessage): Promise<Identity | undefined> => {
+    const basic = basicLogin(request.headers);
+    if (basic !== undefined) return await check(basic, request);
+    const name = cookieName(config);
+    const value = cookieIn(request.headers, SECURE_PREFIX + name) ?? cookieIn(request.headers, name);
+    return value === undefined ? undefined : await logins().identityIn(value);
+  };
+  return { routes, identify };
+}
+
+const unsafe = (): ApiFailure =>
+  new ApiFailure('UNSAFE_LOGIN', 'What you type could be read on its way, because this is not encrypted.', {
+    todo: 'Log in on the machine of the server, or by an SSH tunnel to it. To log in from here, give the server a certificate (http.tls.cert, http.tls.key). Behind a proxy that encrypts, and in a container, set http.login to everywhere.',
+  });
+
+function refused(given: LoginRequest): ApiFailure {
+  const todo = 'Print another link on the machine of any node: robust-server dashboard';
+  if ('code' in given)
+    return new ApiFailure('WRONG_LOGIN', 'This link was used already, or is older than an hour.', { todo });
+  return new ApiFailure('WRONG_LOGIN', 'The name or the password is wrong.', { todo });
+}

@@ -1,0 +1,60 @@
+// Routes by which an operator changes nodes: which of them takes clients, and their settings.
+
+import { givenSettings, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import * as z from 'zod';
+import { BrokerOrder, Done, Reloaded, Settings } from '../../api-schemas/index.js';
+import type { AllNodes } from '../../node/all-nodes.js';
+import { nodeOrdered } from '../../node/change-words.js';
+import type { Reload } from '../../node/reload.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+
+export interface NodeRoutesDeps {
+  readonly node: number;
+  readonly loaded: LoadedConfig;
+  readonly allNodes: () => AllNodes;
+  /** Undefined in the first moments of a start. */
+  readonly reload: () => Reload | undefined;
+}
+
+export function nodeRoutes({ node: here, loaded, allNodes, reload }: NodeRoutesDeps): ApiRoute[] {
+  return [
+    route({
+      ...{ method: 'POST', path: '/broker', role: 'operate', about: 'Drains a node, or has it take clients again' },
+      ...{ input: BrokerOrder, output: Done },
+      changes: nodeOrdered,
+      answer: async ({ node, does }) => {
+        await allNodes()
+          .change(node, { kind: does })
+          .catch((error: unknown) => {
+            if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
+            throw new ApiFailure('WRONG_INPUT', `Node ${node}: ${error.message}.`);
+          });
+        return {
+          say: does === 'drain' ? `Node ${node} sends its clients to the others.` : `Node ${node} takes clients.`,
+        };
+      },
+    }),
+    route({
+      ...{ method: 'GET', path: '/settings', role: 'admin', about: 'Lists the settings of this node' },
+      ...{ input: z.strictObject({}), output: Settings },
+      answer: async () => ({
+        node: here,
+        items: givenSettings(loaded).map(({ key, value, origin }) => ({ key, value, from: origin })),
+      }),
+    }),
+    route({
+      ...{ method: 'POST', path: '/reload', role: 'admin', about: 'Has this node read its configuration again' },
+      ...{ input: z.strictObject({}), output: Reloaded },
+      changes: () => `had node ${here} read its configuration again`,
+      answer: async () => {
+        const read = reload();
+        if (!read) throw new ApiFailure('NOT_READY', 'This node has only just begun to start.', { retryAfterS: 2 });
+        const { applied, waiting, say } = await read('dashboard').catch((error: Error) => {
+          throw new ApiFailure('WRONG_CONFIG', `The configuration stays as it was: ${error.message}`);
+        });
+        return { applied: [...applied], waiting: [...waiting], say: `Node ${here}: ${say}.` };
+      },
+    }),
+  ];
+}

@@ -1,0 +1,162 @@
+// GET /topics, GET /topic, POST /publish.
+
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import { MqttError } from '@robustmq/mqtt-broker';
+import {
+  Published,
+  PublishRequest,
+  type Role,
+  Topic,
+  TopicQuery,
+  type TopicRow,
+  Topics,
+  TopicsQuery,
+} from '../../api-schemas/index.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import type { Cluster } from '../cluster.js';
+import type { Answer } from '../questions.js';
+import { OUTCOMES, plural, publishedInWords } from '../words.js';
+
+/** Named in the answer of a publish; all are counted. */
+const RECEIVERS_MAX = 100;
+
+export interface TopicDeps {
+  readonly cluster: Cluster;
+  /** Errors: NOT_READY. */
+  readonly broker: () => RunningBroker;
+}
+
+export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
+  return [
+    route({
+      ...{ method: 'GET', path: '/topics', role: 'view', about: 'Lists topics with their rates and values' },
+      ...{ input: TopicsQuery, output: Topics },
+      answer: async ({ under, ...query }, { role }) => {
+        const { answers, missing } = await cluster.ask('topics', { ...query, open: [under ?? null], isSampled: true });
+        const merged = mergeRows(answers.flatMap(({ rows }) => rows));
+        const rows = sortRows(merged, query.sort).slice(0, query.limit);
+        const isMore = merged.length > rows.length || answers.some(({ more }) => more.length > 0);
+        const next = query.sort === 'name' && isMore ? rows.at(-1)?.path : undefined;
+        return {
+          items: rows.map((row) => rowFor(role, row)),
+          ...(next === undefined ? {} : { next }),
+          ...{ seen: seenOf(answers), missing: [...missing] },
+        };
+      },
+    }),
+    route({
+      ...{
+        method: 'GET',
+        path: '/topic',
+        role: 'read',
+        about: 'Answers with the last and the retained message of a topic',
+      },
+      ...{ input: TopicQuery, output: Topic },
+      answer: async ({ name }) => await topicNow(cluster, name),
+    }),
+    route({
+      ...{ method: 'POST', path: '/publish', role: 'operate', about: 'Publishes a message, and says who got it' },
+      ...{ input: PublishRequest, output: Published },
+      answer: async ({ topic, text, base64, qos, retain }) => {
+        const payload = base64 === undefined ? Buffer.from(text) : Buffer.from(base64, 'base64');
+        const here = broker();
+        const { answers, missing } = await cluster.ask('receivers', {
+          topic,
+          qos,
+          bytes: payload.length,
+          publisher: '',
+        });
+        await here.publish({ topicName: topic, payload, qos, retain }).catch((error: unknown) => {
+          if (!(error instanceof MqttError) || error.next !== 'never') throw error;
+          throw new ApiFailure('WRONG_INPUT', error.message, { fields: [{ field: 'topic', say: error.message }] });
+        });
+        const receivers = answers.flatMap(({ node, receivers: found }) =>
+          found.map(({ client, group, fate }) => ({
+            ...{ client: group?.name ?? client, node },
+            ...(group === undefined ? {} : { reason: `one of ${plural(group.members, 'client')} gets it` }),
+            ...OUTCOMES[fate],
+          })),
+        );
+        const count = (outcome: string) => receivers.filter((one) => one.outcome === outcome).length;
+        const more = answers.reduce((sum, answer) => sum + answer.more, 0);
+        const counts = { got: count('got') + more, will: count('will'), not: count('not') };
+        const order = { not: 0, will: 1, got: 2 } as const;
+        return {
+          say: publishedInWords(counts, { topic, isRetained: retain && payload.length > 0 }),
+          ...counts,
+          receivers: receivers.sort((a, b) => order[a.outcome] - order[b.outcome]).slice(0, RECEIVERS_MAX),
+          missing: [...missing],
+        };
+      },
+    }),
+  ];
+}
+
+export async function topicNow(cluster: Cluster, name: string): Promise<Topic> {
+  const { answers, missing } = await cluster.ask('topic', { name });
+  const last = answers.flatMap((answer) => answer.last ?? []).sort((a, b) => b.atMs - a.atMs)[0];
+  const retained = answers.flatMap((answer) => answer.retained ?? []).sort((a, b) => b.atMs - a.atMs)[0];
+  return {
+    ...{ name, rate: answers.reduce((sum, { rate }) => sum + rate, 0) },
+    ...(last === undefined ? {} : { last }),
+    ...(retained === undefined ? {} : { retained }),
+    missing: [...missing],
+  };
+}
+
+type Row = Answer<'topics'>['rows'][number];
+
+/** Rows of several nodes, one for each name: rates are added, and the newest value counts. */
+export function mergeRows(rows: readonly Row[]): Row[] {
+  const byPath = new Map<string, Row[]>();
+  for (const row of rows) {
+    const known = byPath.get(row.path);
+    if (known === undefined) byPath.set(row.path, [row]);
+    else known.push(row);
+  }
+  return Array.from(byPath.values(), (same) => {
+    const newest = same.reduce((one, other) => ((other.atMs ?? 0) > (one.atMs ?? 0) ? other : one));
+    if (same.length === 1) return newest;
+    return {
+      ...newest,
+      rate: same.reduce((sum, { rate }) => sum + rate, 0),
+      topics: knownTogether(same.map(({ topics, sample }) => ({ count: topics, sample }))),
+      isBranch: same.some(({ isBranch }) => isBranch),
+      isRetained: same.some(({ isRetained }) => isRetained),
+    };
+  });
+}
+
+/**
+ * How many different topics the nodes know together: their samples tell at how many nodes a topic is known on average.
+ * Without samples, as from nodes of earlier versions, all are taken to know what one knows.
+ */
+function knownTogether(nodes: readonly { readonly count: number; readonly sample?: readonly number[] | undefined }[]) {
+  const all = nodes.reduce((sum, { count }) => sum + count, 0);
+  const most = Math.max(0, ...nodes.map(({ count }) => count));
+  if (nodes.some(({ count, sample }) => count > 0 && !sample?.length)) return most;
+  // up to the smallest of these hashes each sample has all topics of its node
+  const ends = nodes.map(({ count, sample = [] }) => (sample.length < count ? sample.at(-1) : undefined));
+  const end = Math.min(...ends.map((hash) => hash ?? Number.POSITIVE_INFINITY));
+  const seen = nodes.flatMap(({ sample = [] }) => sample.filter((hash) => hash <= end));
+  return Math.max(most, Math.round((all * new Set(seen).size) / Math.max(1, seen.length)));
+}
+
+export function sortRows(rows: readonly Row[], by: 'name' | 'rate'): Row[] {
+  const byName = (a: Row, b: Row) => (a.path < b.path ? -1 : 1);
+  return [...rows].sort(by === 'name' ? byName : (a, b) => b.rate - a.rate || byName(a, b));
+}
+
+export function seenOf(answers: readonly Answer<'topics'>[]): Topics['seen'] {
+  return {
+    rate: answers.reduce((sum, { rate }) => sum + rate, 0),
+    oneOf: Math.max(1, ...answers.map(({ oneOf }) => oneOf)),
+    uncounted: knownTogether(answers.map((one) => ({ count: one.uncounted, sample: one.uncountedSample }))),
+  };
+}
+
+/** The role view sees no payloads. */
+export function rowFor(role: Role, { retained: _, sample: _sample, value, ...row }: Row): TopicRow {
+  return role === 'view' || value === undefined ? row : { ...row, value };
+}

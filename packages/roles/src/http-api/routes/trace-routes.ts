@@ -1,0 +1,78 @@
+// GET, POST and DELETE of /traces, GET /trace: a trace goes on at all nodes, because a client may come to any of them.
+
+import { randomBytes } from 'node:crypto';
+import type { Clock } from '@robustmq/stdx/clock';
+import * as z from 'zod';
+import { BeginTrace, Done, EndTraceQuery, Trace, TraceEntries, TraceQuery, Traces } from '../../api-schemas/index.js';
+import { traceBegun } from '../../node/change-words.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import type { Cluster } from '../cluster.js';
+
+/** Entries of each node in one answer. */
+const ENTRIES_MAX = 1_000;
+
+export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
+  return [
+    route({
+      ...{ method: 'GET', path: '/traces', role: 'operate', about: 'Lists traces' },
+      ...{ input: z.strictObject({}), output: Traces },
+      answer: async () => {
+        const { answers, missing } = await cluster.ask('traces', {});
+        const byId = new Map(answers.flatMap(({ traces }) => traces).map((trace) => [trace.id, trace]));
+        return { items: [...byId.values()], missing: [...missing] };
+      },
+    }),
+    route({
+      ...{ method: 'POST', path: '/traces', role: 'operate', about: 'Begins a trace' },
+      ...{ input: BeginTrace, output: Trace },
+      changes: traceBegun,
+      answer: async ({ minutes, ...options }) => {
+        const trace = { ...options, id: randomBytes(6).toString('hex') };
+        const forMs = minutes * 60_000;
+        const { answers } = await cluster.ask('begin trace', { ...trace, forMs });
+        if (answers.length === 0) throw new ApiFailure('NOT_READY', 'No node serves clients now.', { retryAfterS: 2 });
+        if (answers.some(({ state }) => state === 'full')) {
+          await cluster.ask('end trace', { id: trace.id });
+          throw new ApiFailure('TOO_MANY', 'As many traces go on as may.', { todo: 'End one of them first.' });
+        }
+        return { ...trace, untilMs: clock.wallTime() + forMs };
+      },
+    }),
+    route({
+      ...{ method: 'DELETE', path: '/traces', role: 'operate', about: 'Ends a trace' },
+      ...{ input: EndTraceQuery, output: Done },
+      answer: async ({ id }) => {
+        await cluster.ask('end trace', { id });
+        return { say: 'The trace has ended.' };
+      },
+    }),
+    route({
+      ...{ method: 'GET', path: '/trace', role: 'operate', about: 'Lists the packets of a trace' },
+      ...{ input: TraceQuery, output: TraceEntries },
+      answer: async ({ id, after }) => {
+        const written = after.matchAll(/(\d+):(\d+)/g);
+        const places = new Map(Array.from(written, ([, node, number]) => [Number(node), Number(number)]));
+        const { items, missing } = await readTrace(cluster, id, places);
+        return { items, next: Array.from(places, (place) => place.join(':')).join(','), missing: [...missing] };
+      },
+    }),
+  ];
+}
+
+/** Reads the entries behind those that were read; `places` has the number of the last one, by node, and moves on. */
+export async function readTrace(
+  cluster: Cluster,
+  id: string,
+  places: Map<number, number>,
+): Promise<Pick<TraceEntries, 'items' | 'missing'>> {
+  const { answers, missing } = await cluster.ask('trace', (node) => ({
+    ...{ id, limit: ENTRIES_MAX },
+    behind: places.get(node) ?? 0,
+  }));
+  for (const { node, entries } of answers) places.set(node, entries.at(-1)?.number ?? places.get(node) ?? 0);
+  const items = answers.flatMap(({ node, entries }) =>
+    entries.map(({ number, ...entry }) => ({ ...entry, node, id: `${node}-${number}` })),
+  );
+  return { items: items.sort((one, other) => one.atMs - other.atMs), missing: [...missing] };
+}

@@ -1,0 +1,130 @@
+// GET /history: the numbers of a topic, read from the stream that keeps it, or as the nodes remember them.
+
+import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
+import type { Clock } from '@robustmq/stdx/clock';
+import { type HistoryPoint, HistoryQuery, TopicHistory } from '../api-schemas/index.js';
+import { ApiFailure } from './api-error.js';
+import { type ApiRoute, route } from './api-server.js';
+import type { Cluster } from './cluster.js';
+import { numberIn } from './number-in.js';
+import { type NumberStep, SPANS, wholeSteps } from './number-over-time.js';
+
+const POINTS_MAX = 500;
+/** Read for one answer: a second of work at most, in pages between which others have their turn. */
+const MESSAGES_MAX = 200_000;
+
+interface Deps {
+  readonly clock: Clock;
+  readonly cluster: Cluster;
+  /** Errors: NOT_READY. */
+  readonly broker: () => RunningBroker;
+}
+
+interface Asked {
+  readonly topic: string;
+  readonly field: readonly string[];
+  readonly sinceMs: number;
+}
+
+export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
+  return route({
+    ...{ method: 'GET', path: '/history', role: 'read', about: 'Answers with the past of a number in a topic' },
+    ...{ input: HistoryQuery, output: TopicHistory },
+    answer: async ({ topic, field, since: sinceMs }) => {
+      const untilMs = clock.wallTime();
+      if (sinceMs >= untilMs) throw wrong('since', 'it lies ahead');
+      if (/[+#]/.test(topic)) throw wrong('topic', 'name one topic, without + and #');
+      const asked = { topic, field, sinceMs };
+      const remembered = await fromMemory(cluster, asked, untilMs);
+      // A stream has more steps than the memory of a day, but not than that of the last minutes.
+      const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
+      const { sinceMs: rememberedMs, ...whole } = remembered;
+      if (isRecent && rememberedMs <= sinceMs) return whole;
+      return (await fromStream(broker(), asked, untilMs)) ?? remembered;
+    },
+  });
+}
+
+/** Undefined where no stream keeps the topic. */
+async function fromStream(
+  broker: RunningBroker,
+  { topic, field, sinceMs }: Asked,
+  untilMs: number,
+): Promise<TopicHistory | undefined> {
+  const steps = new Map<number, NumberStep>();
+  const stepMs = (untilMs - sinceMs) / POINTS_MAX;
+  let read = 0;
+  let cutMs: number | undefined;
+  try {
+    for await (const { payload, publishedAtMs: atMs } of broker.consume(topic, {
+      from: new Date(sinceMs),
+      until: 'now',
+    })) {
+      if (++read > MESSAGES_MAX) {
+        cutMs = atMs;
+        break;
+      }
+      const value = numberIn(payload, field);
+      if (value === undefined || atMs < sinceMs) continue;
+      const place = Math.min(POINTS_MAX - 1, Math.floor((atMs - sinceMs) / stepMs));
+      steps.set(place, together(steps.get(place), { atMs, value, least: value, most: value, count: 1 }));
+    }
+  } catch (error) {
+    if (!(error instanceof MqttError)) throw error;
+    if (error.code === 'STREAM_NOT_KEPT') return undefined;
+    throw wrong('topic', error.message);
+  }
+  return { ...historyOf(steps), ...(cutMs === undefined ? {} : { untilMs: cutMs }) };
+}
+
+/** Each node knows the messages that are published to it. */
+async function fromMemory(
+  cluster: Cluster,
+  { topic, field, sinceMs }: Asked,
+  nowMs: number,
+): Promise<TopicHistory & { readonly sinceMs: number }> {
+  const { answers } = await cluster.ask('numbers', { topic, field: [...field] });
+  const found: NumberStep[] = [];
+  let begunMs = 0;
+  let isSampled = false;
+  for (const answer of answers) {
+    const aheadMs = wholeSteps(nowMs - answer.nowMs, '15min'); // of the clock of that node
+    begunMs = Math.max(begunMs, answer.sinceMs + aheadMs);
+    isSampled ||= answer.skippedMs !== undefined && answer.skippedMs + aheadMs >= sinceMs;
+    for (const step of answer.steps)
+      if (step.atMs + aheadMs >= sinceMs) found.push({ ...step, atMs: step.atMs + aheadMs });
+  }
+  const firstMs = found.reduce((first, { atMs }) => Math.min(first, atMs), nowMs);
+  const stepMs = (nowMs - firstMs + 1) / POINTS_MAX;
+  // A step begins at a multiple of its length, which may be before any node read the topic.
+  const readMs = Math.min(nowMs, ...answers.map((one) => one.sinceMs + wholeSteps(nowMs - one.nowMs, '15min')));
+  const steps = new Map<number, NumberStep>();
+  for (const step of found) {
+    const index = Math.min(POINTS_MAX - 1, Math.floor((step.atMs - firstMs) / stepMs));
+    steps.set(index, together(steps.get(index), { ...step, atMs: Math.max(step.atMs, readMs) }));
+  }
+  return { ...historyOf(steps), sinceMs: begunMs, ...(isSampled ? { isSampled } : {}) };
+}
+
+function together(one: NumberStep | undefined, other: NumberStep): NumberStep {
+  if (one === undefined) return other;
+  const count = one.count + other.count;
+  return {
+    atMs: Math.min(one.atMs, other.atMs),
+    value: (one.value * one.count + other.value * other.count) / count,
+    least: Math.min(one.least, other.least),
+    most: Math.max(one.most, other.most),
+    count,
+  };
+}
+
+function historyOf(steps: ReadonlyMap<number, NumberStep>): Pick<TopicHistory, 'points' | 'messages'> {
+  const sorted = [...steps].sort(([one], [other]) => one - other).map(([, step]) => step);
+  return {
+    points: sorted.map(({ count: _, ...point }): HistoryPoint => point),
+    messages: sorted.reduce((all, { count }) => all + count, 0),
+  };
+}
+
+const wrong = (field: string, say: string): ApiFailure =>
+  new ApiFailure('WRONG_INPUT', `${field}: ${say}`, { fields: [{ field, say }] });

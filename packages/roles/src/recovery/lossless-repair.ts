@@ -1,0 +1,61 @@
+// What a start does about damaged files: those that can be made again from others without a loss it makes again. All
+// else is for a person to give up, with `repair`.
+
+import { createLogger, type LoadedConfig, NotDamaged, RuntimeError } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nodeDisk } from '@robustmq/wal';
+import { typedForStopped } from '../cli-parser/typed-command.js';
+import { type DirectoryDamage, repairDirectory } from './repair-directory.js';
+
+/** Codes of errors that say that stored bytes are not what was written. */
+const DAMAGE: ReadonlySet<unknown> = new Set(['CORRUPT', 'DAMAGED', 'DATA_PATH_CORRUPT']);
+/** Codes of errors that a changed name in a small file brings as well as a mistake in the settings. */
+const PERHAPS_DAMAGE: ReadonlySet<unknown> = new Set([
+  'DATA_PATH_MISMATCH',
+  'DIRECTORY_MISMATCH',
+  'DIRECTORY_FOREIGN',
+  'DISK_REPLACED',
+  'DISK_MISSING',
+]);
+const CAUSES_MAX = 8;
+
+export interface FailedStart {
+  readonly loaded: LoadedConfig;
+  readonly app: { readonly name: string };
+  readonly noColor: boolean;
+}
+
+/** Resolves when another start may succeed; throws the error otherwise, with the command that helps. */
+export async function mendWithoutLoss(error: unknown, { loaded, app, noColor }: FailedStart): Promise<void> {
+  const { config } = loaded;
+  if (error instanceof NotDamaged) throw error;
+  const codes = codesOf(error);
+  const isDamage = codes.some((code) => DAMAGE.has(code));
+  if (!isDamage && !codes.some((code) => PERHAPS_DAMAGE.has(code))) throw error;
+  const disk = nodeDisk();
+  const damage = await repairDirectory(config, disk, 'look').catch(() => undefined); // `repair` says why
+  if (!isDamage && !damage?.needsRepair) throw error;
+  if (!damage || !losesNothing(damage)) {
+    const advice = `To see what is damaged, and to start with the rest: ${typedForStopped({ app, loaded }, 'repair')}`;
+    throw new RuntimeError('DATA_PATH_CORRUPT', `${errorMessage(error).replace(/\.$/, '')}. ${advice}`, {
+      cause: error,
+    });
+  }
+  await repairDirectory(config, disk, 'repair');
+  const log = createLogger({ log: config.log, fields: { node: config.node_id }, noColor });
+  for (const { path, why } of damage.files)
+    log.warn({ path }, `a damaged file was made again from others, and nothing is lost: ${why}`);
+}
+
+function losesNothing(damage: DirectoryDamage): boolean {
+  const { needsRepair, refusal, lostMessages, lostChanges, mayLackChanges, refilled } = damage;
+  if (refusal !== undefined || mayLackChanges) return false;
+  return needsRepair && lostMessages.length + lostChanges + refilled.length === 0;
+}
+
+function codesOf(error: unknown): unknown[] {
+  const codes: unknown[] = [];
+  for (let at = error, i = 0; at instanceof Error && i < CAUSES_MAX; at = at.cause, i++)
+    if ('code' in at) codes.push(at.code);
+  return codes;
+}

@@ -1,0 +1,47 @@
+// A client of the metadata that a configuration describes: of the nodes with the role meta, or of an etcd.
+
+import {
+  type ConnectEtcdOptions,
+  type ConnectMetaDeps,
+  connectEtcd,
+  connectMeta,
+  type GroupName,
+  type MetaClient,
+} from '@robustmq/meta-raft/client';
+import { type Config, formatAddress } from '@robustmq/node-runtime';
+import { loadRpcTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
+import { readKnownMembers } from '../data-directory/known-members.js';
+import { reachable } from './local-address.js';
+
+/**
+ * Connects when first used; of the group `metadata` by default. Rejects with CONFIG_UNREADABLE, CONFIG_INVALID or
+ * MetaError INVALID.
+ */
+export async function metaClientFor(config: Config, deps: ConnectMetaDeps, group?: GroupName): Promise<MetaClient> {
+  if (config.meta.backend === 'etcd') return connectEtcd(await etcdOptions(config), deps);
+  const peers = [...config.meta.peers.values()];
+  const endpoints = (peers.length > 0 ? peers : [reachable(config.grpc.bind)]).map(formatAddress);
+  const { secret, tls: files } = config.grpc;
+  const tls = await loadRpcTls(files);
+  return connectMeta(
+    {
+      endpoints,
+      members: await readKnownMembers(config.data_path),
+      ...(secret === undefined ? {} : { secret }),
+      ...(tls ? { credentials: tls.client } : {}),
+      ...(group === undefined ? {} : { group }),
+    },
+    deps,
+  );
+}
+
+async function etcdOptions({ meta, cluster_name: cluster }: Config): Promise<ConnectEtcdOptions> {
+  const { endpoints, namespace, username, password, ...files } = meta.etcd;
+  const { ca, cert, key } = await loadTlsFiles(files, 'meta.etcd');
+  return {
+    endpoints,
+    namespace: `${namespace}${cluster}/`,
+    ...(username === undefined || password === undefined ? {} : { user: { name: username, password } }),
+    ...(ca || cert || key ? { tls: { ...(ca ? { ca } : {}), ...(cert && key ? { cert, key } : {}) } } : {}),
+  };
+}

@@ -1,0 +1,146 @@
+// What a person sees when the server is ready: what listens where, how safe messages are, who may connect, what to try.
+// On a terminal it is one screen, elsewhere a line of the log for each.
+
+import { relative } from 'node:path';
+import { typedCommand } from '../cli-parser/typed-command.js';
+import { linkTo, newCode } from '../http-api/logins.js';
+import { brokersInWords, clientsInWords, messagesInWords } from '../node/in-words.js';
+import { listenersOf } from '../node/listeners.js';
+import type { MessageCopies } from '../node/message-copies.js';
+import type { Node } from '../node/node.js';
+import { type Row, rows } from '../node/rows.js';
+import { fromHere } from '../rpc-clients/local-address.js';
+
+export type ShownNode = Pick<Node, 'app' | 'loaded' | 'config' | 'addresses' | 'firstSteps' | 'facts'>;
+
+/** Returns the first screen as lines for the log. */
+export function firstScreen(node: ShownNode, copies?: MessageCopies): string[] {
+  const { config, addresses, firstSteps } = node;
+  const listeners = listenersOf(node).map(
+    ({ what, scheme, address, path }) => `${what} at ${path === '' ? '' : `${scheme}://`}${address}${path}`,
+  );
+  const [http, grpc] = [addresses.get('http'), addresses.get('grpc')];
+  const places = [
+    ...listeners,
+    ...(http === undefined
+      ? []
+      : [`${hasDashboard(node) ? 'dashboard, ' : ''}health, status, metrics at http://${http}`]),
+    ...(grpc === undefined ? [] : [`cluster (gRPC) at ${grpc}`]),
+  ];
+  const lines = [`listening: ${places.join(', ')}`];
+  const { backend, etcd } = config.meta;
+  if (backend === 'etcd')
+    lines.push(`metadata: etcd at ${etcd.endpoints.join(', ')}, under ${etcd.namespace}${config.cluster_name}/`);
+  if (!config.roles.includes('broker')) return lines;
+  const brokers = node.facts.brokers?.();
+  if (brokers !== undefined) lines.push(`brokers: ${brokersInWords(brokers)}`);
+  const processes = node.facts.processes?.();
+  if (processes !== undefined) lines.push(`cores: ${`${processes.length + 1} processes`}`);
+  lines.push(`storage: ${messagesInWords(config, copies)}`);
+  const rules = config.storage.rules.filter((rule) => rule.includes(' '));
+  if (rules.length > 0) lines.push(`but for messages of these topics (storage.rules): ${rules.join(', ')}`);
+  const addUser = addUserOf(node);
+  lines.push(`who may connect: ${clientsInWords(config)}${addUser === '' ? '' : `: ${addUser}`}`);
+  if (http !== undefined && hasDashboard(node))
+    lines.push(`a link that logs in to the dashboard: ${typedCommand(node, 'dashboard')}`);
+  const [subscribe, publish] = firstSteps;
+  if (subscribe !== undefined) lines.push(`try: ${subscribe}    and in another window: ${publish}`);
+  return lines;
+}
+
+export interface ScreenOptions {
+  /** `is ready (0.4 s)`, or whom it stands by for. */
+  readonly state: string;
+  readonly copies?: MessageCopies | undefined;
+  /** A link that logs in. */
+  readonly dashboard?: string | undefined;
+  /** The width of the terminal. */
+  readonly columns?: number | undefined;
+}
+
+/** Returns the first screen for a terminal, in few lines. */
+export function terminalScreen(node: ShownNode, { state, copies, dashboard = '', columns }: ScreenOptions): string[] {
+  const { app, config, addresses, firstSteps } = node;
+  const title = `${app.name} ${app.version} ${state}`;
+  const http = addresses.get('http');
+  const listeners = listenersOf(node);
+  if (listeners.length === 0) {
+    const shown: Row[] = [
+      ['Other nodes', addresses.get('grpc') ?? ''],
+      ['Metrics', http === undefined ? '' : `http://${fromHere(http)}/metrics`],
+    ];
+    return [title, '', ...rows(shown, columns)];
+  }
+  const [subscribe = '', publish = ''] = firstSteps;
+  const brokers = node.facts.brokers?.();
+  const processes = node.facts.processes?.();
+  const shown: Row[] = [
+    ['MQTT', listeners.map(({ scheme, address, path }) => `${scheme}://${fromHere(address)}${path}`).join('  ')],
+    ['Dashboard', dashboard, 'whole'],
+    ['Brokers', brokers === undefined ? '' : brokersInWords(brokers)],
+    ['Cores', processes === undefined ? '' : `${processes.length + 1} processes`],
+    ['Messages', messagesInWords({ ...config, data_path: shortPath(config.data_path) }, copies)],
+    ['Clients', clientsInWords(config)],
+    ['Add a user', addUserOf(node), 'whole'],
+    ['Try', subscribe, 'whole'],
+    ['', publish, 'whole'],
+  ];
+  return [title, '', ...rows(shown, columns)];
+}
+
+export const hasDashboard = ({ app, config }: Pick<Node, 'app' | 'config'>): boolean =>
+  app.pages !== undefined && config.http.login !== 'off';
+
+/**
+ * A link that logs in, for the terminal alone: a log is read by more people. Undefined where there is no dashboard, and
+ * while the metadata does not answer.
+ */
+export async function dashboardLink(
+  node: Pick<Node, 'app' | 'config' | 'addresses' | 'facts'>,
+): Promise<string | undefined> {
+  const http = node.addresses.get('http');
+  const { meta } = node.facts;
+  if (http === undefined || meta === undefined || !hasDashboard(node)) return undefined;
+  return await newCode(meta).then(
+    (code) => linkTo(fromHere(http), code),
+    () => undefined,
+  );
+}
+
+/** Returns the path as a person types it in the directory where the server was started. */
+function shortPath(path: string): string {
+  const short = relative('', path);
+  return short === '' || short.startsWith('..') ? path : `./${short}`;
+}
+
+/** Returns the command that adds a user; empty when clients need none. */
+function addUserOf(node: Pick<Node, 'app' | 'loaded' | 'config'>): string {
+  return node.config.mqtt.auth.anonymous === 'everywhere' ? '' : typedCommand(node, 'users add NAME');
+}
+
+/** Returns the screen of a node that stands by while another node is the broker. */
+export function standByScreen({ app, facts }: Pick<Node, 'app' | 'facts'>, columns?: number): string[] {
+  const { node, mqtt = '' } = facts.activeBroker ?? {};
+  const shown: Row[] = [
+    ['MQTT', mqtt],
+    ['Then', `this node takes over when node ${node} ends or does not answer`],
+  ];
+  return [`${app.name} ${app.version} stands by: node ${node} is the active broker`, '', ...rows(shown, columns)];
+}
+
+/** The title stands out where colours do. */
+export function showScreen({ log, config, context }: Pick<Node, 'log' | 'config' | 'context'>, lines: string[]): void {
+  if (!['trace', 'debug', 'info'].includes(config.log.level)) return;
+  const [title = '', ...rest] = lines;
+  log.show?.([context.environment.noColor ? title : `${BOLD}${title}${PLAIN}`, ...rest]);
+}
+
+const BOLD = '\x1b[1m';
+const PLAIN = '\x1b[22m';
+/** A node that stood by has not taken that long to start. */
+const TOOK_MS_MAX = 60_000;
+
+export function tookInWords({ steps }: Pick<Node, 'steps'>): string {
+  const tookMs = steps.elapsedMs;
+  return tookMs > TOOK_MS_MAX ? '' : ` (${(tookMs / 1000).toFixed(1)} s)`;
+}
