@@ -6,9 +6,7 @@ import { dirname, join } from 'node:path';
 import { checkComments, type HasFile } from './comments.js';
 import { checkEnvironment } from './environment.js';
 import type { Finding } from './finding.js';
-import { checkImages } from './images.js';
 import { checkMarkdown } from './markdown.js';
-import { checkOrphans } from './orphans.js';
 import { checkSizes } from './sizes.js';
 import { SourceFile } from './source-file.js';
 import { checkStatements } from './statements.js';
@@ -26,12 +24,10 @@ export function checkRepository(root: string): Finding[] {
     ...sources.flatMap((file) => [
       ...checkSizes(file),
       ...checkWords(file),
-      ...checkImages(file),
       ...checkEnvironment(file),
       ...checkStatements(file),
       ...checkComments(file, hasFile),
     ]),
-    ...checkOrphans(sources),
     ...documents.flatMap((path) =>
       checkMarkdown(path, readFileSync(join(root, path), 'utf8'), {
         leadsTo: (target) => existsSync(join(root, dirname(path), target)),

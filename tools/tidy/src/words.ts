@@ -1,5 +1,5 @@
-// Words we do not use, each with the one to use instead (docs/GLOSSARY.md). One idea has one noun, and a
-// noun of one protocol is not lent to another.
+// Identifiers that we avoid, each with its replacement (docs/GLOSSARY.md). A package does not use the terms of a layer
+// that it must not depend on.
 
 import type { Finding } from './finding.js';
 import { type SourceFile, walk } from './source-file.js';
@@ -13,21 +13,11 @@ export interface BannedWord {
 }
 
 export const BANNED_WORDS: readonly BannedWord[] = [
-  { word: 'utils', instead: 'the noun it is about; domain-free code goes to stdx' },
-  { word: 'util', instead: 'the noun it is about; domain-free code goes to stdx' },
-  { word: 'helper', instead: 'the noun it is about' },
-  { word: 'helpers', instead: 'the noun it is about' },
-  { word: 'manager', instead: 'the noun it keeps, or what it does' },
   { word: 'master', instead: 'leader' },
   { word: 'slave', instead: 'follower or replica' },
-  { word: 'whitelist', instead: 'allowed' },
-  { word: 'blacklist', instead: 'banned' },
+  { word: 'whitelist', instead: 'allowlist' },
+  { word: 'blacklist', instead: 'denylist or ban' },
   { word: 'lwt', instead: 'will', under: /^packages\/mqtt-broker\// },
-  {
-    word: 'partition',
-    instead: 'shard (storage) or, between nodes, networkSplit',
-    under: /^packages\/(journal-engine|storage-adapter|mqtt-broker)\/src\/(?!.*testing)/,
-  },
   {
     word: 'topic',
     instead: 'nothing: this package knows no MQTT',

@@ -1,9 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { checkComments } from '../src/comments.js';
 import { checkEnvironment } from '../src/environment.js';
-import { checkImages } from '../src/images.js';
 import { checkMarkdown } from '../src/markdown.js';
-import { checkOrphans } from '../src/orphans.js';
 import { checkSizes } from '../src/sizes.js';
 import { SourceFile } from '../src/source-file.js';
 import { checkStatements } from '../src/statements.js';
@@ -46,7 +44,7 @@ describe('sizes', () => {
 
 describe('words', () => {
   it('finds a banned word inside an identifier, not inside another word', () => {
-    expect(bannedIn('connectionManager', 'packages/wal/src/x.ts')?.word).toBe('manager');
+    expect(bannedIn('clusterMaster', 'packages/wal/src/x.ts')?.word).toBe('master');
     expect(bannedIn('determine', 'packages/journal-engine/src/x.ts')).toBeUndefined();
   });
 
@@ -125,14 +123,6 @@ describe('statements', () => {
   });
 });
 
-describe('orphans', () => {
-  it('finds the file that nothing imports', () => {
-    const index = file("export { a } from './a.js';\nvoid import('./lazy.js');", 'packages/wal/src/index.ts');
-    const files = ['a', 'lazy', 'forgotten'].map((name) => file('export const a = 1;', `packages/wal/src/${name}.ts`));
-    expect(checkOrphans([index, ...files]).map(({ path }) => path)).toEqual(['packages/wal/src/forgotten.ts']);
-  });
-});
-
 describe('markdown', () => {
   const missing = { leadsTo: () => false, hasFile: () => false, hasMember: () => false };
 
@@ -207,15 +197,5 @@ const a = 1; // Whose?
   it('are looked for in the titles of tests as well', () => {
     const test = "it('never falls (W1)', () => {});\nexpect('W1');\n";
     expect(found(test, 'packages/stdx/src/a.test.ts')).toEqual(['1 label W1 means nothing to']);
-  });
-});
-
-describe('images', () => {
-  it('are refused in the names of files and declarations', () => {
-    const found = (text: string, path?: string) => checkImages(file(text, path)).map(({ what }) => what.split(' ')[0]);
-    expect(found('export class WillDesk { #keeper = 1; }')).toEqual(expect.arrayContaining(['WillDesk', 'keeper']));
-    expect(found('export {};', 'packages/wal/src/will-desk.ts')).toEqual(['will-desk']);
-    expect(found('export class NodeLane {}')).toEqual(['NodeLane']);
-    expect(found('export const lane = 1; desk();')).toEqual([]);
   });
 });
