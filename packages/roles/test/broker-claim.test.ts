@@ -158,6 +158,16 @@ describe('the claim', () => {
     expect((await second.claiming).epoch).toBeGreaterThan(epoch);
   });
 
+  it('is taken back without any wait after a crash, by the next process on the same data directory', async () => {
+    const cluster = new Cluster();
+    const crashed = await (await cluster.node(1, { clock: new ManualClock({ wallTimeMs: WALL_TIME_MS }) })).claiming;
+    const restarted = await cluster.node(1);
+    const claim = await restarted.claiming;
+    await claim.activate(async () => {}); // the clock never advances
+    expect(restarted.said).toEqual([]);
+    await expect(crashed.fenced(cluster.meta).put('a', Buffer.from('b'))).rejects.toMatchObject({ code: 'FENCED' });
+  });
+
   it('passes on within a second when its holder is dead, and within four when it is silent', async () => {
     for (const [state, withinMs] of [
       ['gone', 1_000],
