@@ -45,6 +45,9 @@ catalogs:
     aedes:
       specifier: 1.2.0
       version: 1.2.0
+    aedes-stats:
+      specifier: 4.0.0
+      version: 4.0.0
     esbuild:
       specifier: 0.28.2
       version: 0.28.2
@@ -814,6 +817,9 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
+      aedes-stats:
+        specifier: 'catalog:'
+        version: 4.0.0
       esbuild:
         specifier: 'catalog:'
         version: 0.28.2
@@ -826,6 +832,9 @@ importers:
       mqtt:
         specifier: 'catalog:'
         version: 5.16.0
+      pg:
+        specifier: 'catalog:'
+        version: 8.23.1
       smol-toml:
         specifier: 'catalog:'
         version: 1.9.1
@@ -2922,6 +2931,9 @@ packages:
   aedes-persistence@11.0.0:
     resolution: {integrity: sha512-6ufVYbC9qrYC9te/jdVX1nXKSRJpUOi3XGLYWfmHo3ijrieZOX6k2/35LFZaX1E2VL2lV9xtq2NLNalPciuxeg==}
     engines: {node: '>=20'}
+
+  aedes-stats@4.0.0:
+    resolution: {integrity: sha512-K1m7sosiRXVsvn1HMhlVYjFx7HU3IGNW4DvibX7M0Yx34tioGjI6gsrqGlgaClKkWc7GgTSULMnY1b+271Y6rA==}
 
   aedes@1.2.0:
     resolution: {integrity: sha512-fCgK7TzmP2zGYS2iI/RE1tjHAIIqq5MjeOx3bicd89aTWTac+wiaywwIWhQQK6CXS+ml7ssGz8NntKYL5jPaZA==}
@@ -7305,6 +7317,8 @@ snapshots:
       qlobber: 8.0.1
     transitivePeerDependencies:
       - supports-color
+
+  aedes-stats@4.0.0: {}
 
   aedes@1.2.0:
     dependencies:

@@ -20,6 +20,7 @@ catalog:
   "@noble/hashes": 2.5.1
   "@preact/signals": 2.11.4
   aedes: 1.2.0
+  aedes-stats: 4.0.0
   esbuild: 0.28.2
   fast-check: 4.10.2
   ioredis: 6.0.0

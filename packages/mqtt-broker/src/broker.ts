@@ -158,9 +158,9 @@ export class Broker implements AsyncDisposable {
   }
 
   #attachAedes(aedes: BrokerAedes<Broker>): BrokerAedes<Broker> {
-    const { extension, authenticate, rights } = this.#connectionDeps;
+    const { extension, authenticate, permission, rights } = this.#connectionDeps;
     this.#aedes = aedes;
-    extension.current = aedes.attach(this, { authenticate, timeoutMs: this.#hooks.timeoutMs });
+    extension.current = aedes.attach(this, { authenticate, permission, timeoutMs: this.#hooks.timeoutMs });
     if (!aedes.isStandalone) rights?.add(aedes.authorizer);
     for (const connection of this.#connections) connection.joinExtension();
     if (this.#state === 'closed') aedes.onBrokerClosed();

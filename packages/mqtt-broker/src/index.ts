@@ -3,6 +3,7 @@ export type { AuthOptions } from './access/auth-options.js';
 export type { Authentication, Authenticator, Credentials } from './access/authenticator.js';
 export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js';
 export { hashPassword } from './access/password-hash.js';
+export { installPlugins } from './aedes/plugins.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';

@@ -89,7 +89,7 @@ describe('broker.aedes, first used while clients are connected', () => {
     const { aedes } = broker.broker;
     expect(aedes.clients['ann']).toMatchObject({
       ...{ connected: true, clean: false, version: 5, subscriptions: { 't/#': { qos: 1 } } },
-      connDetails: { ipAddress: '127.0.0.1' },
+      connDetails: { ipAddress: 'memory' },
     });
     const published: string[] = [];
     aedes.on('publish', ({ topic }, client) => published.push(`${topic} ${client?.id}`));

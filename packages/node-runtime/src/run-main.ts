@@ -39,6 +39,8 @@ export interface RunningParts {
   readonly shutdownDeadlineMs?: number;
   /** Describes the component that is being closed; see StartSteps.activity. */
   readonly activity?: () => string | undefined;
+  /** Is offered each unhandled error. The process continues if it returns true. */
+  readonly handlesFault?: (fault: unknown) => boolean;
 }
 
 /** The return value is the exit code. Default: 0. */
@@ -79,7 +81,7 @@ class Run {
     const release = this.#host.stayAlive();
     // Without listeners, SIGUSR1 opens the Node.js inspector to all local users, and SIGUSR2 kills the process.
     for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) this.#host.on(signal, () => this.#logIgnoredSignal(signal));
-    this.#host.onFault((fault) => this.#exitOnUncaught(fault));
+    this.#host.onFault((fault) => this.#parts.handlesFault?.(fault) || this.#exitOnUncaught(fault));
     this.#stop.listen((signal) => this.#exit(exitCodeOfSignal[signal], [`${signal} again: ended at once`]));
     this.#stop.signal.addEventListener('abort', () => this.#enforceShutdownDeadline(), { once: true });
     try {

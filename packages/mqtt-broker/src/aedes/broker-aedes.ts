@@ -122,7 +122,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   /** Called by the broker, once. */
-  attach(broker: Host, deps: Pick<ExtensionDeps, 'authenticate' | 'timeoutMs'>): Extension {
+  attach(broker: Host, deps: Pick<ExtensionDeps, 'authenticate' | 'permission' | 'timeoutMs'>): Extension {
     this.#broker = broker;
     this.#timeoutMs = deps.timeoutMs;
     this.closed = false;

@@ -7,6 +7,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { AedesPublishPacket, Subscription } from 'aedes';
+import type { Decision } from '../access/authorizer.js';
 import type { ExtendedConnection } from '../connection/extension.js';
 import type { ClientObserver } from '../delivery/client-observer.js';
 import type { DeliveredMessage } from '../delivery/local-message.js';
@@ -105,6 +106,8 @@ export class Client extends EventEmitter implements ClientObserver {
   onClosing: () => void;
   /** Routes deliveries through authorizeForward. Idempotent. */
   installForwardHandler: () => void = () => {};
+  /** Applies the access rules of a host broker to subscribe(). */
+  maySubscribe: (request: SubscriptionRequest) => Decision | Promise<Decision> = () => 'allow';
   #link: LinkToSession | undefined;
   #waiting: Waiting[] = [];
   /** QoS 1 packets in flight, for the event `ack`. */
@@ -158,7 +161,9 @@ export class Client extends EventEmitter implements ClientObserver {
         ),
       );
       const subscriptions = answers.map((one, i) => ofSubscription(one ?? at(asked, i)));
-      const refusals = answers.map((one) => (one === null ? ReasonCode.notAuthorized : undefined));
+      const decisions = await Promise.all(subscriptions.map((one, i) => answers[i] && this.maySubscribe(one)));
+      if (this.closed) return done(new Error('connection closed'));
+      const refusals = decisions.map((one) => (one === 'allow' ? undefined : ReasonCode.notAuthorized));
       this.#subscribing.set(subscriptions, done);
       link.onSubscribe({ packetId, subscriptions, properties: undefined }, refusals);
     } catch (error) {

@@ -10,7 +10,9 @@ import { ClientLifecycle } from './client-lifecycle.js';
 import { andThen, betweenRules, hooksFor, isExempt } from './packet-handlers.js';
 import { placeholderSocket } from './peer.js';
 
-export interface ExtensionDeps extends Omit<ClientHooksDeps, 'hooks'>, Pick<ConnectionDeps, 'authenticate'> {
+export interface ExtensionDeps
+  extends Omit<ClientHooksDeps, 'hooks'>,
+    Pick<ConnectionDeps, 'authenticate' | 'permission'> {
   /** The clients that handle() has created, by the address object of their transport. */
   readonly handled: WeakMap<PeerAddress, Client>;
   readonly clients: WeakMap<ClientIdentity, Client>;
@@ -18,7 +20,7 @@ export interface ExtensionDeps extends Omit<ClientHooksDeps, 'hooks'>, Pick<Conn
 
 export function extensionFor(
   owner: ClientOwner,
-  { handled, clients, authenticate, ...deps }: ExtensionDeps,
+  { handled, clients, authenticate, permission, ...deps }: ExtensionDeps,
 ): Extension {
   const hooks = new ClientHooks({ ...deps, hooks: hooksFor(owner, (identity) => clients.get(identity)) });
   const newClient = (peer: PeerAddress): Client => {
@@ -46,6 +48,7 @@ export function extensionFor(
         client.installForwardHandler = () => {};
         connection.maySend = hooks.maySendAfter(connection);
       };
+      if (!owner.isStandalone) client.maySubscribe = (request) => permission.maySubscribe(connection, request);
       return new ClientLifecycle(client, connection, authenticate);
     },
     onEarlyEnd: (peer, error) => {

@@ -128,7 +128,10 @@ export class ClientHooks {
       this.#failed('onDeliver', client, `it answered neither 'send' nor 'drop' nor a change, at once`);
       return false;
     } catch (error) {
-      this.#failures.say({ clientId: client.clientId, hook: 'onDeliver', error: errorMessage(error) }, UNDELIVERED);
+      this.#failures.say(
+        { clientId: client.clientId, hook: 'onDeliver', error: errorMessage(error), at: originOf(error) },
+        UNDELIVERED,
+      );
       return message.qos > 0 && client.sessionExpiryAsked > 0 && this.#leaveInFlight(client);
     }
   }
@@ -160,7 +163,10 @@ export class ClientHooks {
     const judge = (answer: unknown) => read(answer) ?? refused('an answer of no known form');
     const failed = (error: unknown) => {
       if (unanswered === 'deny') return refused(error);
-      this.#failures.say({ clientId: client.clientId, hook, error: errorMessage(error) }, UNANSWERED);
+      this.#failures.say(
+        { clientId: client.clientId, hook, error: errorMessage(error), at: originOf(error) },
+        UNANSWERED,
+      );
       return unanswered;
     };
     try {
@@ -182,6 +188,9 @@ export class ClientHooks {
     this.#failures.say({ clientId, hook, error: errorMessage(error) }, 'a hook failed');
   }
 }
+
+/** The innermost stack frame, which shows the plug-in or hook that has failed. */
+const originOf = (error: unknown): string | undefined => /^ +at (.+)$/m.exec(String(Object(error).stack))?.[1];
 
 function verdictOf(answer: unknown): Verdict | undefined {
   if (answer === undefined) return 'allow';

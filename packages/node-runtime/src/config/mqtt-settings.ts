@@ -23,6 +23,12 @@ const processes = setting(
   'Processes of this server. All but one hold the connections of clients for it, so that it uses as many cores. auto: one for each core, 8 at most. Linux with Node 22.12 or newer.',
 );
 
+const PLUGINS_MAX = 64;
+const plugins = setting(
+  z.array(z.string().min(1)).max(PLUGINS_MAX).prefault([]),
+  'Modules that extend the broker through the aedes API: file paths or npm packages, resolved from the directory of the configuration file. They run with the rights of the server. See docs/plugins.md.',
+);
+
 export const mqtt = z
-  .strictObject({ processes, listeners, auth, acl, topics, limits, checks, flapping, cluster })
+  .strictObject({ processes, plugins, listeners, auth, acl, topics, limits, checks, flapping, cluster })
   .prefault({});

@@ -27,6 +27,7 @@ import { checkBridges } from '../start/bridge-role.js';
 import { brokerOptions } from '../start/broker-role.js';
 import { bridgeWarnings, filesInUrl } from '../start/configuration-warnings.js';
 import { whyUnreached } from '../start/meta-role.js';
+import { checkPlugins } from '../start/plugins.js';
 import { withSetting } from '../start/storage-role.js';
 import { askMetadata } from './ask-metadata.js';
 
@@ -75,6 +76,7 @@ export async function checkConfig(
     const deps = { clock: systemClock, logger: warningsTo(print), storages: [...otherStorages(config)] };
     problems.push(...(await checkBroker(options, deps)));
     await check(() => checkBridges(config));
+    await check(() => checkPlugins(loaded, deps.logger));
     for (const warning of [...(await bridgeWarnings(config)), ...(await storedRuleWarnings(loaded))])
       print(`warning: ${warning}`);
   }

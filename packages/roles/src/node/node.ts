@@ -38,6 +38,7 @@ import type { BridgeReport } from './bridge-report.js';
 import type { MessageCopies } from './message-copies.js';
 import { registerHealthMetric } from './metrics.js';
 import type { OrphanReport } from './orphaned-queues.js';
+import { preloadPlugins } from './plugin-modules.js';
 import { type Reload, type Reloadable, reloadOnHangUp } from './reload.js';
 
 /** A file of the dashboard, as the bundler has packed it (scripts/pages.mjs). */
@@ -238,6 +239,7 @@ async function serveUntilStopped(
 ): Promise<'recalled' | 'stopped'> {
   const { context, recalled, log, steps, health } = node;
   try {
+    await preloadPlugins(node);
     await serve(node);
     await noteServer(node);
     log.info({ ...Object.fromEntries(node.addresses), tookMs: Math.round(steps.elapsedMs) }, 'ready');

@@ -43,6 +43,7 @@ import { connectedClients } from './connected-clients.js';
 import { firstSteps } from './first-steps.js';
 import { startListenerProcesses } from './listener-processes.js';
 import type { MetaRole } from './meta-role.js';
+import { startPlugins } from './plugins.js';
 import { processCount, thisMachine } from './process-count.js';
 import { SharedBroker } from './shared-broker.js';
 import { StandBy } from './stand-by.js';
@@ -127,7 +128,8 @@ export async function startBrokerRole(
     prng: prng.fork('broker'),
     logger,
     metrics,
-    beforeListening: (opened: RunningBroker) => prepareBridges(node, opened, meta.client),
+    beforeListening: (opened: RunningBroker) =>
+      prepareBridges(node, opened, meta.client).then(() => startPlugins(node, opened)),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const initialConfig = node.reread.config ?? config;
