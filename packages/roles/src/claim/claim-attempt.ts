@@ -45,7 +45,7 @@ export interface StandbyReason {
   readonly needs?: 'help';
 }
 
-export interface ExclusiveGrant {
+interface ExclusiveGrant {
   readonly kind: 'exclusive';
   readonly renewer: LeaseRenewer;
   /** The lease under which the key was last written. */
