@@ -11,7 +11,7 @@ await runApp(
   {
     name: 'broker-only',
     summary:
-      'The MQTT broker of RobustMQ without the metadata, which it finds by meta.peers. It keeps messages where no other node does.',
+      'The RobustMQ MQTT broker without the metadata service, to which it connects through meta.peers. It stores messages itself if no other node has the journal role.',
     version: __ROBUSTMQ_VERSION__,
     pages: __ROBUSTMQ_PAGES__,
     fixed: { roles: ['broker', 'journal'] },

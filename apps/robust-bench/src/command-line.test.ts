@@ -63,7 +63,7 @@ describe('the command line', () => {
     expect(await usageError('mqtt scenario idle --publishers 2')).toBe('the scenario idle has no --publishers');
     expect(await usageError('mqtt scenario pair0 --connections 2')).toBe('the scenario pair0 has no --connections');
     expect(await usageError('mqtt scenario pair0 --qos 3')).toMatch(/qos/);
-    expect(await usageError('mqtt scenario pair0 --port 0')).toMatch(/--port is between/);
+    expect(await usageError('mqtt scenario pair0 --port 0')).toMatch(/--port must be between/);
     expect(await usageError('mqtt scenario pair0 --concurrency 0')).toMatch(/--concurrency/);
     expect(await usageError('mqtt scenario pair0 --clean --persistent')).toMatch(/mutually exclusive/);
     expect(await usageError('mqtt scenario pair0 --qos 1 --qos 2')).toMatch(/--qos is given more than once/);
@@ -77,11 +77,11 @@ describe('a plan', () => {
   it('is refused when it makes no sense or does not fit', () => {
     const refuse = (fields: Partial<typeof LOAD_DEFAULTS>) => () => checkLoadPlan({ ...LOAD_DEFAULTS, ...fields });
     expect(refuse({ publishers: 3, subscribers: 4 })).toThrow(/as many publishers as subscribers/);
-    expect(refuse({ payloadBytes: 23 })).toThrow(/--payload-bytes is between 24/);
+    expect(refuse({ payloadBytes: 23 })).toThrow(/--payload-bytes must be between 24/);
     expect(refuse({ inflight: 70_000 })).toThrow(/--inflight/);
-    expect(refuse({ publishers: 1.5, subscribers: 1.5 })).toThrow(/whole number/);
+    expect(refuse({ publishers: 1.5, subscribers: 1.5 })).toThrow(/must be an integer/);
     expect(refuse({ rate: Number.NaN })).toThrow(/--rate/);
-    expect(refuse({ topology: 'fanin', publishers: 50_000, subscribers: 500 })).toThrow(/streams to watch/);
+    expect(refuse({ topology: 'fanin', publishers: 50_000, subscribers: 500 })).toThrow(/tracked streams/);
     expect(refuse({ payloadBytes: 16 * 1024 * 1024, publishers: 100, subscribers: 100 })).toThrow(/1 GiB/);
     expect(() => checkIdlePlan({ ...IDLE_DEFAULTS, connections: 0 })).toThrow(/--connections/);
   });

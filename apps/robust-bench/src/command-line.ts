@@ -40,8 +40,8 @@ export function programOf(context: CliContext): Program<Request> {
     groups: { mqtt: 'measure an MQTT broker' },
     commands: [scenarioCommand(context), pubCommand(), subCommand(), connCommand(context)],
     examples: [
-      { typed: 'mqtt scenario pair1', does: 'acknowledged messages to a broker on this machine' },
-      { typed: 'mqtt conn --connections 10000 --host broker.example.net', does: 'many idle clients' },
+      { typed: 'mqtt scenario pair1', does: 'benchmark QoS 1 against a broker on this machine' },
+      { typed: 'mqtt conn --connections 10000 --host broker.example.net', does: 'open 10,000 idle connections' },
     ],
   };
 }
@@ -50,17 +50,17 @@ function scenarioCommand(context: CliContext): Command<Request> {
   const names = Object.keys(SCENARIOS);
   return command({
     typed: 'mqtt scenario <name>',
-    about: `run a named load: ${names.join(', ')}`,
-    args: { name: { type: 'string', choices: names, demandOption: true, describe: 'which load' } },
+    about: `run a named scenario: ${names.join(', ')}`,
+    args: { name: { type: 'string', choices: names, demandOption: true, describe: 'the scenario to run' } },
     flags: {
       ...CONNECTION_FLAGS,
       ...LOAD_FLAGS,
       ...IDLE_FLAGS,
-      rate: { type: 'number', describe: 'messages, or connects, per second; 0 is as fast as it goes' },
+      rate: { type: 'number', describe: 'messages or connects per second; 0 is unlimited' },
     },
     examples: [
-      { typed: 'mqtt scenario pair1 --duration 30', does: 'half a minute of it' },
-      { typed: 'mqtt scenario idle --connections 1000', does: 'connections that do nothing' },
+      { typed: 'mqtt scenario pair1 --duration 30', does: 'measure for 30 seconds' },
+      { typed: 'mqtt scenario idle --connections 1000', does: 'hold 1,000 idle connections' },
     ],
     epilogue: names.map((name) => `${name.padEnd(10)} ${SCENARIOS[name]?.about}`).join('\n'),
     run: (flags) => scenarioRequest(flags.name, flags, context),
@@ -74,7 +74,7 @@ function pubCommand(): Command<Request> {
     about: 'publish only',
     args: {},
     flags: { ...CONNECTION_FLAGS, ...LOAD_FLAGS },
-    examples: [{ typed: 'mqtt pub --qos 1 --rate 1000', does: 'while `mqtt sub --qos 1` runs elsewhere' }],
+    examples: [{ typed: 'mqtt pub --qos 1 --rate 1000', does: 'publish while `mqtt sub --qos 1` runs elsewhere' }],
     run: (flags) => loadRequest('pub', preset, flags),
   });
 }
@@ -94,7 +94,7 @@ function subCommand(): Command<Request> {
     about: 'subscribe only, until stopped or for --duration',
     args: {},
     flags: { ...CONNECTION_FLAGS, ...LOAD_FLAGS },
-    examples: [{ typed: 'mqtt sub --qos 1 --duration 60', does: 'counts what arrives in a minute' }],
+    examples: [{ typed: 'mqtt sub --qos 1 --duration 60', does: 'count the messages that arrive in one minute' }],
     run: (flags) => loadRequest('sub', preset, flags),
   });
 }
@@ -105,48 +105,51 @@ function connCommand(context: CliContext): Command<Request> {
     about: 'open connections and hold them',
     args: {},
     flags: { ...CONNECTION_FLAGS, ...IDLE_FLAGS },
-    examples: [{ typed: 'mqtt conn --connections 1000 --hold 60', does: 'for a minute' }],
+    examples: [{ typed: 'mqtt conn --connections 1000 --hold 60', does: 'hold 1,000 connections for one minute' }],
     run: (flags) => idleRequest('conn', { ...IDLE_DEFAULTS, run: context.run }, flags),
   });
 }
 
 const CONNECTION_FLAGS = {
-  host: { type: 'string', default: '127.0.0.1', describe: 'of the broker' },
-  port: { type: 'number', default: 1883, describe: 'of the broker' },
+  host: { type: 'string', default: '127.0.0.1', describe: 'broker host' },
+  port: { type: 'number', default: 1883, describe: 'broker port' },
   transport: { choices: ['tcp', 'ws'], default: 'tcp' },
-  path: { type: 'string', default: '/mqtt', describe: 'of the WebSocket' },
+  path: { type: 'string', default: '/mqtt', describe: 'WebSocket path' },
   protocol: { type: 'string', choices: ['3.1.1', '5'], default: '3.1.1' },
   username: { type: 'string' },
   password: { type: 'string' },
-  concurrency: { type: 'number', default: 64, describe: 'handshakes under way at a time' },
-  'broker-pid': { type: 'string', describe: 'process whose CPU and memory to report; several with commas' },
-  prefix: { type: 'string', describe: 'of topics and client ids' },
-  run: { type: 'number', describe: 'number that tells the messages of this run from others' },
-  json: { type: 'string', nargs: 1, describe: 'file for the result as JSON; - is standard output' },
+  concurrency: { type: 'number', default: 64, describe: 'maximum concurrent handshakes' },
+  'broker-pid': { type: 'string', describe: 'broker process ids, comma-separated, for reporting CPU and memory' },
+  prefix: { type: 'string', describe: 'prefix for topics and client ids' },
+  run: { type: 'number', describe: 'run id, which distinguishes the messages of this run from others' },
+  json: { type: 'string', nargs: 1, describe: 'file for the JSON report; - is standard output' },
 } as const;
 
 const LOAD_FLAGS = {
-  topology: { choices: ['pairwise', 'fanout', 'fanin', 'shared'], describe: 'who gets what' },
+  topology: {
+    choices: ['pairwise', 'fanout', 'fanin', 'shared'],
+    describe: 'how publishers and subscribers are connected',
+  },
   publishers: { type: 'number' },
   subscribers: { type: 'number' },
   qos: { type: 'number', choices: [0, 1, 2] },
   'payload-bytes': { type: 'number' },
-  rate: { type: 'number', describe: 'messages per second of all publishers; 0 is as fast as it goes' },
+  rate: { type: 'number', describe: 'total messages per second; 0 is unlimited' },
   inflight: { type: 'number', describe: 'unacknowledged messages per publisher (QoS 1, 2)' },
-  window: { type: 'number', describe: 'messages per publisher its subscribers have not seen; 0 is open' },
-  batch: { type: 'number', describe: 'messages per write' },
+  window: { type: 'number', describe: 'undelivered messages per publisher; 0 is unlimited (open loop)' },
+  batch: { type: 'number', describe: 'messages per socket write' },
   duration: { type: 'number', describe: 'seconds to measure' },
-  warmup: { type: 'number', describe: 'seconds before that' },
-  drain: { type: 'number', describe: 'seconds to wait for the rest after the last message' },
-  persistent: { type: 'boolean', describe: 'subscribers have sessions that the broker keeps' },
-  clean: { type: 'boolean', describe: 'subscribers have clean sessions', conflicts: 'persistent' },
+  warmup: { type: 'number', describe: 'seconds to warm up before measuring' },
+  drain: { type: 'number', describe: 'seconds to wait for outstanding messages after the last one arrived' },
+  persistent: { type: 'boolean', describe: 'subscribers use persistent sessions' },
+  clean: { type: 'boolean', describe: 'subscribers use clean sessions', conflicts: 'persistent' },
 } as const;
 
 const IDLE_FLAGS = {
-  connections: { type: 'number', describe: `how many (${IDLE_DEFAULTS.connections})` },
-  rate: { type: 'number', describe: 'connects per second; 0 is as fast as it goes' },
-  hold: { type: 'number', describe: 'seconds to hold them' },
-  subscribe: { type: 'boolean', describe: 'each to a topic of its own' },
+  connections: { type: 'number', describe: `number of connections (default: ${IDLE_DEFAULTS.connections})` },
+  rate: { type: 'number', describe: 'connects per second; 0 is unlimited' },
+  hold: { type: 'number', describe: 'seconds to hold the connections open' },
+  subscribe: { type: 'boolean', describe: 'subscribe each connection to its own topic' },
 } as const;
 
 type ConnectionFlags = FlagTypes<typeof CONNECTION_FLAGS>;
@@ -221,10 +224,10 @@ function idleRequest(scenario: string, preset: IdlePlan, flags: IdleFlags): Requ
 function commonOptionsOf(scenario: string, flags: ConnectionFlags): Omit<Request, 'work'> {
   const { host, port, transport, path, username, password, concurrency } = flags;
   if (!Number.isInteger(port) || port < 1 || port > 65_535) {
-    throw new RuntimeError('USAGE', `--port is between 1 and 65535, not ${port}`);
+    throw new RuntimeError('USAGE', `--port must be between 1 and 65535, not ${port}`);
   }
   if (!Number.isInteger(concurrency) || concurrency < 1) {
-    throw new RuntimeError('USAGE', `--concurrency is a whole number from 1 on, not ${concurrency}`);
+    throw new RuntimeError('USAGE', `--concurrency must be a positive integer, not ${concurrency}`);
   }
   const version = flags.protocol === '5' ? 5 : 4;
   return {
@@ -238,7 +241,7 @@ function commonOptionsOf(scenario: string, flags: ConnectionFlags): Omit<Request
 function pids(list: string): readonly number[] {
   const numbers = list.split(',').filter(Boolean).map(Number);
   if (numbers.every(Number.isInteger)) return numbers;
-  throw new RuntimeError('USAGE', `--broker-pid is a process id, or several with commas, not ${list}`);
+  throw new RuntimeError('USAGE', `--broker-pid must be a comma-separated list of process ids, not ${list}`);
 }
 
 function milliseconds(seconds: number | undefined): number | undefined {

@@ -2,8 +2,8 @@ import { CodedError, type CodedErrorOptions, type ErrorKind } from '@robustmq/st
 
 const BENCH_ERRORS = {
   UNAVAILABLE: { next: 'later', when: 'the broker cannot be reached, or refuses a connection or a subscription' },
-  BROKER_GONE: { next: 'unknown', when: 'the broker closed connections while messages were under way' },
-  MESSAGES_LOST: { next: 'never', when: 'the run is complete, and messages that should have arrived did not' },
+  BROKER_GONE: { next: 'unknown', when: 'the broker closed connections during the run' },
+  MESSAGES_LOST: { next: 'never', when: 'the run completed, but some expected messages did not arrive' },
 } as const satisfies Readonly<Record<string, ErrorKind>>;
 
 type BenchErrorCode = keyof typeof BENCH_ERRORS;

@@ -111,11 +111,11 @@ export function checkLoadPlan(plan: LoadPlan): LoadPlan {
   checkRange('--duration', plan.durationMs / 1000, { from: 0.001, to: 30 * 86_400 });
   checkRange('--warmup', plan.warmupMs / 1000, { from: 0, to: 86_400 });
   if (topology === 'pairwise' && publishers !== subscribers && plan.sides === 'both') {
-    usageError(`pairwise wants as many publishers as subscribers, not ${publishers} and ${subscribers}`);
+    usageError(`pairwise needs as many publishers as subscribers, not ${publishers} and ${subscribers}`);
   }
   if (publishers * subscribers > STREAMS_MAX && topology !== 'pairwise') {
     usageError(
-      `${publishers} publishers times ${subscribers} subscribers are more than ${STREAMS_MAX} streams to watch`,
+      `${publishers} publishers times ${subscribers} subscribers exceed the limit of ${STREAMS_MAX} tracked streams`,
     );
   }
   if (publishers * Math.max(BATCH_BYTES, plan.payloadBytes) > WRITE_BYTES_MAX && plan.sides !== 'subscribe') {
@@ -147,11 +147,11 @@ export function topicFilterOf(plan: LoadPlan, subscriber: number): string {
 
 function checkInteger(flag: string, value: number, range: { readonly from: number; readonly to: number }): void {
   checkRange(flag, value, range);
-  if (!Number.isInteger(value)) usageError(`${flag} is a whole number, not ${value}`);
+  if (!Number.isInteger(value)) usageError(`${flag} must be an integer, not ${value}`);
 }
 
 function checkRange(flag: string, value: number, { from, to }: { readonly from: number; readonly to: number }): void {
-  if (!(value >= from && value <= to)) usageError(`${flag} is between ${from} and ${to}, not ${value}`);
+  if (!(value >= from && value <= to)) usageError(`${flag} must be between ${from} and ${to}, not ${value}`);
 }
 
 function usageError(why: string): never {

@@ -42,7 +42,8 @@ async function measure({ work, target, brokerPids }: Request, stopSignal: AbortS
 
 /** Throws if the run failed or lost messages, so that the exit code is not 0. */
 function throwIfFailed(report: Report, stopSignal: AbortSignal): void {
-  if (report.failure !== undefined) throw new BenchError('BROKER_GONE', `${report.failure}; the numbers end there`);
+  if (report.failure !== undefined)
+    throw new BenchError('BROKER_GONE', `${report.failure}; the results cover only the time until then`);
   if (report.kind === 'load' && report.lost > 0 && !stopSignal.aborted) {
     throw new BenchError(
       'MESSAGES_LOST',

@@ -135,7 +135,7 @@ export class MqttConnection implements ClientPacketHandler {
   write(bytes: Buffer): 'written' | 'buffered' {
     const outcome = this.#stream.write(bytes);
     if (outcome === 'buffered' && this.#stream.pendingBytes > PENDING_BYTES_MAX) {
-      this.#abort(`the broker does not read: ${this.#stream.pendingBytes} bytes wait`);
+      this.#abort(`the broker is not reading: ${this.#stream.pendingBytes} bytes are buffered`);
     }
     return outcome;
   }
@@ -194,7 +194,7 @@ export class MqttConnection implements ClientPacketHandler {
       this.#decoder.push(chunk);
     } catch (error) {
       if (!(error instanceof MqttError)) throw error;
-      this.#abort(`the broker broke the protocol: ${error.message}`);
+      this.#abort(`the broker violated the protocol: ${error.message}`);
       return;
     }
     this.#flushAcks();
@@ -260,7 +260,7 @@ export class MqttConnection implements ClientPacketHandler {
   }
 
   onAuth(): void {
-    this.#abort('the broker asks for an authentication exchange, which robust-bench does not speak');
+    this.#abort('the broker requires enhanced authentication, which robust-bench does not support');
   }
 
   onPublish(): void {

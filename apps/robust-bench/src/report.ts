@@ -94,9 +94,9 @@ function loadRows(report: LoadReport): readonly Row[] {
   const perCore = cores.broker ? report.receivedPerSecond / cores.broker : undefined;
   const rows: (Row | false | undefined)[] = [
     ['measured', `${report.seconds.toFixed(2)} s`],
-    ['sent', `${perSecond(report.sentPerSecond)} (${count(report.sent)} in all)`],
-    hasSubscribers && ['received', `${perSecond(report.receivedPerSecond)} (${count(report.received)} in all)`],
-    report.plan.qos > 0 && ['acknowledged', `${perSecond(report.ackedPerSecond)} (${count(report.acked)} in all)`],
+    ['sent', `${perSecond(report.sentPerSecond)} (${count(report.sent)} total)`],
+    hasSubscribers && ['received', `${perSecond(report.receivedPerSecond)} (${count(report.received)} total)`],
+    report.plan.qos > 0 && ['acknowledged', `${perSecond(report.ackedPerSecond)} (${count(report.acked)} total)`],
     perCore !== undefined && ['received per broker core', perSecond(perCore)],
     // Without subscribers, "lost" counts unacknowledged messages, which is meaningful only at QoS 1 and 2.
     (hasSubscribers || plan.qos > 0) && ['lost', count(report.lost)],
@@ -111,7 +111,7 @@ function loadRows(report: LoadReport): readonly Row[] {
     report.refused > 0 && ['refused', `${count(report.refused)} messages`],
     report.foreign > 0 && ['foreign', `${count(report.foreign)} messages of other runs or for other subscribers`],
     report.disconnects > 0 && ['disconnects', count(report.disconnects)],
-    report.errors > 0 && ['errors', `${count(report.errors)} acknowledgements of nothing`],
+    report.errors > 0 && ['errors', `${count(report.errors)} unexpected acknowledgements`],
     report.failure !== undefined && ['ended early', report.failure],
   ];
   return rows.filter((row): row is Row => Array.isArray(row));
@@ -125,7 +125,7 @@ function idleRows(report: IdleReport): readonly Row[] {
     ['handshake', latency(report.handshakeUs)],
     ['still open', `${count(report.stillOpen)} after ${report.plan.holdMs / 1000} s`],
     bytes !== undefined && ['broker memory', `${(bytes / 1024).toFixed(1)} KiB per connection`],
-    report.brokerCpuSeconds !== undefined && ['broker processor time', `${report.brokerCpuSeconds.toFixed(2)} s`],
+    report.brokerCpuSeconds !== undefined && ['broker CPU time', `${report.brokerCpuSeconds.toFixed(2)} s`],
     report.failure !== undefined && ['ended early', report.failure],
   ];
   return rows.filter((row): row is Row => Array.isArray(row));

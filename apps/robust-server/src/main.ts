@@ -9,7 +9,7 @@ declare const __ROBUSTMQ_PAGES__: readonly Page[];
 await runApp(
   {
     name: 'robust-server',
-    summary: 'RobustMQ: an MQTT broker that acknowledges only what is kept.',
+    summary: 'RobustMQ: an MQTT broker with durable, replicated message storage.',
     version: __ROBUSTMQ_VERSION__,
     pages: __ROBUSTMQ_PAGES__,
     serve: async (node) => (await import('./serve.js')).serve(node),

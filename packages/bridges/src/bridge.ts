@@ -142,7 +142,7 @@ export class Bridge {
     }
     if (isOver.signal.aborted) return ended;
     const isOutdated = outdated.signal.aborted;
-    session.close(signal.aborted || isOutdated ? 'the bridge ends' : 'another node has the bridge now');
+    session.close(signal.aborted || isOutdated ? 'the bridge is stopping' : 'another node now owns the bridge');
     const why = await ended;
     return isOutdated ? 'outdated' : why;
   }
@@ -162,7 +162,7 @@ export class Bridge {
     const { clock, prng } = this.#deps;
     const isContested = end instanceof BridgeError && end.code === 'TAKEN_OVER' && this.#isRepeatedTakeover();
     const why = isContested
-      ? `${errorMessage(end)}, again and again: give each of the two a client_id of its own`
+      ? `${errorMessage(end)}, repeatedly: give each client a unique client_id`
       : errorMessage(end);
     const isMisconfigured = end instanceof BridgeError && (end.code === 'REFUSED' || end.code === 'INVALID_URL');
     this.#backoffMs = Math.min(
@@ -199,7 +199,7 @@ export class Bridge {
     const recent = new Map([...this.#loggedMs].filter(([, atMs]) => nowMs - atMs < LOG_WINDOW_MS));
     if (recent.has(why) || recent.size === LOGGED_REASONS_MAX) return;
     this.#loggedMs = recent.set(why, nowMs);
-    const next = `next try in ${Math.ceil(waitMs / 1000)} s; what is for the other side waits here`;
+    const next = `retrying in ${Math.ceil(waitMs / 1000)} s; outbound messages stay queued`;
     logger.warn({ bridge: this.name }, `a bridge is not connected: ${why}; ${next}`);
   }
 }

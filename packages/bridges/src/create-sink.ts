@@ -48,13 +48,14 @@ export function checkSink({ url, out, table, columns = {} }: SinkSettings): void
   if (target === undefined)
     throw new BridgeError(
       'INVALID_URL',
-      `${maskUrl(first)} leads nowhere: an address begins with mqtt, mqtts, ws, wss, http, https, postgres, kafka or kafkas`,
+      `${maskUrl(first)} has an unsupported scheme: use mqtt, mqtts, ws, wss, http, https, postgres, kafka or kafkas`,
     );
   if (target === 'Kafka') {
     checkKafka(url, Routes.of(out).names);
     return;
   }
-  if (url.length > 1) throw new BridgeError('INVALID_URL', `a ${target} has one address, and url names ${url.length}`);
+  if (url.length > 1)
+    throw new BridgeError('INVALID_URL', `a ${target} needs exactly one URL, but url has ${url.length}`);
   if (target === 'web server') return;
   if (table === undefined || Object.keys(columns).length === 0)
     throw new BridgeError('INVALID_COLUMN', `a database needs table and columns, such as columns = { ${EXAMPLE} }`);
@@ -65,12 +66,12 @@ export function checkSink({ url, out, table, columns = {} }: SinkSettings): void
 function checkKafka(urls: readonly string[], names: readonly string[]): void {
   const kinds = new Set(urls.map((url) => new URL(url).protocol));
   if (kinds.size > 1)
-    throw new BridgeError('INVALID_URL', 'url names servers of one Kafka: all with kafka, or all with kafkas');
+    throw new BridgeError('INVALID_URL', 'all Kafka URLs must use the same scheme, either kafka or kafkas');
   const wrong = names.find((name) => !mayBeTopicName(name));
   if (wrong !== undefined)
     throw new BridgeError(
       'INVALID_ROUTE',
-      `${wrong} is no name of a topic in Kafka, which has no levels: write "${wrong} -> NAME" with a-z, A-Z, 0-9, . _ and -`,
+      `${wrong} is not a valid Kafka topic name: write "${wrong} -> NAME", where NAME has only a-z, A-Z, 0-9, . _ and -`,
     );
 }
 

@@ -1,17 +1,17 @@
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robustmq/stdx/coded-error';
 
 export const BRIDGE_ERRORS = {
-  INVALID_ROUTE: { next: 'never', when: 'a line of `in` or `out` cannot be read' },
-  INVALID_COLUMN: { next: 'never', when: 'an entry of `columns` cannot be read' },
+  INVALID_ROUTE: { next: 'never', when: 'a route in `in` or `out` is invalid' },
+  INVALID_COLUMN: { next: 'never', when: 'a template in `columns` is invalid' },
   UNREACHED: {
     next: 'later',
-    when: 'the other side of a bridge does not answer, has ended the connection, or says "later"',
+    when: 'the target of a bridge is unreachable, closed the connection, or reported a temporary failure',
   },
   TAKEN_OVER: { next: 'later', when: 'another client has connected with the client id of a bridge' },
-  INVALID_URL: { next: 'never', when: 'a bridge has no target for the address of its other side' },
+  INVALID_URL: { next: 'never', when: 'the URL of a bridge is invalid or has an unsupported scheme' },
   REFUSED: {
     next: 'later',
-    when: 'the other side lets the bridge in no more, or refuses all it sends: it is the configuration',
+    when: 'the target refuses the connection or rejects every message, which indicates a configuration error',
   },
 } as const satisfies ErrorCatalogue;
 
@@ -31,9 +31,7 @@ export class BridgeError extends CodedError<BridgeErrorCode> {
 
   constructor(code: BridgeErrorCode, message: string, options: BridgeErrorOptions = {}) {
     const { code: cause } = Object(options.cause) as { code?: unknown }; // may be any thrown value
-    const advice = UNKNOWN_AUTHORITY.test(String(cause))
-      ? ': name the authority of its certificate in the setting ca'
-      : '';
+    const advice = UNKNOWN_AUTHORITY.test(String(cause)) ? ': set ca to the CA certificate of the target' : '';
     super({ code, kind: BRIDGE_ERRORS[code] }, `${message}${advice}`, options);
     this.afterMs = options.afterMs;
   }

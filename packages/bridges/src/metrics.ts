@@ -16,22 +16,35 @@ export function registerBridgeMetrics(
     metrics.counter({ name, help }, each(read));
   const gauge = (name: string, help: string, read: (bridge: Bridge) => number) =>
     metrics.gauge({ name, help }, each(read));
-  gauge('bridge_connected', '1 while the other side has let the bridge in, otherwise 0.', ({ state }) =>
+  gauge('bridge_connected', '1 if the bridge is connected to its target, otherwise 0.', ({ state }) =>
     state.kind === 'connected' ? 1 : 0,
   );
-  gauge('bridge_behind_seconds', 'The age of the oldest message that waits for the other side.', behindSecondsOf);
-  counter('bridge_sent_total', 'Messages that the other side has acknowledged.', ({ stats }) => stats.sent);
-  counter('bridge_repeated_total', 'Messages that were sent once more after a break.', ({ stats }) => stats.repeated);
-  counter('bridge_received_total', 'Messages of the other side that are kept here.', ({ stats }) => stats.received);
+  gauge('bridge_behind_seconds', 'The lag of the bridge: the age of its oldest queued message.', behindSecondsOf);
+  counter('bridge_sent_total', 'Messages that the target has acknowledged.', ({ stats }) => stats.sent);
+  counter(
+    'bridge_repeated_total',
+    'Messages that were resent after a reconnect or a temporary failure.',
+    ({ stats }) => stats.repeated,
+  );
+  counter(
+    'bridge_received_total',
+    'Messages received from the remote broker and accepted locally.',
+    ({ stats }) => stats.received,
+  );
   counter(
     'bridge_refused_total',
-    'Messages that one side refused: they are below $refused/.',
+    'Messages that were rejected by either side and stored as dead letters under $refused/.',
     ({ stats }) => stats.refused,
   );
-  metrics.counter({ name: 'bridge_dropped_total', help: 'Messages that were not passed on, by reason.' }, () =>
-    bridges.flatMap(({ name: bridge, stats: { tooOld, looped } }) => [
-      { labels: { bridge, reason: 'age' }, value: tooOld },
-      { labels: { bridge, reason: 'path' }, value: looped },
-    ]),
+  metrics.counter(
+    {
+      name: 'bridge_dropped_total',
+      help: 'Messages that were dropped, by reason: age (older than max_age) or path (loop detected).',
+    },
+    () =>
+      bridges.flatMap(({ name: bridge, stats: { tooOld, looped } }) => [
+        { labels: { bridge, reason: 'age' }, value: tooOld },
+        { labels: { bridge, reason: 'path' }, value: looped },
+      ]),
   );
 }

@@ -64,14 +64,15 @@ export interface StartBridgesDeps extends QueueDeps {
 export function checkBridge(settings: BridgeSettings): void {
   const shared = Routes.of(settings.out).filters.find((filter) => unshared(filter) !== filter);
   if (shared !== undefined)
-    throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is for in; write out without it`);
+    throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is allowed only in "in" routes; remove it from "out"`);
   const all = Routes.of(settings.in).filters;
   // Filters that exceed the Event Grid limits must not prevent startup. The bridge reports them when it connects.
   const filters = settings.preset === 'azure-event-grid' ? [] : all;
   const violation = presetViolation(PRESETS[settings.preset], { username: settings.username, filters });
   if (violation !== undefined) throw new BridgeError('REFUSED', `preset ${settings.preset}: ${violation}`);
   if (settings.url.map(isBrokerUrl).every(Boolean)) return; // map() validates every URL
-  if (settings.in.length > 0) throw new BridgeError('INVALID_ROUTE', 'in is for brokers: nothing comes from elsewhere');
+  if (settings.in.length > 0)
+    throw new BridgeError('INVALID_ROUTE', '"in" routes require an MQTT broker as the target');
   checkSink(settings);
 }
 
@@ -118,7 +119,7 @@ export async function prepareQueues(
     if (successor !== undefined)
       logger.warn(
         { bridge: options.name },
-        `the former target of this bridge is now that of ${successor.name}: a queue belongs to its name, so what is queued goes to the new target of ${options.name}`,
+        `the former target of this bridge now belongs to ${successor.name}: queues are identified by bridge name, so the queued messages go to the new target of ${options.name}`,
       );
     const queue = await prepareQueue(options, deps);
     const unknown = filtersWithoutRoute(options.out, queue).join(', ');
@@ -128,7 +129,8 @@ export async function prepareQueues(
         `an earlier version queued messages for ${unknown} without recording their routes: those that out does not match are sent under their local topic names. To map or exclude them, add a route to out`,
       );
     const filters = queue.retired.map(({ filter }) => filter).join(', ');
-    if (filters !== '') logger.info({ bridge: options.name }, `a bridge first sends what was queued for ${filters}`);
+    if (filters !== '')
+      logger.info({ bridge: options.name }, `a bridge first sends the messages queued for ${filters}`);
   };
   await Promise.all([
     ...all.map((options) => attempt(options.name, () => prepare(options))),
@@ -159,7 +161,7 @@ export async function connectOnce(
 
 async function checkTarget(sink: Sink): Promise<string[]> {
   try {
-    return (await sink.check?.()) ?? ['its settings are valid; only brokers and Kafka are asked what they allow'];
+    return (await sink.check?.()) ?? ['its settings are valid; this target has no connection check'];
   } finally {
     await sink.close();
   }
@@ -197,7 +199,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   let history = { ...newHistory(), retained };
   const refused = new LimitedLog(clock, logger, { level: 'warn' });
   const onRejected = (topic: string, why: string) =>
-    refused.say({ bridge: name, topic }, `a message is refused: ${why}`);
+    refused.say({ bridge: name, topic }, `a message was rejected: ${why}`);
   const stalled = new LimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
   const onStalled = (why: string) => stalled.say({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
   const session = { clock, onRejected, broker, records: deps.records };

@@ -41,8 +41,8 @@ in = ["plant7/commands/# -> commands/\${1}"]
 notify = true
 # line 3, connection: Plant.7 is named plant_7 here
 # line 8, remote_password: the password is not copied: set ROBUSTMQ_BRIDGES__PLANT_7__PASSWORD in the environment
-# line 11, start_type: has no counterpart: a bridge is connected whenever it can be
-# line 13, bridge_ciphers: has no counterpart
+# line 11, start_type: is not supported: a bridge is connected whenever it can be
+# line 13, bridge_ciphers: is not supported
 # line 14, topic: QoS 2 becomes 1: a message may come twice after a break
 
 # Lines that are not of a bridge. docs/mosquitto.md has their counterparts.
@@ -61,10 +61,10 @@ notify = true
     ['"" BOTH 1 local remote', ['out = ["local -> remote"]', 'in = ["remote -> local"]']],
     ['+/a/# out 1 "" R/ # why', [`out = ["+/a/# -> R/\${1}/a/\${2}"]`]],
     ['"living room/#" out', ['out = ["\\"living room/#\\""]']],
-    ['"" out 1 local ""', ['# line 4, topic: is left out: an empty pattern needs a topic on both sides']],
-    ['a sideways', ['# line 4, topic: is left out: sideways is not out, in or both']],
+    ['"" out 1 local ""', ['# line 4, topic: is skipped: an empty pattern needs a topic on both sides']],
+    ['a sideways', ['# line 4, topic: is skipped: sideways is not out, in or both']],
     ['-a out', [`out = ${JSON.stringify(['#"-a"'])}`]],
-    [`a/\${1} out`, [expect.stringContaining('a route cannot name a topic')]],
+    [`a/\${1} out`, [expect.stringContaining('a route cannot have a topic')]],
   ])('reads "topic %s" as Mosquitto does', (topic, expected) => {
     expect(ofTopic(topic)).toEqual(expected);
   });
@@ -91,7 +91,7 @@ notify = true
       ...['[bridges.a]', 'url = "mqtts://x-ats.iot.eu-west-1.amazonaws.com:443"', 'preset = "aws-iot"'],
       ...['keep_alive_seconds = 30', 'out = ["a", "b", "c"]', 'notify = true'],
       expect.stringMatching(/^# line 8, 10, topic: QoS 2 becomes 1/),
-      expect.stringMatching(/^# line 9, topic: QoS 0 is not imposed/),
+      expect.stringMatching(/^# line 9, topic: messages are not downgraded to QoS 0/),
       '',
     ]);
   });
@@ -106,7 +106,7 @@ notify = true
     expect(toml).toContain('[bridges.a_b_2]\nurl = "mqtts://y:1883"');
     const long = importMosquitto([{ text: `connection ${'a'.repeat(40)}\nconnection ${'a'.repeat(41)}` }]).toml;
     expect(long.match(/\[.*\]/g)).toEqual([`[bridges.${'a'.repeat(32)}]`, `[bridges.${'a'.repeat(30)}_2]`]);
-    expect(toml).toContain('# conf.d/two.conf line 4, bridge_psk: has no counterpart');
+    expect(toml).toContain('# conf.d/two.conf line 4, bridge_psk: is not supported');
     expect(toml).toContain('# conf.d/two.conf line 1: address');
   });
 });

@@ -69,7 +69,9 @@ it('a request stays below the limit of Event Hubs, and a message above it is ref
   expect([kafka.closed, [...kafka.logs.values()].flat().length]).toEqual([0, 16]);
   const large = [to('well', 'large', 1_100_000)];
   for (let round = 0; round < 4; round++) expect((await attempt(sink, large)).deferred).toHaveLength(1);
-  expect((await attempt(sink, large)).refused).toEqual([[0, expect.stringContaining('larger than a request')]]);
+  expect((await attempt(sink, large)).refused).toEqual([
+    [0, expect.stringContaining('exceeds the request size limit')],
+  ]);
 });
 
 it('new partitions are used after five minutes', async () => {

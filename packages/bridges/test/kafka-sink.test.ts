@@ -60,7 +60,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
   it('gets each message as a record of its topic', async () => {
     await kafka.do('create plain 12');
     const sink = sinkTo(['plain']);
-    expect(await sink.check()).toEqual(['Kafka lets the bridge in', 'plain has 12 partitions']);
+    expect(await sink.check()).toEqual(['connected to Kafka', 'plain has 12 partitions']);
     const properties = {
       contentType: 'text/plain',
       userProperties: [
@@ -115,7 +115,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     await sink.check();
     kafka.hang();
     const batch = [sinkMessage('x', { topic: 'late' })];
-    await expect(write(sink, batch)).rejects.toThrow('a server of Kafka has not answered within 30 s');
+    await expect(write(sink, batch)).rejects.toThrow('the Kafka broker did not respond within 30 s');
     kafka.resume();
     await write(sinkTo(), batch);
     expect((await kafka.read('late', 1)).length).toBeGreaterThan(0);
@@ -130,7 +130,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     expect(await write(sink, batch)).toEqual(
       new Map([
         [0, expect.stringContaining('max.message.bytes')],
-        [8, expect.stringContaining('no/topic is no name of a topic in Kafka')],
+        [8, expect.stringContaining('no/topic is not a valid Kafka topic name')],
       ]),
     );
     expect((await kafka.read('small', 7)).map(({ value }) => value)).toEqual(['1', '2', '3', '4', '5', '6', '7']);
@@ -184,7 +184,7 @@ describe('a server that a bridge takes for Kafka', () => {
     onRequest = act;
     await expect(sinkTo({ topics: ['a'] }).check()).rejects.toMatchObject({
       code: 'UNREACHED',
-      message: expect.stringContaining('it may want TLS, with an address that begins with kafkas, or a login'),
+      message: expect.stringContaining('it may require TLS (a kafkas:// URL) or authentication'),
     });
   });
 
@@ -214,7 +214,7 @@ describe('a server that a bridge takes for Kafka', () => {
     checked.catch(() => {});
     await asked;
     clock.advance('30s');
-    await expect(checked).rejects.toThrow('has not answered within 30 s');
+    await expect(checked).rejects.toThrow('did not respond within 30 s');
   });
 
   it.each([
@@ -240,7 +240,7 @@ describe('a server that a bridge takes for Kafka', () => {
     const user = { name: 'ann', password: 'secret' };
     await expect(sinkTo({ topics: ['a'], user }).check()).rejects.toMatchObject({
       code: 'REFUSED',
-      message: 'Kafka refuses the login: bad',
+      message: 'Kafka authentication failed: bad',
     });
     expect(heard).toEqual(said);
   });
@@ -257,9 +257,9 @@ it('proves a password as the example of RFC 7677 does', async () => {
 });
 
 it.each([
-  [{ url: ['kafka://a', 'kafkas://b'] }, 'servers of one Kafka'],
+  [{ url: ['kafka://a', 'kafkas://b'] }, 'must use the same scheme'],
   [{ out: ['sensors/#'] }, 'write "sensors/# -> NAME"'],
-  [{ out: [`sensors/+ -> plant/\${1}`] }, 'is no name of a topic in Kafka'],
+  [{ out: [`sensors/+ -> plant/\${1}`] }, 'is not a valid Kafka topic name'],
 ])('settings for Kafka are refused: %j', (settings, why) => {
   const right = { url: ['kafka://a', 'kafka://b:9093'], out: ['-debug/#', 'alarms', `sensors/+ -> \${1}`] };
   expect(() => checkSink(right)).not.toThrow();

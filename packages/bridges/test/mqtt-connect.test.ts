@@ -22,7 +22,7 @@ it.each<[string, ScriptedBroker['answer'], number[]]>([
 });
 
 it.each([
-  [0x87, /user name or password is wrong/],
+  [0x87, /username or password is wrong/],
   [0x97, /quota exceeded \(0x97\)/],
   [undefined, /before CONNACK in MQTT 5 and 3.1.1: .*TLS/],
 ])('says in words why it was not let in: %s', async (code, why) => {
@@ -69,5 +69,5 @@ it.each([
   ...['postgres://ann:se#cret@db/plant', 'mqtt://ann:12#cret@host', 'mqtt://ann:12/cret@host', 'ann:cret@host'],
   ...['kafka://ann:?cret@host', 'https://ann:12#cret@host', 'mqtts://ann:cret@host'],
 ])('refuses the password in %s without printing it', (url) => {
-  expect(() => isBrokerUrl(url)).toThrow(/^(?!.*cret).*has a password in it/);
+  expect(() => isBrokerUrl(url)).toThrow(/^(?!.*cret).*contains a password/);
 });

@@ -105,7 +105,7 @@ describe('what comes in', () => {
     await two.cloud.broker.publish({ topicName: 'orders/1', payload: 'x', qos: 1 });
     await two.idle();
     expect(texts(device)).toEqual(['x']);
-    await expect(two.startBridge({ out: ['$share/plant/orders/#'] })).rejects.toThrow('$share/ is for in');
+    await expect(two.startBridge({ out: ['$share/plant/orders/#'] })).rejects.toThrow('$share/ is allowed only in');
   });
 
   const many = Array.from({ length: 200 }, () => ['a', 'b'] as const);
@@ -116,7 +116,7 @@ describe('what comes in', () => {
     ['too many bytes', { payload: Buffer.alloc(5000) }, /max_packet_bytes/],
     ['too many properties', { properties: { userProperties: many } }, /128 properties/],
     ['a topic alias', { properties: { topicAlias: 999 } }, /alias/],
-    ['a topic that its route makes no name of', { topicName: 'in' }, /no valid topic name/],
+    ['a topic that its route makes no name of', { topicName: 'in' }, /invalid topic name/],
     ['no room among the retained messages', { retain: true }, /quota exceeded/],
   ])('goes on after a message with %s', async (_, odd, why) => {
     await using two = await TwoBrokers.start({

@@ -111,8 +111,8 @@ describe('what goes out', () => {
     expect(texts(there)).toEqual(['2']);
     const letters = taken(here).map(({ topicName, properties }) => [topicName, properties?.userProperties?.at(-1)]);
     expect(letters.sort()).toEqual([
-      ['$refused/cloud/x/large', ['reason', 'it is larger than the other side takes']],
-      ['$refused/cloud/x/secret', ['reason', 'the other side does not allow it']],
+      ['$refused/cloud/x/large', ['reason', 'it is too large for the remote broker']],
+      ['$refused/cloud/x/secret', ['reason', 'the remote broker does not authorize it']],
     ]);
     expect(two.bridge.stats).toMatchObject({ sent: 1, refused: 2 });
   });
@@ -147,7 +147,7 @@ describe('what goes out', () => {
     expect(taken(there)).toHaveLength(100); // in a second
     await two.advance(1000);
     expect(taken(there)).toHaveLength(50);
-    await expect(two.startBridge({ out: ['#'], preset: 'azure-event-grid' })).rejects.toThrow(/wants a user name/);
+    await expect(two.startBridge({ out: ['#'], preset: 'azure-event-grid' })).rejects.toThrow(/requires a username/);
   });
 
   it('gives way for a minute to another client that has its client id again and again', async () => {
@@ -160,7 +160,7 @@ describe('what goes out', () => {
     }
     expect(two.bridge.state).toMatchObject({
       untilMs: two.clock.now() + 60_000,
-      why: expect.stringMatching(/another client has the client id.*again and again: give each/),
+      why: expect.stringMatching(/another client took over the client id.*repeatedly: give each/),
     });
   });
 
@@ -174,7 +174,7 @@ describe('what goes out', () => {
     const all = Array.from({ length: 30 }, (_, n) => String(n));
     for (const payload of all) await two.edge.broker.publish({ topicName: 'x', payload, qos: 1 });
     await two.idle();
-    expect(two.bridge.state).toMatchObject({ kind: 'held', why: expect.stringMatching(/refuses all it is sent/) });
+    expect(two.bridge.state).toMatchObject({ kind: 'held', why: expect.stringMatching(/rejects every message/) });
     verdict = 'allow';
     await two.advance(601_000);
     expect(texts(there)).toEqual(all.slice(20));
@@ -232,7 +232,7 @@ describe('what goes out', () => {
     await two.startBridge({ out: [`bar/# -> \${1}`] });
     await two.edge.broker.publish({ topicName: 'bar', payload: 'x', qos: 1 });
     await two.idle();
-    expect([two.bridge.stats.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(/no valid topic name/)]);
+    expect([two.bridge.stats.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(/invalid topic name/)]);
   });
 
   it('does not wait behind messages for which the other side closes the connection', async () => {
@@ -255,7 +255,7 @@ describe('what goes out', () => {
     for (const payload of all) device.publish({ topicName: 'sensors/a', payload, qos: 1 });
     await two.idle();
     while (two.bridge.state.kind !== 'held') await two.advance(60_000);
-    expect(two.bridge.state).toMatchObject({ why: expect.stringMatching(/whatever it is sent$/) });
+    expect(two.bridge.state).toMatchObject({ why: expect.stringMatching(/on every message$/) });
     expect(texts(refused)).toEqual([]); // it says nothing of the messages
     isBroken = false;
     for (let minute = 0; minute < 40; minute++) await two.advance(60_000);

@@ -76,7 +76,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const refused = new Map<number, unknown>([
       [999, expect.stringContaining('invalid input syntax for type numeric: "hot"')],
       [1000, expect.stringContaining('check constraint')],
-      [1001, 'the payload is no JSON'],
+      [1001, 'the payload is not valid JSON'],
     ]);
     const sink = sinkTo();
     // the bridge cannot keep them
@@ -259,14 +259,14 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
   });
 
   it('is looked at without a change there', async () => {
-    expect(await sinkTo().check()).toEqual([expect.stringMatching(/^the database lets the bridge in/)]);
+    expect(await sinkTo().check()).toEqual([expect.stringMatching(/^connected to the database/)]);
     await expect(sinkTo({ table: 'nowhere' }).check()).rejects.toThrow('relation "nowhere" does not exist');
     await server.ask(`DROP ROLE IF EXISTS writer; CREATE ROLE writer LOGIN; REVOKE CREATE ON SCHEMA public FROM public;
       GRANT INSERT, SELECT ON readings TO writer`);
     const byWriter = sinkTo({ url: server.url.replace('postgres@', 'writer@') });
     const advice = await byWriter.check().catch(String);
-    expect(advice).toMatch(/let an administrator type CREATE TABLE/);
-    await expect(write(byWriter, numbered(0, 1))).rejects.toThrow(/let an administrator type CREATE TABLE/);
+    expect(advice).toMatch(/ask an administrator to run CREATE TABLE/);
+    await expect(write(byWriter, numbered(0, 1))).rejects.toThrow(/ask an administrator to run CREATE TABLE/);
     await server.ask(String(advice).replace(/^.* type /, ''));
     expect(await byWriter.check()).toHaveLength(1);
     await write(byWriter, numbered(0, 1));

@@ -83,7 +83,7 @@ describe('routes', () => {
     ['a/#/b', /# is not the last character/],
     [`a/+ -> b/\${2}`, /the filter has 1 wildcards/],
     [`a/# -> \${1}/b`, /only be the last level/],
-    ['-a -> b', /what is left out gets no other name/],
+    ['-a -> b', /an exclusion cannot be renamed/],
     ['-$share/g/a', /without \$share/],
     ['', /the filter is empty/],
   ])('refuse %j', (line, why) => {

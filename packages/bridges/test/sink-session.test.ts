@@ -105,7 +105,7 @@ describe('messages for a target that is no broker', () => {
       ],
     ]);
     expect(two.bridge.stats).toMatchObject({ sent: 2, refused: 1 });
-    expect(two.logged.at(-1)).toBe('a message is refused: too hot');
+    expect(two.logged.at(-1)).toBe('a message was rejected: too hot');
   });
 
   it('are redelivered when this broker cannot store their dead letter at first', async () => {
@@ -150,7 +150,7 @@ describe('messages for a target that is no broker', () => {
     await publish(...all);
     expect(two.bridge.state).toMatchObject({
       kind: 'held',
-      why: 'the other side refuses all it is sent: too hot',
+      why: 'the target rejects every message: too hot',
     });
     const refused = two.bridge.stats.refused;
     expect(refused).toBeLessThan(20);

@@ -99,8 +99,8 @@ describe('a web server as a target', () => {
     [503, { 'retry-after': '999999' }, 600_000, /status 503/],
     [429, {}, undefined, /status 429/],
     [500, { 'retry-after': 'soon' }, undefined, /status 500/],
-    [401, {}, undefined, /check the login/],
-    [302, { location: '/new' }, undefined, /sends to another address/],
+    [401, {}, undefined, /check the credentials/],
+    [302, { location: '/new' }, undefined, /redirects to another URL/],
   ])('is asked again after status %d with %j', async (status, headers, afterMs, why) => {
     answer = () => [status, headers, 'slowly'];
     const writing = write(createSink(), [sinkMessage('x')]);
@@ -159,7 +159,7 @@ describe('a web server as a target', () => {
     writing.catch(() => {});
     await asked;
     clock.advance('30s');
-    await expect(writing).rejects.toThrow('no answer within 30 s');
+    await expect(writing).rejects.toThrow('no response within 30 s');
     answer = () => [200];
     await write(sink, [sinkMessage('x')]);
     expect(heard.map(({ headers }) => headers['idempotency-key'])).toEqual(['"history-7"', '"history-7"']);
@@ -175,13 +175,13 @@ describe('a web server as a target', () => {
   });
 
   it('is looked at without a message', async () => {
-    expect(await createSink().check()).toEqual(['the service answers']);
+    expect(await createSink().check()).toEqual(['the service is reachable']);
     for (const status of [405, 501]) {
       answer = () => [status]; // it knows POST only
       expect(await createSink().check()).toEqual([expect.stringContaining(`to HEAD with status ${status}`)]);
     }
     answer = () => [401];
-    await expect(createSink().check()).rejects.toThrow('check the login');
+    await expect(createSink().check()).rejects.toThrow('check the credentials');
     expect(heard.map(({ body }) => body.length)).toEqual([0, 0, 0, 0]);
   });
 

@@ -129,8 +129,8 @@ async function withPathErrors<Result>(path: string, work: () => Promise<Result>)
 }
 
 function adviceFor(why: string): string {
-  if (/^(ENOSPC|EDQUOT)/.test(why)) return 'Free some space on its disk, or set';
-  if (/^(EACCES|EPERM)/.test(why)) return 'Give this user the right to write there, or set';
+  if (/^(ENOSPC|EDQUOT)/.test(why)) return 'Free some disk space, or set';
+  if (/^(EACCES|EPERM)/.test(why)) return 'Give this user write permission, or set';
   return 'Set';
 }
 
@@ -140,7 +140,7 @@ async function rejectForeignFiles(disk: Disk, path: string): Promise<void> {
   if (foreign.length === 0 || names.includes(IDENTITY_FILE)) return;
   throw new RuntimeError(
     'DATA_PATH_UNUSABLE',
-    `${path} is not a data directory of ours and not empty (it holds ${foreign.slice(0, 3).join(', ')}). Set data_path (--data-path) to an empty or a new directory`,
+    `${path} is not a RobustMQ data directory and is not empty (it contains ${foreign.slice(0, 3).join(', ')}). Set data_path (--data-path) to an empty or a new directory`,
   );
 }
 
@@ -149,7 +149,7 @@ async function takeLock(disk: Disk, path: string): Promise<DiskLock> {
     return await disk.lock(path);
   } catch (error) {
     if (!(error instanceof CodedError) || error.code !== 'DIRECTORY_IN_USE') throw error;
-    throw new RuntimeError('DATA_PATH_IN_USE', `the data directory is taken: ${error.message}`, { cause: error });
+    throw new RuntimeError('DATA_PATH_IN_USE', `the data directory is locked: ${error.message}`, { cause: error });
   }
 }
 
@@ -168,7 +168,7 @@ async function loadOrCreate(options: DataDirectoryOptions, deps: DataDirectoryDe
 
 function parseIdentity(text: string, path: string): Identity {
   const file = join(path, IDENTITY_FILE);
-  const advice = 'Repair the directory, or move it away and start with an empty one';
+  const advice = 'Repair the directory, or move it aside and start with an empty one';
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -190,8 +190,8 @@ export class NotDamaged extends RuntimeError {}
 function formatMismatch(path: string, format: number): NotDamaged {
   const advice =
     format > DATA_FORMAT
-      ? 'Start the newer version of the program that wrote it'
-      : 'Start the version that wrote it, or begin with an empty directory';
+      ? 'Run the newer version that wrote it'
+      : 'Run the version that wrote it, or start with an empty directory';
   return new NotDamaged(
     'DATA_PATH_MISMATCH',
     `${path} has format version ${format}, and this program reads ${DATA_FORMAT}. ${advice}`,
@@ -210,7 +210,7 @@ function rejectMismatch(identity: Identity, options: DataDirectoryOptions): void
     if (known === metadata) return;
     throw new NotDamaged(
       'DATA_PATH_MISMATCH',
-      `${path} was begun with meta.backend ${known}, not ${metadata}: the metadata of what lies in it is there. Set meta.backend back to ${known}, or data_path (--data-path) to an empty directory`,
+      `${path} was created with meta.backend ${known}, not ${metadata}, and its metadata is stored there. Set meta.backend back to ${known}, or data_path (--data-path) to an empty directory`,
     );
   }
   throw new RuntimeError(

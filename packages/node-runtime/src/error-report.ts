@@ -28,7 +28,7 @@ export function reportError(thrown: unknown, options: { readonly debug: boolean 
   for (const failure of later) lines.push(`  and then: ${errorMessage(failure)}`);
   const exitCode = exitCodeOf(error);
   if (exitCode === EXIT_CODES.internal) {
-    lines.push('  This is a fault of the program. Please report it with the output of a run with ROBUSTMQ_DEBUG=1.');
+    lines.push('  This is a bug. Please report it, and include the output of a run with ROBUSTMQ_DEBUG=1.');
   }
   if (options.debug) lines.push(...stacksOf(error));
   return { exitCode, lines: lines.map(maskUrlsIn) };
@@ -90,8 +90,8 @@ export function translateKnownError(thrown: unknown): unknown {
     if (!isDlopen && !/No native build was found|Cannot find module .*classic-level/.test(message)) continue;
     return new RuntimeError(
       'NATIVE_BINDING_MISSING',
-      `the native part of the level store cannot be loaded on ${process.platform}-${process.arch}: ${message.split('\n')[0]}. ` +
-        'Use the package made for this platform, and unpack it whole: the files in native/ belong to it',
+      `the LevelDB native module cannot be loaded on ${process.platform}-${process.arch}: ${message.split('\n')[0]}. ` +
+        'Use the package for this platform, and unpack it completely, including native/',
       { cause: thrown },
     );
   }

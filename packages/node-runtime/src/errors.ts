@@ -10,42 +10,42 @@ export const RUNTIME_ERRORS = {
   USAGE: {
     next: 'never',
     exitCode: EXIT_CODES.usage,
-    when: 'the command line names an unknown command or flag, or a flag lacks its value',
+    when: 'the command line has an unknown command or flag, or a flag has no value',
   },
   CONFIG_UNREADABLE: {
     next: 'never',
     exitCode: EXIT_CODES.config,
-    when: 'the configuration file is missing, may not be read, or is not TOML',
+    when: 'the configuration file is missing, unreadable, or not valid TOML',
   },
   CONFIG_INVALID: {
     next: 'never',
     exitCode: EXIT_CODES.config,
-    when: 'a setting has an unknown name or an illegal value, or two settings contradict each other',
+    when: 'a setting is unknown or has an invalid value, or two settings conflict',
   },
   PORT_IN_USE: {
     next: 'later',
     exitCode: EXIT_CODES.unavailable,
-    when: 'another program listens on an address this one is configured to listen on',
+    when: 'a configured listen address is in use by another process',
   },
   ADDRESS_UNUSABLE: {
     next: 'never',
     exitCode: EXIT_CODES.config,
-    when: 'an address to listen on does not belong to this machine, or this user may not listen there',
+    when: 'a listen address does not belong to this machine, or this user may not bind it',
   },
   DATA_PATH_UNUSABLE: {
     next: 'never',
     exitCode: EXIT_CODES.config,
-    when: 'the data directory cannot be created, read or written, or holds files of another program',
+    when: 'the data directory cannot be created, read or written, or contains unrelated files',
   },
   DATA_PATH_IN_USE: {
     next: 'later',
     exitCode: EXIT_CODES.unavailable,
-    when: 'another live process holds the data directory',
+    when: 'another running process has locked the data directory',
   },
   DATA_PATH_MISMATCH: {
     next: 'never',
     exitCode: EXIT_CODES.config,
-    when: 'the data directory belongs to another cluster, another node, or another format version',
+    when: 'the data directory belongs to another cluster or node, or has a different format version',
   },
   DATA_PATH_CORRUPT: {
     next: 'never',
@@ -55,7 +55,7 @@ export const RUNTIME_ERRORS = {
   TOO_FEW_FILE_DESCRIPTORS: {
     next: 'never',
     exitCode: EXIT_CODES.config,
-    when: 'the limit on open files is below what the configured number of connections needs',
+    when: 'the open-file limit is too low for the configured number of connections',
   },
   NATIVE_BINDING_MISSING: {
     next: 'never',
@@ -65,57 +65,57 @@ export const RUNTIME_ERRORS = {
   NODE_ID_TAKEN: {
     next: 'never',
     exitCode: EXIT_CODES.unavailable,
-    when: 'another live process is registered in the cluster under this node_id',
+    when: 'another running process is registered in the cluster with this node_id',
   },
   BROKER_TAKEN: {
     next: 'later',
     exitCode: EXIT_CODES.unavailable,
-    when: 'other nodes have taken over from this broker, or serve in its place',
+    when: 'other nodes have taken over from this broker, or are serving instead of it',
   },
   META_SILENT: {
     next: 'unknown',
     exitCode: EXIT_CODES.unavailable,
-    when: 'the metadata did not answer in time',
+    when: 'the metadata service did not respond in time',
   },
   START_FAILED: {
     next: 'never',
     exitCode: EXIT_CODES.runtime,
-    when: 'a start step failed; the exit code is that of its cause',
+    when: 'a startup step failed; the exit code is that of its cause',
   },
   START_DEADLINE: {
     next: 'later',
     exitCode: EXIT_CODES.unavailable,
-    when: 'a start step did not finish within its deadline (an unreachable meta peer, a slow disk)',
+    when: 'a startup step missed its deadline, for example because of an unreachable metadata peer or a slow disk',
   },
   NO_ANSWER: {
     next: 'later',
     exitCode: EXIT_CODES.unavailable,
-    when: 'the server that a command is for does not run, or does not answer',
+    when: 'the server is not running or does not respond to the command',
   },
   STOP_DEADLINE: {
     next: 'later',
     exitCode: EXIT_CODES.runtime,
-    when: 'a server that was asked to stop is still there after its deadline',
+    when: 'the server is still running after its shutdown deadline',
   },
   NOT_SAFE: {
     next: 'later',
     exitCode: EXIT_CODES.runtime,
-    when: 'a server was to be stopped when the other nodes have all copies, and some are missing',
+    when: 'a safe stop was requested, but the other nodes do not have all replicas yet',
   },
   STILL_CONNECTED: {
     next: 'later',
     exitCode: EXIT_CODES.runtime,
-    when: 'a client that was to be disconnected is still connected, or a node does not say whether it is',
+    when: 'the client is still connected after a disconnect request, or a node did not confirm the disconnect',
   },
   INTERRUPTED: {
     next: 'never',
     exitCode: EXIT_CODES.interrupted,
-    when: 'a stop signal arrived before the start was complete',
+    when: 'a shutdown signal arrived before startup was complete',
   },
   CLOSE_FAILED: {
     next: 'never',
     exitCode: EXIT_CODES.runtime,
-    when: 'something failed while the process closed what it had opened; the message names what',
+    when: 'a component failed to close during shutdown; the message names it',
   },
 } as const satisfies Readonly<Record<string, RuntimeErrorKind>>;
 

@@ -53,6 +53,6 @@ export function checkFileDescriptors(need: FileDescriptorNeed): FileDescriptorVe
   return {
     kind: 'lowered',
     maxConnections: possible,
-    warning: `the limit of ${limit} open files leaves room for ${possible} connections. ${advice} for more`,
+    warning: `the limit of ${limit} open files allows only ${possible} connections. ${advice} for more`,
   };
 }

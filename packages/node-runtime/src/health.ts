@@ -142,7 +142,7 @@ export class Health {
     let timer: { cancel(): void } | undefined;
     const timeout = new Promise<CheckResult>((resolve) => {
       timer = this.#clock.setTimer(CHECK_MS_MAX, () =>
-        resolve({ ok: false, reason: `no answer within ${CHECK_MS_MAX} ms`, serves: 'unknown' }),
+        resolve({ ok: false, reason: `no response within ${CHECK_MS_MAX} ms`, serves: 'unknown' }),
       );
     });
     try {

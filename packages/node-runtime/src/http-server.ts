@@ -100,7 +100,7 @@ export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: Ht
       else if (!socket.destroyed) {
         log.warn(
           { address: socket.remoteAddress },
-          `more than ${PIPELINED_MAX} HTTP requests wait on one connection: closed`,
+          `closed an HTTP connection with more than ${PIPELINED_MAX} pipelined requests`,
         );
         socket.destroy();
       }
@@ -114,13 +114,13 @@ export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: Ht
     max: CONNECTIONS_MAX,
     isBusy: (socket) => waiting.has(peerOf(socket)),
     onFull: ({ remoteAddress: address }) =>
-      full.say({ address }, `${CONNECTIONS_MAX} HTTP connections are open: one was closed for the next`),
+      full.say({ address }, `closed an HTTP connection because the limit of ${CONNECTIONS_MAX} is reached`),
   });
   server.maxHeadersCount = HEADERS_MAX;
   await listen(server, bind);
   const { port } = server.address() as AddressInfo; // a listening TCP server has an AddressInfo
   const address = { host: bind.host, port };
-  log.debug({ address: formatAddress(address) }, 'HTTP listens');
+  log.debug({ address: formatAddress(address) }, 'HTTP server is listening');
 
   let closing: Promise<void> | undefined;
   const close = () => {
@@ -227,7 +227,7 @@ async function respond({ socket, request, response, routes, others, refuses, log
 
 async function routeRequest(request: IncomingMessage, routes: ReadonlyMap<string, Route>): Promise<RouteResponse> {
   const { method, url = '/' } = request;
-  if (method !== 'GET' && method !== 'HEAD') return json(405, { error: 'only GET and HEAD are known here' });
+  if (method !== 'GET' && method !== 'HEAD') return json(405, { error: 'only GET and HEAD are allowed' });
   const route = routes.get(pathOf(request));
   return route
     ? await route(new URLSearchParams(url.split('?')[1]))

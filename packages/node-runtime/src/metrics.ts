@@ -151,7 +151,7 @@ class UnlabeledHistogram implements Histogram {
   }
 
   observe(value: number): void {
-    assert(Number.isFinite(value), 'what is observed is a number', value);
+    assert(Number.isFinite(value), 'an observed value is finite', value);
     let at = 0;
     while (at < this.#bounds.length && value > (this.#bounds[at] as number)) at++; // at < length
     this.#counts[at] = (this.#counts[at] as number) + 1; // there is one more count than bounds

@@ -118,7 +118,7 @@ export class NodeClaim {
     const who = describeHolder(decodeNodeRecord(held.value));
     const text = `node ${this.#record.nodeId} is registered by ${who}`;
     note(text);
-    log.warn({ waitMs: Math.round(leftMs) }, `${text}; waiting for that registration to end`);
+    log.warn({ waitMs: Math.round(leftMs) }, `${text}; waiting for that registration to expire`);
     const limit = limitedSignal({ afterMs: leftMs, clock, signal });
     try {
       const changes = meta.watch({ key: this.#key }, { fromRevision, signal: limit.signal });
@@ -136,7 +136,7 @@ export class NodeClaim {
     const who = describeHolder(holder);
     return new RuntimeError(
       'NODE_ID_TAKEN',
-      `node ${this.#record.nodeId} is registered by ${who}, which is alive. Give this node another node_id, or stop the other process`,
+      `node ${this.#record.nodeId} is registered by ${who}, which is still running. Give this node another node_id, or stop the other process`,
     );
   }
 }

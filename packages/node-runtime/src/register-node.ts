@@ -109,7 +109,7 @@ class Registration implements NodeRegistration {
         onRenewed: () => this.#confirmed(),
         onFailed: (error) => this.#heartbeatFailed(error),
         onExpired: () => {
-          log.warn('the lease of this node ran out; registering again');
+          log.warn('the lease of this node expired; registering again');
           this.#reregistering = this.#reregister();
         },
       },
@@ -139,7 +139,8 @@ class Registration implements NodeRegistration {
         const mayRetry = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
         if (!mayRetry || signal?.aborted) throw error;
         this.#note(errorMessage(error));
-        if (backoff.attempts === 0) this.#log.warn({ why: errorMessage(error) }, 'the metadata is not ready; waiting');
+        if (backoff.attempts === 0)
+          this.#log.warn({ why: errorMessage(error) }, 'the metadata service is not ready; waiting');
         await pause(this.#clock, backoff.nextDelayMs(), signal);
         signal?.throwIfAborted();
       }
@@ -188,7 +189,7 @@ class Registration implements NodeRegistration {
       await this.#renewer.revoke({ signal: limit.signal });
     } catch (error) {
       // The lease expires a few seconds later instead.
-      this.#log.debug({ why: errorMessage(error) }, 'the registration was not taken back');
+      this.#log.debug({ why: errorMessage(error) }, 'failed to revoke the registration');
     } finally {
       limit.end();
     }

@@ -74,7 +74,10 @@ export function grpcHealth(options: GrpcHealthOptions) {
     },
     watch: (call) => {
       if (watchers.size >= WATCHERS_MAX) {
-        call.emit('error', { code: status.RESOURCE_EXHAUSTED, details: `${WATCHERS_MAX} watchers are the limit` });
+        call.emit('error', {
+          code: status.RESOURCE_EXHAUSTED,
+          details: `the limit of ${WATCHERS_MAX} watchers is reached`,
+        });
         return;
       }
       // The specification requires a watch on an unknown service to stay open, because the service may appear later.
@@ -98,7 +101,7 @@ export function grpcHealth(options: GrpcHealthOptions) {
   };
 }
 
-const UNKNOWN_SERVICE = 'only the health of the whole server is known: ask with an empty service name';
+const UNKNOWN_SERVICE = 'only the health of the whole server is available: use an empty service name';
 
 class Watcher {
   readonly #call: ServerWritableStream<HealthCheckRequest, HealthCheckResponse>;

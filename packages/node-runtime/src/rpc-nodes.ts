@@ -93,7 +93,7 @@ function orderOf({ change, count }: { readonly change: BrokerChange; readonly co
     case BrokerChange.SEND_AWAY:
       return { kind: 'send away', count };
     default:
-      throw new RuntimeError('USAGE', 'this version does not know what it is asked to do');
+      throw new RuntimeError('USAGE', 'this version does not support the request');
   }
 }
 
@@ -170,7 +170,7 @@ export class NodeCalls {
 function errorOf(failure: ServiceError): RuntimeError {
   const { code, details } = failure;
   if (code === status.FAILED_PRECONDITION) return new RuntimeError('USAGE', details);
-  if (code === status.UNIMPLEMENTED) return new RuntimeError('NO_ANSWER', 'its version cannot say it');
+  if (code === status.UNIMPLEMENTED) return new RuntimeError('NO_ANSWER', 'its version does not support this request');
   const isTimeout = code === status.DEADLINE_EXCEEDED;
-  return new RuntimeError('NO_ANSWER', isTimeout ? `no answer within ${CALL_TIMEOUT_MS} ms` : reasonOf(failure));
+  return new RuntimeError('NO_ANSWER', isTimeout ? `no response within ${CALL_TIMEOUT_MS} ms` : reasonOf(failure));
 }

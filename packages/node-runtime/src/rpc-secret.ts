@@ -35,7 +35,7 @@ export function requireSecret(
   };
 }
 
-const MISSING = 'the shared secret is missing: set grpc.secret on the calling node as on this one';
+const MISSING = 'the shared secret is missing: set the same grpc.secret on the calling node';
 const WRONG = 'the shared secret is wrong: grpc.secret must be the same on every node';
 
 /** Digests have a fixed length, which allows a constant-time comparison. */

@@ -85,10 +85,9 @@ const MESSAGE_BYTES_MAX = 72 * MiB;
 const KEEPALIVE_EVERY_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 5000;
 
-const WRONG_CLUSTER =
-  'a node of another cluster looked for others of its own here, and was turned away: correct its cluster_name or its meta.peers';
+const WRONG_CLUSTER = 'rejected a node of another cluster: correct its cluster_name or its meta.peers';
 const DUPLICATE_NODE_ID =
-  'another process was started with the node_id of this node: give it one of its own, or stop one of them';
+  'another process was started with the node_id of this node: give it a different node_id, or stop one of them';
 
 /** The rate-limit window for rejection warnings. A node with a wrong secret calls several times per second. */
 const REFUSALS_MS = 60_000;
@@ -125,7 +124,8 @@ class MountableServer implements RpcServer {
     this.#declared = new Set(options.services);
     const openPaths = new Set([...healthPaths, ...(options.openMethods ?? [])]);
     const refusals = new LimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
-    const onRefused = (caller: string, reason: string) => refusals.say({ caller, reason }, 'a caller was turned away');
+    const onRefused = (caller: string, reason: string) =>
+      refusals.say({ caller, reason }, 'rejected an unauthenticated gRPC call');
     this.#server = new Server({
       'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
       'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
@@ -138,7 +138,7 @@ class MountableServer implements RpcServer {
     const { processId, directoryId } = options;
     const copies = new LimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: REFUSALS_MS });
     const onCopy = (caller: string) =>
-      copies.say({ caller }, 'another process has a copy of the data directory of this node, and is not let in');
+      copies.say({ caller }, "rejected another process that uses a copy of this node's data directory");
     const newcomers = new LimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
     const onNewcomer = (newcomer: Newcomer, caller: string) => {
       if (options.node === undefined || newcomer.processId === processId) return;
@@ -162,7 +162,7 @@ class MountableServer implements RpcServer {
         else resolve(port);
       });
     });
-    this.#log.debug({ address: formatAddress(this.address) }, 'gRPC listens');
+    this.#log.debug({ address: formatAddress(this.address) }, 'gRPC server is listening');
   }
 
   mount<Service extends UntypedServiceImplementation>(
@@ -190,7 +190,7 @@ class MountableServer implements RpcServer {
     this.#health.close();
     return new Promise((resolve) => {
       const timer = this.#clock.setTimer(this.#options.closeDeadlineMs ?? 2000, () => {
-        this.#log.debug('gRPC calls still open were cut');
+        this.#log.debug('canceled the gRPC calls that were still open');
         this.#server.forceShutdown();
         resolve();
       });

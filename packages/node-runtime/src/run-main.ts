@@ -82,7 +82,9 @@ class Run {
     // Without listeners, SIGUSR1 opens the Node.js inspector to all local users, and SIGUSR2 kills the process.
     for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) this.#host.on(signal, () => this.#logIgnoredSignal(signal));
     this.#host.onFault((fault) => this.#parts.handlesFault?.(fault) || this.#exitOnUncaught(fault));
-    this.#stop.listen((signal) => this.#exit(exitCodeOfSignal[signal], [`${signal} again: ended at once`]));
+    this.#stop.listen((signal) =>
+      this.#exit(exitCodeOfSignal[signal], [`received ${signal} again: exiting immediately`]),
+    );
     this.#stop.signal.addEventListener('abort', () => this.#enforceShutdownDeadline(), { once: true });
     try {
       const code = (await main(this.#context())) as ExitCode | undefined; // void is undefined
@@ -114,7 +116,7 @@ class Run {
   /** Logs that the signal is ignored. Other servers use these signals to reopen logs or to save data. */
   #logIgnoredSignal(signal: 'SIGUSR1' | 'SIGUSR2'): void {
     this.#parts.log?.info(
-      `${signal} does nothing here: the log goes to standard output, and what was acknowledged is on disk. SIGHUP reads the configuration again`,
+      `${signal} is ignored: the log goes to standard output, and stored messages are already on disk. SIGHUP reloads the configuration`,
     );
   }
 
@@ -140,17 +142,17 @@ class Run {
    */
   #exitOnUncaught(fault: unknown): void {
     const { lines } = this.#report(fault);
-    this.#parts.log?.error({ err: fault }, 'nobody handled this failure');
-    this.#exit(EXIT_CODES.internal, [`ended by a failure that nobody handled: ${lines[0]}`, ...lines.slice(1)]);
+    this.#parts.log?.error({ err: fault }, 'unhandled error');
+    this.#exit(EXIT_CODES.internal, [`exiting after an unhandled error: ${lines[0]}`, ...lines.slice(1)]);
   }
 
   /** Enforces the shutdown deadline, and reports the component that is still closing. */
   #enforceShutdownDeadline(): void {
     const deadlineMs = this.#parts.shutdownDeadlineMs ?? DEADLINE_MS_BEFORE_CONFIG;
     this.#clock.setTimer(deadlineMs, () => {
-      const hangs = this.#parts.activity?.() ?? 'the work in progress';
+      const hangs = this.#parts.activity?.() ?? 'finishing work in progress';
       this.#exit(EXIT_CODES.runtime, [
-        `not stopped within ${deadlineMs} ms (still ${hangs}): ended. The next start recovers; raise shutdown.deadline_ms if it needs longer`,
+        `shutdown did not finish within ${deadlineMs} ms (still ${hangs}): exiting. The next startup will recover; raise shutdown.deadline_ms if more time is needed`,
       ]);
     });
   }

@@ -103,7 +103,7 @@ export class StartSteps implements AsyncDisposable {
     const tookMs = Math.round(atMs - current.atMs);
     if (text === undefined || tookMs < current.logAfterMs) return;
     current.logAfterMs = tookMs + PROGRESS_MS;
-    this.#log.warn({ tookMs }, `${current.label} goes on: ${text}`); // a terminal hides info lines during startup
+    this.#log.warn({ tookMs }, `${current.label} is still running: ${text}`); // a terminal hides info lines during startup
   };
 
   /** Milliseconds since this object was created. */
@@ -167,7 +167,7 @@ export class StartSteps implements AsyncDisposable {
     const failures: { readonly name: string; readonly error: unknown }[] = [];
     while (this.#opened.length > length) {
       const opened = this.#opened.pop();
-      assert(opened !== undefined, 'a list that is longer than another one has an element');
+      assert(opened !== undefined, 'the list of open steps is not empty');
       const startMs = this.#clock.now();
       this.#activity = `closing ${opened.name}`;
       try {
@@ -182,7 +182,7 @@ export class StartSteps implements AsyncDisposable {
     this.#activity = undefined;
     if (failures.length === 0) return;
     const text = failures.map(({ name, error }) => `${name}: ${errorMessage(error)}`).join('; ');
-    throw new RuntimeError('CLOSE_FAILED', `not everything closed cleanly (${text}). The next start recovers`, {
+    throw new RuntimeError('CLOSE_FAILED', `some components failed to close (${text}). The next startup will recover`, {
       cause: failures[0]?.error,
     });
   }
@@ -191,9 +191,9 @@ export class StartSteps implements AsyncDisposable {
   async #awaitAbandoned(): Promise<void> {
     if (this.#unfinished.size === 0) return;
     const names = [...this.#unfinished.values()].join(', ');
-    this.#activity = `waiting for the end of ${names}`;
+    this.#activity = `waiting for ${names} to finish`;
     if ((await waitAtMost(this.#clock, ABANDONED_WAIT_MS_MAX, Promise.all(this.#unfinished.keys()))) === 'late')
-      this.#log.warn(`${names}: given up, and not over after ${ABANDONED_WAIT_MS_MAX} ms`);
+      this.#log.warn(`${names}: abandoned, and still running after ${ABANDONED_WAIT_MS_MAX} ms`);
   }
 
   #withDeadline<Result>(title: StepTitle, options: StepOptions, work: StepWork<Result>): Promise<Result> {
@@ -220,7 +220,7 @@ export class StartSteps implements AsyncDisposable {
         const why = progress?.text === undefined ? ` within ${deadlineMs} ms` : `: no progress for ${deadlineMs} ms`;
         abandon(new RuntimeError('START_DEADLINE', `${notDone}${why}${noted}${hint}`));
       };
-      const stopped = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: a stop was asked for`));
+      const stopped = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: shutdown was requested`));
       const cut = () => abandon(new RuntimeError('INTERRUPTED', `${notDone}: ${errorMessage(options.signal?.reason)}`));
       let timer = this.#clock.setTimer(deadlineMs, onDeadline);
       const { signal } = this.#options;
@@ -263,7 +263,7 @@ export class StartSteps implements AsyncDisposable {
     try {
       await closeOf(result)?.();
     } catch (error) {
-      this.#log.warn({ err: error }, `the ${name} came late and did not close`);
+      this.#log.warn({ err: error }, `the ${name} finished starting after its deadline and failed to close`);
     }
   }
 }

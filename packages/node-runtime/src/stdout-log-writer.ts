@@ -52,7 +52,7 @@ export class StdoutLogWriter implements LogDestination {
 
   #take(): Buffer {
     if (this.#dropped > 0) {
-      const msg = `${this.#dropped} log lines were lost: the reader is too slow`;
+      const msg = `${this.#dropped} log lines were dropped: the reader is too slow`;
       this.#buffer.push(`${JSON.stringify({ level: 'warn', msg })}\n`);
       this.#dropped = 0;
     }

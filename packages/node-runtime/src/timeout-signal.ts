@@ -16,7 +16,9 @@ export function limitedSignal(options: {
   const { afterMs, clock, signal } = options;
   const abort = new AbortController();
   const onTimeout = () =>
-    abort.abort(new RuntimeError('META_SILENT', `the metadata did not answer within ${Math.round(afterMs)} ms`));
+    abort.abort(
+      new RuntimeError('META_SILENT', `the metadata service did not respond within ${Math.round(afterMs)} ms`),
+    );
   const timer = clock.setTimer(afterMs, onTimeout);
   const forwardAbort = () => abort.abort(signal?.reason);
   if (signal?.aborted) forwardAbort();

@@ -53,7 +53,10 @@ it('A node answers without the questions of the dashboard', async () => {
   await using server = await startRpcServer(options, { health: new Health({ checks: [] }), answers });
   const calls = new NodeCalls({ secret: undefined, credentials: undefined });
   const asked = calls.ask(`127.0.0.1:${server.address.port}`, { question: 'topics', input: {} }, 1);
-  await expect(asked).rejects.toMatchObject({ code: 'NO_ANSWER', message: 'its version cannot say it' });
+  await expect(asked).rejects.toMatchObject({
+    code: 'NO_ANSWER',
+    message: 'its version does not support this request',
+  });
 });
 
 it('A part of a program changes the level of its log', () => {

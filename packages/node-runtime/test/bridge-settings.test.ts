@@ -59,7 +59,10 @@ describe('tables whose names the operator chooses', () => {
 
   it.each([
     [`${CLOUD}\nuri = 1`, /unknown setting bridges.cloud.uri; did you mean bridges.cloud.url\?/],
-    ['[bridges.Cloud-1]\nurl = "a"\nout = ["b"]', /bridges.Cloud-1 is no name for a bridge: use up to 32 of a-z, 0-9/],
+    [
+      '[bridges.Cloud-1]\nurl = "a"\nout = ["b"]',
+      /bridges.Cloud-1 is not a valid bridge name: use up to 32 characters from a-z, 0-9/,
+    ],
     ['[bridges.cloud]\nout = ["b"]', /^bridges.cloud.url is required/],
     ['[bridges.cloud]\nurl = 5\nout = ["b"]', /a.toml:2: bridges.cloud.url must be a list, not 5/],
     ['[bridges]\ncloud = 5', /bridges.cloud is a table of settings/],

@@ -276,30 +276,30 @@ describe('mistakes', () => {
     [{ set: ['storage.type=redis'] }, 'storage.redis.url is required because storage.type is redis'],
     [
       { set: ['mqtt.cluster.brokers=many', 'storage.type=level'] },
-      'mqtt.cluster.brokers is "many", which needs storages that several brokers write to (journal, postgres, redis): the storage level (storage.type) takes one writer',
+      'mqtt.cluster.brokers is "many", which requires a storage that supports several writers (journal, postgres, redis), but the storage level (storage.type) supports only one writer',
     ],
     [
       { set: ['mqtt.cluster.brokers=many', 'mqtt.topics.streams=s store=memory a/#'] },
-      'a stream is kept in the memory of one node',
+      'a stream is stored in the memory of one node',
     ],
     [
       { set: ['mqtt.cluster.brokers=many', 'storage.rules=s3 b/#', 'storage.s3.bucket=messages'] },
-      'the storage s3 takes one writer, and some topics are kept there',
+      'the storage s3 supports only one writer, and some topics are stored there',
     ],
     [
       { set: ['mqtt.cluster.brokers=many', 'storage.rules=-redis'] },
-      'what lies in the storage redis is given up (storage.rules)',
+      'the data in the storage redis is being discarded (storage.rules)',
     ],
     [
       { set: ['mqtt.cluster.bind=0.0.0.0:1229'] },
-      'grpc.secret is required because other machines reach the port for brokers (mqtt.cluster.bind, 0.0.0.0)',
+      'grpc.secret is required because mqtt.cluster.bind (0.0.0.0) is reachable from other machines',
     ],
     [{ set: ['storage.rules=radis a/#'] }, 'storage.rules.0 must be "<storage> <topic filter>"'],
     [{ set: ['storage.rules=s3 a/#'] }, 'storage.s3.bucket is required because a storage rule or a stream names s3'],
     [{ set: ['mqtt.topics.streams=a store=postgres a/#'] }, 'storage.postgres.url is required'],
     [{ set: ['quantum.flux=1'] }, 'unknown setting quantum.flux; `config print` lists all settings'],
     [{ set: ['__proto__.polluted=1'] }, 'unknown setting __proto__.polluted'],
-    [{ set: ['mqtt=3'] }, 'mqtt is a table of settings and takes no value itself'],
+    [{ set: ['mqtt=3'] }, 'mqtt is a table of settings and cannot have a value'],
     [{ set: ['node_id=one'] }, 'flag --set node_id: node_id must be a number, not "one"'],
     [{ set: ['node_id=0'] }, 'node_id must be at least 1, not 0'],
     [{ set: ['journal.disk_reserve_bytes=2000000000000'] }, 'journal.disk_reserve_bytes must be at most 1099511627776'],
@@ -310,7 +310,7 @@ describe('mistakes', () => {
     [{ set: ['mqtt.listeners.tls.bind=0.0.0.0:8883'] }, 'mqtt.listeners.tls.cert is required'],
     [
       { set: ['mqtt.listeners.wss.bind=0.0.0.0:8084', 'mqtt.listeners.wss.cert=a.pem,b.pem'] },
-      'mqtt.listeners.wss.key must name one key for each file of cert (0 for 2)',
+      'mqtt.listeners.wss.key must list one key for each file in cert (0 for 2)',
     ],
     [
       {
@@ -320,7 +320,7 @@ describe('mistakes', () => {
       },
       'mqtt.listeners.tls.ca is required because client_certificate is "required"',
     ],
-    [{ set: ['mqtt.auth.jwt.key_file=k'] }, 'mqtt.auth.jwt.algorithms must name what tokens may be signed with'],
+    [{ set: ['mqtt.auth.jwt.key_file=k'] }, 'mqtt.auth.jwt.algorithms must list the allowed signature algorithms'],
     [{ set: ['mqtt.auth.jwt.algorithms=RS256'] }, 'mqtt.auth.jwt.algorithms needs a jwks_url or a key_file'],
     [{ set: ['mqtt.auth.order=password,magic'] }, 'mqtt.auth.order'],
     [{ set: ['mqtt.listeners.tcp.proxy_protocol=balancer.example'] }, 'must be addresses or networks'],
@@ -328,16 +328,16 @@ describe('mistakes', () => {
     [{ set: ['cluster_name=a b'] }, 'cluster_name must be 1 to 64 letters'],
     [{ set: ['roles=king'] }, 'roles.0 must be one of'],
     [{ set: ['meta.election_ms=300'] }, 'meta.election_ms must be at least four times meta.heartbeat_ms (100)'],
-    [{ set: ['meta.peers.2=a:1'] }, 'does not list this node (node_id 1), which has the role meta'],
-    [{ program: { roles: ['broker'] } }, 'meta.peers is required without the role meta'],
-    [{ set: [...ETCD, 'roles=meta,broker'] }, 'roles contains meta, and meta.backend is etcd'],
-    [{ set: [...ETCD], program: { roles: ['meta'] } }, 'roles contains meta, and meta.backend is etcd'],
+    [{ set: ['meta.peers.2=a:1'] }, 'does not list this node (node_id 1), which has the meta role'],
+    [{ program: { roles: ['broker'] } }, 'meta.peers is required without the meta role'],
+    [{ set: [...ETCD, 'roles=meta,broker'] }, 'roles contains meta, but meta.backend is etcd'],
+    [{ set: [...ETCD], program: { roles: ['meta'] } }, 'roles contains meta, but meta.backend is etcd'],
     [{ set: ['meta.backend=etcd'] }, 'meta.etcd.endpoints is required because meta.backend is etcd'],
-    [{ set: [...ETCD, 'meta.peers.1=a:1'] }, 'meta.peers means nothing with meta.backend etcd'],
-    [{ set: [...ETCD, 'meta.groups=metadata,mqtt'] }, 'meta.groups means nothing with meta.backend etcd'],
+    [{ set: [...ETCD, 'meta.peers.1=a:1'] }, 'meta.peers does not apply when meta.backend is etcd'],
+    [{ set: [...ETCD, 'meta.groups=metadata,mqtt'] }, 'meta.groups does not apply when meta.backend is etcd'],
     [{ set: ['meta.groups=mqtt'] }, 'meta.groups must name metadata'],
     [{ set: ['meta.groups=metadata,messages'] }, 'meta.groups.1 must be one of'],
-    [{ set: [...ETCD, 'meta.join=true'] }, 'meta.join means nothing with meta.backend etcd'],
+    [{ set: [...ETCD, 'meta.join=true'] }, 'meta.join does not apply when meta.backend is etcd'],
     [{ set: [...ETCD, 'meta.etcd.username=u'] }, 'meta.etcd.password is required'],
     [{ set: [...ETCD, 'meta.etcd.password=p'] }, 'meta.etcd.username is required'],
     [{ set: [...ETCD, 'meta.etcd.ca=f'] }, 'meta.etcd.endpoints must be https://host:port'],
@@ -345,9 +345,12 @@ describe('mistakes', () => {
       { set: ['meta.backend=etcd', 'meta.etcd.endpoints=https://a:1', 'meta.etcd.cert=f'] },
       'meta.etcd.key is required',
     ],
-    [{ set: ['meta.backend=etcd', 'meta.etcd.endpoints=https://a:1,b:1'] }, 'meta.etcd.endpoints are https in part'],
+    [
+      { set: ['meta.backend=etcd', 'meta.etcd.endpoints=https://a:1,b:1'] },
+      'meta.etcd.endpoints must either all use https',
+    ],
     [{ set: ['meta.backend=etcd', 'meta.etcd.endpoints=a'] }, 'meta.etcd.endpoints.0 must be host:port'],
-    [{ set: ['meta.etcd.endpoints=a:1'] }, 'meta.etcd.endpoints names an etcd, and meta.backend is embedded'],
+    [{ set: ['meta.etcd.endpoints=a:1'] }, 'meta.etcd.endpoints is set, but meta.backend is embedded'],
   ] satisfies [Parameters<typeof load>[0], string][])('%j', (sources, text) => {
     const error = refusal(sources);
     expect(error.code).toBe('CONFIG_INVALID');
@@ -356,31 +359,31 @@ describe('mistakes', () => {
   });
 
   it.each([
-    ['data_path = /var/lib/x', '13', 'text stands in quotes: write data_path = "/var/lib/x"'],
-    ['data_path = “/var/lib/x”', '13', 'text stands in straight quotes: write data_path = "/var/lib/x"'],
-    ['bind = 0.0.0.0:1883', '11', 'text stands in quotes: write bind = "0.0.0.0:1883"'],
-    ['retention_ms = 5m # minutes', '17', 'a number has no unit: write retention_ms = 300000'],
-    ['drain_seconds = 2 min', '19', 'a number has no unit: write drain_seconds = 120'],
-    ['max_packet_bytes = 10MB', '22', 'a number has no unit: write max_packet_bytes = 10485760'],
-    ['max_inflight = 1,000', '17', 'a number has no comma: write max_inflight = 1000'],
-    ['election_ms = 1,5', '16', 'a part of a number stands behind a point: write election_ms = 1.5'],
+    ['data_path = /var/lib/x', '13', 'text needs quotes: write data_path = "/var/lib/x"'],
+    ['data_path = “/var/lib/x”', '13', 'text needs straight quotes: write data_path = "/var/lib/x"'],
+    ['bind = 0.0.0.0:1883', '11', 'text needs quotes: write bind = "0.0.0.0:1883"'],
+    ['retention_ms = 5m # minutes', '17', 'a number cannot have a unit: write retention_ms = 300000'],
+    ['drain_seconds = 2 min', '19', 'a number cannot have a unit: write drain_seconds = 120'],
+    ['max_packet_bytes = 10MB', '22', 'a number cannot have a unit: write max_packet_bytes = 10485760'],
+    ['max_inflight = 1,000', '17', 'a number cannot contain a comma: write max_inflight = 1000'],
+    ['election_ms = 1,5', '16', 'the decimal separator is a point: write election_ms = 1.5'],
     [
       'data_path = "C:\\Users\\data"',
       '18',
-      "a backslash in double quotes begins a sign of its own: write data_path = 'C:\\Users\\data'",
+      "a backslash in double quotes starts an escape sequence: write data_path = 'C:\\Users\\data'",
     ],
-    ['data_path = "/var\nnode_id = 1', '18', 'the quote before the value is not closed: write data_path = "…"'],
-    ["data_path = 'it's'", '17', 'something follows the closing quote'],
+    ['data_path = "/var\nnode_id = 1', '18', 'the closing quote is missing: write data_path = "…"'],
+    ["data_path = 'it's'", '17', 'unexpected text after the closing quote'],
     ['enabled = True', '11', 'write enabled = true'],
     ['bind = off', '8', 'write bind = "off"'],
-    ['node_id =', '10', 'there is no value behind ='],
-    ['data_path: "x"', '10', 'write data_path = …, with = in the place of the colon'],
+    ['node_id =', '10', 'there is no value after ='],
+    ['data_path: "x"', '10', 'write data_path = …, with = instead of the colon'],
     [
       'allow_anonymous true',
       '17',
-      'a setting is written key = value, and not allow_anonymous with a blank. For a mosquitto.conf',
+      'a setting must be key = value, but allow_anonymous is followed by a space. For a mosquitto.conf',
     ],
-    ['[grpc', '6', 'a table is written [name], alone in its line, and not [grpc'],
+    ['[grpc', '6', 'a table header must be [name] on its own line, not [grpc'],
     ['node_id = 01', '11', 'illegal leading zero in node_id = 01'],
   ])('that are not TOML are told what to write: %s', (line, column, advice) => {
     const file = toml(`${line}\n`);
@@ -388,16 +391,19 @@ describe('mistakes', () => {
   });
 
   it.each([
-    ['[log]\nlevel = "info"\n[log]\n', 'log is already in line 1: write its settings together there, each once'],
-    ['[log]\nlevel = "info"\nlevel = "warn"\n', 'log.level is already in line 2'],
-    ['log.level = "info"\n[log]\nformat = "json"\n', 'log.level is already in line 1'],
+    [
+      '[log]\nlevel = "info"\n[log]\n',
+      'log is already defined in line 1: put all its settings there, and set each only once',
+    ],
+    ['[log]\nlevel = "info"\nlevel = "warn"\n', 'log.level is already defined in line 2'],
+    ['log.level = "info"\n[log]\nformat = "json"\n', 'log.level is already defined in line 1'],
   ])('written twice are told where first: %j', (text, advice) => {
     expect(refusal({ file: toml(text) }).message).toContain(advice);
   });
 
   it('that are secrets are not in the message', () => {
     const error = refusal({ file: toml('[grpc]\nsecret = hidden-word\n') });
-    expect(error.message).toMatch(/:2:10: not TOML: text stands in quotes: write secret = …$/);
+    expect(error.message).toMatch(/:2:10: not TOML: text needs quotes: write secret = …$/);
   });
 
   it('with a unit are told as plain numbers', () => {
@@ -452,7 +458,7 @@ describe('mistakes', () => {
     );
     expect(refusal({ file }).message).toBe(
       [
-        '3 settings are wrong:',
+        '3 settings are invalid:',
         `  ${file}:2: node_id must be a number, not "x"`,
         `  ${file}:8: mqtt.listeners.tcp.bind must be host:port, such as [::]:1883, or "off", not "?"`,
         `  ${file}:5: mqtt.limits.max_inflight must be at least 1, not 0`,

@@ -148,7 +148,7 @@ describe('openDataDirectory', () => {
       message: expect.stringMatching(/format version 2, and this program reads 1\. Start the newer version/),
     });
     await writeFile(join(options.path, 'identity.json'), '{"format":0}');
-    await expect(openDataDirectory(options, { disk })).rejects.toThrow(/Start the version that wrote it/);
+    await expect(openDataDirectory(options, { disk })).rejects.toThrow(/Run the version that wrote it/);
   });
 
   it.each(['', '{', 'null', '[]', '{"format":1,"id":"x"}', '\u0000\u0000\u0000'])(
@@ -189,7 +189,7 @@ describe('openDataDirectory', () => {
     await chmod(closed.path, 0o500);
     await expect(openDataDirectory(closed, { disk })).rejects.toMatchObject({
       code: 'DATA_PATH_UNUSABLE',
-      message: expect.stringContaining('Give this user the right to write there, or set data_path'),
+      message: expect.stringContaining('Give this user write permission, or set data_path'),
     });
   });
 });

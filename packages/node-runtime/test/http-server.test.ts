@@ -110,7 +110,7 @@ describe('/health/ready', () => {
     expect((await report).checks).toEqual({
       throws: { ok: false, reason: 'broken' },
       rejects: { ok: false, reason: 'also broken' },
-      hangs: { ok: false, reason: 'no answer within 1000 ms', serves: 'unknown' },
+      hangs: { ok: false, reason: 'no response within 1000 ms', serves: 'unknown' },
     });
     expect(clock.pendingTimers).toBe(0);
   });

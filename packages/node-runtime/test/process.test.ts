@@ -103,7 +103,7 @@ describe('runMain', () => {
       70,
       [
         'robust-server: x is not a function',
-        '  This is a fault of the program. Please report it with the output of a run with ROBUSTMQ_DEBUG=1.',
+        '  This is a bug. Please report it, and include the output of a run with ROBUSTMQ_DEBUG=1.',
       ],
     ],
     [
@@ -139,9 +139,7 @@ describe('runMain', () => {
     );
     await ended;
     expect(host.exits).toEqual([69]);
-    expect(host.errors[0]).toMatch(
-      /cannot be loaded on .*: invalid ELF header\. Use the package made for this platform/,
-    );
+    expect(host.errors[0]).toMatch(/cannot be loaded on .*: invalid ELF header\. Use the package for this platform/);
   });
 
   it('prints stacks only when ROBUSTMQ_DEBUG asks for them', async () => {
@@ -192,7 +190,9 @@ describe('runMain', () => {
     expect(host.exits).toEqual([]);
     await clock.advanceAndSettle(1);
     expect(host.exits).toEqual([1]);
-    expect(host.errors[0]).toMatch(/^robust-server: not stopped within 5000 ms \(still closing the journal\): ended/);
+    expect(host.errors[0]).toMatch(
+      /^robust-server: shutdown did not finish within 5000 ms \(still closing the journal\): exiting/,
+    );
   });
 
   it('stops in order when a part fails for good, and ends with the code of the failure', async () => {
@@ -222,7 +222,7 @@ describe('runMain', () => {
     await Promise.resolve();
     host.fault(new RangeError('surprise'));
     expect(host.exits).toEqual([70]);
-    expect(host.errors[0]).toContain('ended by a failure that nobody handled: surprise');
+    expect(host.errors[0]).toContain('exiting after an unhandled error: surprise');
     expect(JSON.parse(written[0] ?? '')).toMatchObject({
       level: 'error',
       err: { type: 'RangeError', message: 'surprise' },
@@ -239,7 +239,7 @@ describe('runMain', () => {
     host.signal(signal);
     await ended;
     expect(host.exits).toEqual([signal === 'SIGINT' ? 130 : 143]);
-    expect(host.errors[0]).toContain('the meta did not start: a stop was asked for');
+    expect(host.errors[0]).toContain('the meta did not start: shutdown was requested');
   });
 });
 
@@ -396,7 +396,7 @@ describe('StartSteps', () => {
     const close = () => steps[Symbol.asyncDispose]().then(() => closed++);
     const first = close();
     await clock.advanceAndSettle(1);
-    expect({ closed, activity: steps.activity }).toEqual({ closed: 0, activity: 'waiting for the end of meta' });
+    expect({ closed, activity: steps.activity }).toEqual({ closed: 0, activity: 'waiting for meta to finish' });
     await clock.advanceAndSettle(10_000);
     expect(closed).toBe(1);
     await first;

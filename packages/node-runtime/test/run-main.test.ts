@@ -133,14 +133,14 @@ describe('a process under runMain', () => {
     program.kill('SIGINT');
     expect(await program.exited()).toBe(1);
     expect(program.err).toBe(
-      'test-program: not stopped within 700 ms (still closing something): ended. The next start recovers; raise shutdown.deadline_ms if it needs longer\n',
+      'test-program: shutdown did not finish within 700 ms (still closing something): exiting. The next startup will recover; raise shutdown.deadline_ms if more time is needed\n',
     );
   });
 
   it('ends at once with 70 on a rejection that nobody handled', async () => {
     const program = new Program('fault');
     expect(await program.exited()).toBe(70);
-    expect(program.err).toContain('test-program: ended by a failure that nobody handled: surprise');
+    expect(program.err).toContain('test-program: exiting after an unhandled error: surprise');
     expect(program.out).not.toContain('"msg":"up"');
   });
 

@@ -95,7 +95,7 @@ it('is no failed start when a busy machine does not answer in time', async () =>
   const ready = reportReady(busy, { update: async () => {} } as unknown as NodeRegistration);
   await clock.advanceAndSettle(35_000);
   await ready;
-  expect(warnings).toEqual(['started, and not ready, until that ends: storage: no answer within 1000 ms']);
+  expect(warnings).toEqual(['started, and not ready, until that ends: storage: no response within 1000 ms']);
 });
 
 it('counts the clients of the broker that serves now, and forgets those before it', async () => {

@@ -43,7 +43,7 @@ it('a node of another cluster does not start', async () => {
   await expect(introduce(newcomer(['node_id=4', 'cluster_name=theirs']), [record])).rejects.toThrow(
     'the nodes of meta.peers belong to the cluster "ours", and this one to "theirs": correct cluster_name or meta.peers',
   );
-  expect(said).toEqual([expect.stringContaining('a node of another cluster looked for others of its own here')]);
+  expect(said).toEqual([expect.stringContaining('rejected a node of another cluster')]);
 });
 
 it('a node with the id of another one waits for that, which hears of it', async () => {

@@ -167,7 +167,7 @@ it('processes that do not belong there: each is told why, and the cluster as wel
     turnsAway(4, {
       set: { 'grpc.secret': 'the secret of another one' },
       told: /the shared secret is wrong: grpc.secret must be the same on every node/,
-      said: /the shared secret is wrong.*a caller was turned away/,
+      said: /the shared secret is wrong.*rejected an unauthenticated gRPC call/,
     }),
     turnsAway(5, {
       set: { cluster_name: 'elsewhere' },

@@ -109,7 +109,7 @@ describeEtcd('robust-server with meta.backend = "etcd"', () => {
     expect(await embedded.end()).toBe(0);
     const moved = new ServerProcess({ dataPath, set: settings });
     expect((await moved.exited).code).not.toBe(0);
-    expect(moved.transcript()).toContain('was begun with meta.backend embedded, not etcd');
+    expect(moved.transcript()).toContain('was created with meta.backend embedded, not etcd');
   }, 30_000);
 
   it('says what to do when etcd cannot be reached', async () => {

@@ -81,7 +81,7 @@ describe('SIGUSR1 and SIGUSR2', () => {
     for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) {
       const said = nextSaid(server, signal);
       server.signal(signal);
-      expect(await said).toContain('does nothing here');
+      expect(await said).toContain('is ignored');
     }
     await connect(address);
     expect(await server.end()).toBe(0);

@@ -80,8 +80,8 @@ export class ClientConnection implements ClientPacketHandler {
   /** Called when the stream has drained. */
   onDrain: (() => void) | undefined;
 
-  constructor(stream: Duplex, version: ProtocolVersion, { clock, events, peer = 'the other side' }: ConnectionDeps) {
-    const closed = `${peer} has closed the connection`;
+  constructor(stream: Duplex, version: ProtocolVersion, { clock, events, peer = 'the remote broker' }: ConnectionDeps) {
+    const closed = `${peer} closed the connection`;
     this.#peer = peer;
     this.#stream = stream;
     this.version = version;
@@ -113,7 +113,7 @@ export class ClientConnection implements ClientPacketHandler {
 
   /** Errors: UNREACHED. */
   connect(packet: ConnectPacket): Promise<ConnackPacket> {
-    assert(packet.protocolVersion === this.version, 'a connection speaks one version');
+    assert(packet.protocolVersion === this.version, 'a connection uses one protocol version');
     return this.#request<ConnackPacket>(encodeConnect(packet));
   }
 
@@ -150,7 +150,7 @@ export class ClientConnection implements ClientPacketHandler {
     if (seconds === 0 || !this.isOpen) return;
     this.#keepAlive = this.#clock.setTimer((seconds * 1000 * 3) / 4, () => {
       if (!this.#hasReceived) {
-        this.close(`nothing came for ${seconds} seconds`);
+        this.close(`nothing was received for ${seconds} seconds`);
         return;
       }
       this.#hasReceived = false;
@@ -188,7 +188,7 @@ export class ClientConnection implements ClientPacketHandler {
   }
 
   #request<Answer>(bytes: Buffer): Promise<Answer> {
-    assert(this.#pending === undefined, 'one question at a time');
+    assert(this.#pending === undefined, 'only one request is in flight');
     return new Promise<Answer>((resolve, reject) => {
       if (this.#closedBecause !== undefined) {
         reject(this.#closedBecause);
@@ -196,7 +196,7 @@ export class ClientConnection implements ClientPacketHandler {
       }
       const timeout = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => {
         this.hasTimedOut = true;
-        this.close(`no answer within ${REQUEST_TIMEOUT_MS / 1000} seconds`);
+        this.close(`no response within ${REQUEST_TIMEOUT_MS / 1000} seconds`);
       });
       this.#pending = {
         resolve: (packet) => {
@@ -249,7 +249,7 @@ export class ClientConnection implements ClientPacketHandler {
     try {
       this.#decoder.push(chunk);
     } catch (error) {
-      this.close(`${this.#peer} breaks the protocol: ${errorMessage(error)}`);
+      this.close(`${this.#peer} violated the protocol: ${errorMessage(error)}`);
     }
   }
 
@@ -284,7 +284,7 @@ export class ClientConnection implements ClientPacketHandler {
   }
 
   onUnreadablePublish(packet: UnreadablePublish): void {
-    if (this.#events.onUnreadable === undefined) this.close(`${this.#peer} breaks the protocol: ${packet.why}`);
+    if (this.#events.onUnreadable === undefined) this.close(`${this.#peer} violated the protocol: ${packet.why}`);
     else this.#events.onUnreadable(packet);
   }
 
@@ -305,11 +305,11 @@ export class ClientConnection implements ClientPacketHandler {
     const code = `0x${reasonCode.toString(16)}`;
     const isTakenOver = reasonCode === ReasonCode.sessionTakenOver;
     const why = isTakenOver
-      ? `another client has the client id (${code})`
+      ? `another client took over the client id (${code})`
       : (properties?.reasonString ?? describeReason(reasonCode));
     this.#disconnectError = new BridgeError(
       isTakenOver ? 'TAKEN_OVER' : 'UNREACHED',
-      `${this.#peer} disconnects: ${why}`,
+      `${this.#peer} disconnected: ${why}`,
     );
   }
 }

@@ -54,10 +54,10 @@ export const PRESETS = {
 /** Returns the reason why the service would reject this topic, or undefined if it is acceptable. */
 export function topicViolation({ topicLevelsMax, topicBytesMax }: Preset, topicName: string): string | undefined {
   if (Number.isFinite(topicLevelsMax) && topicName.split('/').length > topicLevelsMax)
-    return `the other side takes topics of up to ${topicLevelsMax} levels`;
+    return `the remote broker accepts topics of up to ${topicLevelsMax} levels`;
   // A UTF-16 code unit needs at most three bytes in UTF-8.
   const isLong = 3 * topicName.length > topicBytesMax && Buffer.byteLength(topicName) > topicBytesMax;
-  return isLong ? `the other side takes topics of up to ${topicBytesMax} bytes` : undefined;
+  return isLong ? `the remote broker accepts topics of up to ${topicBytesMax} bytes` : undefined;
 }
 
 /** Returns the reason why this configuration cannot work with the service, or undefined if none is known. */
@@ -65,9 +65,9 @@ export function presetViolation(
   { filtersMax, topicLevelsMax, login }: Preset,
   { username, filters }: { readonly username: string | undefined; readonly filters: readonly string[] },
 ): string | undefined {
-  if (login === 'username' && username === undefined) return 'the service wants a user name: set username';
+  if (login === 'username' && username === undefined) return 'the service requires a username: set username';
   if (filters.length > filtersMax)
-    return `the service takes ${filtersMax} subscriptions of a connection, and in names ${filters.length}`;
+    return `the service allows ${filtersMax} subscriptions per connection, but "in" has ${filters.length}`;
   const deep = filters.find((filter) => unshared(filter).split('/').length > topicLevelsMax);
-  return deep && `the service takes topics of up to ${topicLevelsMax} levels, and ${deep} has more`;
+  return deep && `the service accepts topics of up to ${topicLevelsMax} levels, but ${deep} has more`;
 }

@@ -48,8 +48,8 @@ export interface Routed {
 }
 
 /** The rejection reason for a message for which hasInvalidDestination() is true. */
-export const INVALID_DESTINATION = 'its route makes no valid topic name of it';
-const NO_ROUTE = 'out has no route for its topic';
+export const INVALID_DESTINATION = 'its route produces an invalid topic name';
+const NO_ROUTE = 'no "out" route matches its topic';
 
 export class Routes {
   readonly #routes: readonly Route[];
@@ -135,7 +135,7 @@ const ROUTE: EntrySyntax<Route> = {
   parse(tokens) {
     const isExcluded = tokens.sign('-');
     const renamed = tokens.filterBeforeArrow();
-    if (isExcluded && renamed !== undefined) return 'what is left out gets no other name: write "-" and a topic filter';
+    if (isExcluded && renamed !== undefined) return 'an exclusion cannot be renamed: write "-" and a topic filter';
     const written = renamed ?? tokens.filter();
     const filter = isExcluded ? written : unshared(written);
     const name = renamed === undefined ? filter : tokens.template();

@@ -32,7 +32,7 @@ const setting =
   (value, { settings }) => {
     settings.set(name, value);
     return /\s#/.test(value)
-      ? `what follows "#" is part of ${name}, as in Mosquitto: remove it if it is a comment`
+      ? `the text after "#" is part of ${name}, as in Mosquitto: remove it if it is a comment`
       : undefined;
   };
 
@@ -40,7 +40,7 @@ const setting =
 const only =
   (always: string, why: string): Option =>
   (value) =>
-    wordOf(value) === always ? undefined : `has no counterpart: ${why}`;
+    wordOf(value) === always ? undefined : `is not supported: ${why}`;
 
 /** Mosquitto also accepts 1 for true and 0 for false. */
 const wordOf = (value: string): string => firstWord(value).replace(/^1$/, 'true').replace(/^0$/, 'false');
@@ -48,7 +48,7 @@ const wordOf = (value: string): string => firstWord(value).replace(/^1$/, 'true'
 const without =
   (why: string): Option =>
   () =>
-    `has no counterpart: ${why}`;
+    `is not supported: ${why}`;
 
 /** An option that implies TLS. If that is wrong, the connection fails instead of sending a password in plaintext. */
 const withTls =
@@ -61,12 +61,10 @@ const withTls =
 const authorityDirectory: Option = (value) =>
   SYSTEM_AUTHORITIES.test(firstWord(value))
     ? undefined
-    : 'TLS trusts the default authorities; to trust those of this directory, join them into one file and name it as "ca"';
+    : 'TLS uses the default CAs; to use the CAs in this directory, concatenate them into one file and set it as "ca"';
 
 const systemAuthorities = withTls(() => undefined);
-const sharedKey = withTls(
-  without('the bridge uses TLS with certificates, so the other side needs a listener for that'),
-);
+const sharedKey = withTls(without('bridges use TLS with certificates, so the remote broker needs such a listener'));
 
 const addresses: Option = (value, bridge) => {
   for (const address of value.split(/\s+/)) {
@@ -80,12 +78,12 @@ const addresses: Option = (value, bridge) => {
 
 const topic: Option = (value, bridge) => {
   const routes = routesOf(value);
-  if (typeof routes === 'string') return `is left out: ${routes}`;
+  if (typeof routes === 'string') return `is skipped: ${routes}`;
   bridge.out.push(...routes.out);
   bridge.in.push(...routes.in);
-  if (routes.qos === 2) return 'QoS 2 becomes 1: a message may come twice after a break';
+  if (routes.qos === 2) return 'QoS 2 becomes 1: a message may be duplicated after a reconnect';
   return routes.qos === 0
-    ? 'QoS 0 is not imposed: messages published with QoS 1 or 2 are queued during an outage; max_age bounds what is sent'
+    ? 'messages are not downgraded to QoS 0: those published with QoS 1 or 2 are queued during an outage; use max_age to drop old ones'
     : undefined;
 };
 
@@ -94,21 +92,22 @@ const password: Option = (_value, { name }) =>
 
 const keepAlive: Option = (value, { settings }) => {
   const seconds = firstWord(value);
-  if (!/^\d+$/.test(seconds) || Number(seconds) > 65_535) return 'is left out: it is no number of seconds up to 65535';
+  if (!/^\d+$/.test(seconds) || Number(seconds) > 65_535)
+    return 'is skipped: it must be a number of seconds up to 65535';
   settings.set('keep_alive_seconds', Math.max(Number(seconds), 5)); // Mosquitto also raises values below 5
   return undefined;
 };
 
 /** A bridge uses MQTT 5, and falls back to 3.1.1. */
 const version: Option = (value) =>
-  VERSIONS.has(firstWord(value)) ? undefined : 'has no counterpart: a bridge speaks MQTT 5 or 3.1.1';
+  VERSIONS.has(firstWord(value)) ? undefined : 'is not supported: a bridge uses MQTT 5 or 3.1.1';
 
 const notifications: Option = (value, bridge) => {
   bridge.isNotifying = wordOf(value) === 'true';
   return undefined;
 };
 
-const localLogin = without('a bridge needs no login at its own server');
+const localLogin = without('a bridge needs no credentials for the local broker');
 const CLIENT_ID = setting('client_id');
 const USERNAME = setting('username');
 
@@ -141,24 +140,24 @@ export const BRIDGE_OPTIONS: ReadonlyMap<string, Option> = new Map<string, Optio
     (value, bridge) => {
       if (wordOf(value) !== 'true') return undefined;
       bridge.isSilent = true;
-      return 'has no counterpart: "robust-server bridges list" shows the state here';
+      return 'is not supported: use "robust-server bridges list" to see the state';
     },
   ],
-  ['start_type', only('automatic', 'a bridge is connected whenever it can be')],
-  ['cleansession', only('false', 'what waits on either side is always kept')],
-  ['local_cleansession', only('false', 'what waits here is always kept')],
-  ['try_private', without('both sides keep messages from coming back without it')],
-  ['round_robin', only('false', 'the first address that answers is taken')],
-  ['restart_timeout', without('the waits between two tries grow from 1 s to 60 s')],
-  ['idle_timeout', without('a bridge is connected whenever it can be')],
-  ['threshold', without('a bridge is connected whenever it can be')],
+  ['start_type', only('automatic', 'a bridge always stays connected')],
+  ['cleansession', only('false', 'both sessions are always persistent')],
+  ['local_cleansession', only('false', 'the local session is always persistent')],
+  ['try_private', without('loops are always prevented')],
+  ['round_robin', only('false', 'addresses are always tried in order')],
+  ['restart_timeout', without('the retry delay grows from 1 s to 60 s')],
+  ['idle_timeout', without('a bridge always stays connected')],
+  ['threshold', without('a bridge always stays connected')],
   ['local_clientid', localLogin],
   ['local_username', localLogin],
   ['local_password', localLogin],
   ['notification_topic', without('the topic is $SYS/broker/connection/<client id>/state')],
-  ['bridge_insecure', only('false', 'the name in the certificate is always compared')],
-  ['bridge_attempt_unsubscribe', without('filters that have left the configuration are unsubscribed')],
-  ['bridge_outgoing_retain', only('true', 'messages stay marked as retained where the other side takes them')],
+  ['bridge_insecure', only('false', 'the host name in the certificate is always verified')],
+  ['bridge_attempt_unsubscribe', without('removed filters are always unsubscribed')],
+  ['bridge_outgoing_retain', only('true', 'the retain flag is preserved if the remote broker supports it')],
 ]);
 
 /** Whether the option configures a bridge. All bridge options that are not in the table start with `bridge_`. */

@@ -14,10 +14,10 @@ export function routesOf(line: string): TopicRoutes | string {
   const [pattern = '', way = 'out', qos = '0', localPrefix = '', remotePrefix = ''] = wordsOf(line);
   const direction = way.toLowerCase();
   if (direction !== 'out' && direction !== 'in' && direction !== 'both') return `${way} is not out, in or both`;
-  if (!/^[012]$/.test(qos)) return `${qos} is no QoS`;
+  if (!/^[012]$/.test(qos)) return `${qos} is not a valid QoS`;
   const [local, remote] = [localPrefix + pattern, remotePrefix + pattern];
   if (local === '' || remote === '') return 'an empty pattern needs a topic on both sides';
-  if ([local, remote].some((topic) => topic.includes('${'))) return 'a route cannot name a topic that contains "${"';
+  if ([local, remote].some((topic) => topic.includes('${'))) return 'a route cannot have a topic that contains "${"';
   return {
     out: direction === 'in' ? [] : [routeFrom(local, remote)],
     in: direction === 'out' ? [] : [routeFrom(remote, local)],

@@ -51,7 +51,7 @@ export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImpor
         others.push(`${location}: ${option}`);
       } else {
         const use = BRIDGE_OPTIONS.get(option);
-        const remark = use === undefined ? 'has no counterpart' : use(value, bridge);
+        const remark = use === undefined ? 'is not supported' : use(value, bridge);
         const text = `${option}: ${remark}`;
         if (remark !== undefined) bridge.remarks.set(text, [...(bridge.remarks.get(text) ?? []), location]);
       }
@@ -60,7 +60,12 @@ export function importMosquitto(files: readonly MosquittoFile[]): MosquittoImpor
   const settingsOfServer =
     others.length === 0
       ? []
-      : [['# Lines that are not of a bridge. docs/mosquitto.md has their counterparts.', ...others.map(comment)]];
+      : [
+          [
+            '# Lines that do not belong to a bridge. See docs/mosquitto.md for their equivalents.',
+            ...others.map(comment),
+          ],
+        ];
   return {
     toml: [...bridges.map(printBridge), ...settingsOfServer].map((lines) => `${lines.join('\n')}\n`).join('\n'),
     bridges: bridges.length,
@@ -79,7 +84,7 @@ function newBridge(connection: string, location: string, others: readonly Draft[
     isEncrypted: false,
     isNotifying: true,
     isSilent: false,
-    remarks: new Map(name === connection ? [] : [[`connection: ${connection} is named ${name} here`, [location]]]),
+    remarks: new Map(name === connection ? [] : [[`connection: ${connection} is renamed to ${name}`, [location]]]),
   };
 }
 
@@ -104,7 +109,7 @@ function printBridge(bridge: Draft): string[] {
   return [
     `[bridges.${name}]`,
     urls.length === 0
-      ? '# url is missing: no line "address" was there'
+      ? '# url is missing: the bridge has no "address" line'
       : `url = ${toml(urls.length === 1 ? urls[0] : urls)}`,
     // The Event Grid preset requires a username; without one the server would not start.
     ...(preset === 'aws-iot' || (preset && settings.has('username')) ? [`preset = ${toml(preset)}`] : []),
@@ -112,7 +117,7 @@ function printBridge(bridge: Draft): string[] {
     ...(['out', 'in'] as const).flatMap((way) => (bridge[way].length === 0 ? [] : [`${way} = ${toml(bridge[way])}`])),
     ...(isNotifying && !isSilent ? ['notify = true'] : []),
     ...(isTlsPort
-      ? [comment('no line turns TLS on, and 8883 is the usual port for it: write mqtts if it is needed')]
+      ? [comment('no option enables TLS, but 8883 is the usual TLS port: change the scheme to mqtts if needed')]
       : []),
     ...Array.from(remarks, ([text, locations]) => comment(`${formatLines(locations)}, ${text}`)),
   ];

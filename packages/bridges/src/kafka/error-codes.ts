@@ -13,25 +13,25 @@ export const needsNewProducer = (errorCode: number): boolean => [45, 47, 49, 59]
 
 /** Errors caused by the records rather than by the state of the cluster. */
 const REJECTIONS: ReadonlyMap<number, string> = new Map([
-  [10, 'the message is larger than the topic takes: see max.message.bytes of the topic'],
-  [18, 'the message is larger than the topic takes: see segment.bytes of the topic'],
-  [32, 'the topic does not take messages of that time: see message.timestamp.before.max.ms of the topic'],
-  [87, 'the topic does not take such a message'],
+  [10, 'the message is too large for the topic: see its max.message.bytes'],
+  [18, 'the message is too large for the topic: see its segment.bytes'],
+  [32, 'the topic rejects the timestamp of the message: see its message.timestamp.before.max.ms'],
+  [87, 'the topic rejects the record as invalid'],
 ]);
 
 const FAILURES: ReadonlyMap<number, string> = new Map([
-  [3, 'is unknown: create it, or let the user of the bridge see it'],
-  [5, 'has no leader now'],
-  [6, 'has another leader now'],
-  [7, 'has replicas that do not answer in time'],
-  [17, 'is internal, or has a name that Kafka does not take'],
-  [19, 'has too few replicas in sync'],
-  [20, 'has too few replicas in sync'],
-  [29, 'is closed to the user of the bridge: let this user write there'],
+  [3, 'is unknown: create it, or give the bridge user access to it'],
+  [5, 'has no leader'],
+  [6, 'has a new leader'],
+  [7, 'timed out waiting for its replicas'],
+  [17, 'is internal or has an invalid name'],
+  [19, 'has too few in-sync replicas'],
+  [20, 'has too few in-sync replicas'],
+  [29, 'is not writable by the bridge user: grant it the Write permission'],
 ]);
 
 /** Returns undefined if the error is not caused by the records. */
 export const rejectionReason = (errorCode: number): string | undefined => REJECTIONS.get(errorCode);
 
 export const describeTopicError = (topic: string, errorCode: number): string =>
-  `the topic ${topic} of Kafka ${FAILURES.get(errorCode) ?? `answers with error ${errorCode}`}`;
+  `the Kafka topic ${topic} ${FAILURES.get(errorCode) ?? `returned error ${errorCode}`}`;

@@ -19,7 +19,7 @@ import { authenticate, MECHANISMS, type Mechanism, type User } from './sasl.js';
 
 const CLUSTER_AUTHORIZATION_FAILED = 31;
 const NOT_AUTHORIZED =
-  'the user of the bridge may write to no topic of Kafka; before Kafka 2.8 this user also needs the right IdempotentWrite';
+  'the bridge user may not write to any Kafka topic; before Kafka 2.8 it also needs the IdempotentWrite permission';
 
 export interface KafkaClusterOptions {
   /** The bootstrap servers. */
@@ -74,15 +74,14 @@ export class KafkaCluster {
     const connection = await this.#anyConnection();
     const { errorCode, producer } = await connection.request(initProducerIdRequest());
     if (errorCode === CLUSTER_AUTHORIZATION_FAILED) throw new BridgeError('UNREACHED', NOT_AUTHORIZED);
-    if (errorCode !== 0)
-      throw new BridgeError('UNREACHED', `Kafka gives the bridge no producer id: error ${errorCode}`);
+    if (errorCode !== 0) throw new BridgeError('UNREACHED', `Kafka did not assign a producer id: error ${errorCode}`);
     return producer;
   }
 
   /** Resolves with an error code for each batch. Errors: UNREACHED, REFUSED. */
   async send(leader: number, batches: readonly PartitionBatch[]): Promise<readonly number[]> {
     const address = this.#servers.get(leader);
-    if (address === undefined) throw new BridgeError('UNREACHED', 'a partition of Kafka has no leader now');
+    if (address === undefined) throw new BridgeError('UNREACHED', 'a Kafka partition has no leader');
     const connection = await this.#connected(address);
     const { codes, throttleMs } = await connection.request(produceRequest(batches));
     this.#throttledUntilMs.set(nameOf(address), this.#deps.clock.now() + throttleMs);
@@ -152,8 +151,8 @@ export class KafkaCluster {
       } catch (error) {
         failure ??= error;
       }
-      connection.close('another login is tried');
+      connection.close('trying another SASL mechanism');
     }
-    throw failure ?? new BridgeError('REFUSED', `Kafka takes none of the logins ${MECHANISMS.join(', ')}`);
+    throw failure ?? new BridgeError('REFUSED', `Kafka supports none of the SASL mechanisms ${MECHANISMS.join(', ')}`);
   }
 }

@@ -34,7 +34,7 @@ export class KafkaConnection {
     stream.on('error', (error) => this.#end(new ClosedByServer('UNREACHED', errorMessage(error))));
     stream.on('close', () =>
       this.#end(
-        new ClosedByServer('UNREACHED', this.#hasResponded ? 'a server of Kafka has closed the connection' : NOT_KAFKA),
+        new ClosedByServer('UNREACHED', this.#hasResponded ? 'the Kafka broker closed the connection' : NOT_KAFKA),
       ),
     );
   }
@@ -61,7 +61,7 @@ export class KafkaConnection {
     this.#stream.write(head);
     this.#stream.write(body);
     this.#stream.uncork();
-    const timeoutMessage = `a server of Kafka has not answered within ${REQUEST_TIMEOUT_MS / 1000} s`;
+    const timeoutMessage = `the Kafka broker did not respond within ${REQUEST_TIMEOUT_MS / 1000} s`;
     const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => this.close(timeoutMessage));
     try {
       const bytes = await response;
@@ -100,5 +100,4 @@ export class KafkaConnection {
   }
 }
 
-const NOT_KAFKA =
-  'the server does not answer as Kafka does: it may want TLS, with an address that begins with kafkas, or a login';
+const NOT_KAFKA = 'the server did not send a Kafka response: it may require TLS (a kafkas:// URL) or authentication';

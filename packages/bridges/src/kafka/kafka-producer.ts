@@ -142,7 +142,7 @@ export class KafkaProducer {
 
   #withoutTopic(topic: string, errorCode: number | undefined): Outcome {
     if (errorCode === undefined)
-      return { kind: 'refused', why: `${topic} is no name of a topic in Kafka: a-z, A-Z, 0-9, . _ and -` };
+      return { kind: 'refused', why: `${topic} is not a valid Kafka topic name: use a-z, A-Z, 0-9, . _ and -` };
     return {
       kind: this.#topics.isPermanentError(topic, errorCode) ? 'refused' : 'deferred',
       why: describeTopicError(topic, errorCode),
@@ -226,7 +226,7 @@ export class KafkaProducer {
     const batch = at(batches, 0);
     if (batch.bytes <= REQUEST_BYTES_MAX || ++batch.disconnects < DISCONNECTS_MAX) return;
     this.#forgetProducer();
-    const why = 'the message is larger than a request may be: the server closes the connection when it comes';
+    const why = 'the message exceeds the request size limit: the broker closes the connection when it is sent';
     settle(batches.splice(0, 1), { kind: 'refused', why });
   }
 

@@ -50,7 +50,7 @@ export class KafkaSink implements Sink {
         Array.from(missing, ([topic, code]) => describeTopicError(topic, code)).join(', '),
       );
     const found = this.#configured.map((topic) => `${topic} has ${this.#topics.leadersOf(topic)?.length} partitions`);
-    return ['Kafka lets the bridge in', ...new Set(found)];
+    return ['connected to Kafka', ...new Set(found)];
   }
 
   /** Errors: UNREACHED, REFUSED. */
@@ -61,7 +61,7 @@ export class KafkaSink implements Sink {
 
   /** Errors: REFUSED. */
   async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
-    const end = (): void => this.#cluster.close('the bridge ends');
+    const end = (): void => this.#cluster.close('the bridge is stopping');
     signal.addEventListener('abort', end, { once: true });
     const records = batch.map((message) => this.#deferred.get(message) ?? outgoingOf(message));
     try {
@@ -85,7 +85,7 @@ export class KafkaSink implements Sink {
   }
 
   async close(): Promise<void> {
-    this.#cluster.close('the bridge ends');
+    this.#cluster.close('the bridge is stopping');
   }
 }
 

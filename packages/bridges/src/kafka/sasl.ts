@@ -28,8 +28,8 @@ const ITERATIONS_MAX = 1_000_000;
 export async function authenticate(connection: KafkaConnection, user: User, mechanism: Mechanism): Promise<boolean> {
   const { errorCode } = await connection.request(saslHandshakeRequest(mechanism));
   if (errorCode === UNSUPPORTED_MECHANISM) return false;
-  if (errorCode === ILLEGAL_SASL_STATE) throw refused('this address of Kafka takes no login: leave username out');
-  if (errorCode !== 0) throw refused(`Kafka refuses the login with error ${errorCode}`);
+  if (errorCode === ILLEGAL_SASL_STATE) throw refused('this Kafka listener does not use SASL: remove username');
+  if (errorCode !== 0) throw refused(`Kafka authentication failed with error ${errorCode}`);
   if (mechanism === 'PLAIN') await exchange(connection, `\0${user.name}\0${user.password}`);
   else await authenticateWithScram(connection, user, mechanism === 'SCRAM-SHA-512' ? 'sha512' : 'sha256');
   return true;
@@ -45,7 +45,7 @@ async function authenticateWithScram(
   const challenge = await exchange(connection, `n,,${first}`);
   const { answer, serverProof } = await scramFinalMessage({ first, challenge, password }, hash);
   if (fieldsOf(await exchange(connection, answer)).v !== serverProof)
-    throw refused('the server does not know the password either: it is not the Kafka that it claims to be');
+    throw refused('the SCRAM server signature is invalid: the server is not the expected Kafka broker');
 }
 
 /** Computes the SCRAM client-final message and the expected server signature (RFC 5802). Errors: REFUSED. */
@@ -56,7 +56,7 @@ export async function scramFinalMessage(
   const { r = '', s = '', i = '' } = fieldsOf(challenge);
   const iterations = Number(i);
   if (!r.startsWith(fieldsOf(first).r ?? ' ') || !(iterations > 0 && iterations <= ITERATIONS_MAX))
-    throw refused('Kafka answers the login with a challenge that is none');
+    throw refused('Kafka sent an invalid SCRAM challenge');
   const salted = await derive(password, Buffer.from(s, 'base64'), iterations, hash === 'sha512' ? 64 : 32, hash);
   const sign = (key: Buffer, text: string): Buffer => createHmac(hash, key).update(text).digest();
   const answer = `c=biws,r=${r}`;
@@ -75,9 +75,11 @@ async function exchange(connection: KafkaConnection, text: string): Promise<stri
   const { errorCode, why, authBytes } = await connection
     .request(saslAuthenticateRequest(text))
     .catch((cause: unknown) => {
-      throw new BridgeError('UNREACHED', `${errorMessage(cause)} at the login: check username and password`, { cause });
+      throw new BridgeError('UNREACHED', `${errorMessage(cause)} during authentication: check username and password`, {
+        cause,
+      });
     });
-  if (errorCode !== 0) throw refused(`Kafka refuses the login${why && `: ${why}`}`);
+  if (errorCode !== 0) throw refused(`Kafka authentication failed${why && `: ${why}`}`);
   return authBytes;
 }
 

@@ -23,23 +23,24 @@ export async function checkConnection(
     { clock, dial, events },
   );
   const { maximumQoS = 2, maximumPacketSize, receiveMaximum, retainAvailable } = connack.properties ?? {};
-  const found = [`the other side lets the bridge in, with MQTT ${connection.version === 5 ? '5' : '3.1.1'}`];
-  if (maximumPacketSize !== undefined) found.push(`it takes messages of up to ${maximumPacketSize} bytes`);
+  const found = [`connected to the remote broker with MQTT ${connection.version === 5 ? '5' : '3.1.1'}`];
+  if (maximumPacketSize !== undefined) found.push(`it accepts messages of up to ${maximumPacketSize} bytes`);
   if (receiveMaximum !== undefined && receiveMaximum < 100)
     found.push(
-      `it takes ${receiveMaximum} messages at one time: raise that there for a slow line (Mosquitto: max_inflight_messages)`,
+      `it allows only ${receiveMaximum} messages in flight: raise that limit for a high-latency connection (Mosquitto: max_inflight_messages)`,
     );
-  if (maximumQoS === 0) found.push('it takes QoS 0 only: messages that are under way when the line breaks are lost');
-  if (retainAvailable === 0) found.push('it keeps no retained messages: they arrive, and are not kept there');
+  if (maximumQoS === 0) found.push('it supports only QoS 0: messages in flight are lost if the connection drops');
+  if (retainAvailable === 0)
+    found.push('it does not support retained messages: they are delivered without the retain flag');
   for (const filter of options.in.filters) {
     // Do not join the share group, which would take messages away from running bridges.
     const topicFilter = unshared(filter);
     const [code = ReasonCode.unspecifiedError] = await connection.subscribe([requestFor(topicFilter, 'none')]);
     const isAllowed = code < ReasonCode.unspecifiedError;
     found.push(
-      `it ${isAllowed ? 'allows' : 'refuses'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${describeReason(code)}`}`,
+      `it ${isAllowed ? 'allows' : 'rejects'} the subscription to ${topicFilter}${isAllowed ? '' : `: ${describeReason(code)}`}`,
     );
   }
-  connection.close('the check has ended');
+  connection.close('the check is complete');
   return found;
 }

@@ -66,9 +66,9 @@ const MQTT_311: readonly ProtocolVariant[] = [
 
 /** Permanent refusals. Mosquitto reports a wrong password as "not authorized". */
 const PERMANENT_REFUSALS: ReadonlyMap<ReasonCode, string> = new Map([
-  [ReasonCode.badUserNameOrPassword, 'the user name or password is wrong'],
-  [ReasonCode.notAuthorized, 'the user name or password is wrong, or this client may not connect'],
-  [ReasonCode.clientIdentifierNotValid, 'it does not take the client id; set client_id'],
+  [ReasonCode.badUserNameOrPassword, 'the username or password is wrong'],
+  [ReasonCode.notAuthorized, 'the username or password is wrong, or this client is not authorized'],
+  [ReasonCode.clientIdentifierNotValid, 'the client id is not valid; set client_id'],
   [ReasonCode.banned, 'this client is banned'],
 ]);
 
@@ -96,7 +96,7 @@ async function negotiate(url: string, options: RemoteOptions, deps: RemoteDeps):
     // RabbitMQ 3 closes the connection on an MQTT 5 CONNECT, but so does a network failure. MQTT 3.1.1 has neither
     // properties nor negative acknowledgements, so retry MQTT 5 once the remote broker is known to be reachable.
     const probe = await connectMqtt311(url, { options, deps: { ...deps, events: IGNORED } });
-    probe.connection.close('the other side is reachable');
+    probe.connection.close('the remote broker is reachable');
     const second = await tryConnect(url, MQTT_5, { options, deps });
     if (isConnected(second)) return second;
   }
@@ -117,8 +117,8 @@ async function connectMqtt311(url: string, attempt: Attempt): Promise<RemoteConn
     outcome = await tryConnect(url, variant, attempt);
     if (isConnected(outcome)) return outcome;
   }
-  if (outcome === 'unsupported') throw new BridgeError('REFUSED', `${maskUrl(url)} speaks neither MQTT 5 nor 3.1.1`);
-  const advice = 'if it is running, check the port, whether it wants TLS (mqtts), and whether it wants a certificate';
+  if (outcome === 'unsupported') throw new BridgeError('REFUSED', `${maskUrl(url)} supports neither MQTT 5 nor 3.1.1`);
+  const advice = 'if it is running, check the port, and whether it requires TLS (mqtts) or a client certificate';
   throw new BridgeError('UNREACHED', `${outcome.message}, before CONNACK in MQTT 5 and 3.1.1: ${advice}`);
 }
 
@@ -145,20 +145,20 @@ async function tryConnect(
   }
   const { reasonCode, properties } = connack;
   if (reasonCode === ReasonCode.success && clusterNamedIn(properties) === options.clusterId) {
-    connection.close('it leads back');
-    const why = `${maskUrl(url)} is this server itself, or a node of its cluster: name another broker`;
+    connection.close('the URL points to this cluster');
+    const why = `${maskUrl(url)} is this server itself, or a node of its cluster: use the URL of another broker`;
     throw new BridgeError('REFUSED', why);
   }
   isAccepted = reasonCode === ReasonCode.success;
   if (isAccepted) return { connection, connack };
-  connection.close('the other side has refused the bridge');
+  connection.close('the remote broker refused the connection');
   if (reasonCode === ReasonCode.unsupportedProtocolVersion) return 'unsupported';
   const permanent = PERMANENT_REFUSALS.get(reasonCode);
   const reason = permanent === undefined ? describeReason(reasonCode) : `${permanent} (0x${reasonCode.toString(16)})`;
-  const detail = properties?.reasonString === undefined ? '' : `; it says: ${properties.reasonString}`;
+  const detail = properties?.reasonString === undefined ? '' : `; reason: ${properties.reasonString}`;
   throw new BridgeError(
     permanent === undefined ? 'UNREACHED' : 'REFUSED',
-    `the other side refuses the bridge: ${reason}${detail}`,
+    `the remote broker refused the connection: ${reason}${detail}`,
   );
 }
 

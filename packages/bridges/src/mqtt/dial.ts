@@ -31,9 +31,12 @@ function parse(url: string): URL {
   // If a password contains `#`, `/` or `?`, the URL is unparsable or its username is parsed as the host.
   const isCutShort = parsed === undefined || parsed.hostname === '' || hasStrayAt(parsed);
   if (parsed?.password || (isCutShort && /:(?!\/\/).*@/s.test(url)))
-    throw new BridgeError('INVALID_URL', `${shown} has a password in it: use the settings username and password`);
+    throw new BridgeError(
+      'INVALID_URL',
+      `${shown} contains a password: use the username and password settings instead`,
+    );
   if (parsed === undefined || parsed.hostname === '')
-    throw new BridgeError('INVALID_URL', `${shown} is no address: write it as mqtts://mqtt.example.com`);
+    throw new BridgeError('INVALID_URL', `${shown} is not a valid URL: use the form mqtts://mqtt.example.com`);
   return parsed;
 }
 

@@ -50,7 +50,7 @@ export class MqttSession {
   /** Resolves when messages are being relayed. Errors: UNREACHED, REFUSED, INVALID_URL. */
   static async open(options: MqttSessionOptions, deps: MqttSessionDeps, signal: AbortSignal): Promise<MqttSession> {
     const session = new MqttSession(options, deps);
-    const onAbort = () => session.close('the bridge ends');
+    const onAbort = () => session.close('the bridge is stopping');
     signal.addEventListener('abort', onAbort, { once: true });
     try {
       await session.#open();
@@ -221,7 +221,7 @@ export class MqttSession {
     this.#deps.clock.setTimer(STALL_MS, () => {
       if (this.#closedBecause !== undefined) return;
       if (oldest !== undefined && relay.oldest === oldest)
-        this.close(`the other side has not acknowledged a message for ${STALL_MS / 1000} seconds`);
+        this.close(`the remote broker has not acknowledged a message for ${STALL_MS / 1000} seconds`);
       else this.#watch(relay);
     });
   }

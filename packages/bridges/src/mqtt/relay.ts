@@ -92,12 +92,12 @@ const TOPIC_BYTES_MAX = 65_535;
 const ADDED_BYTES_MAX = 1024;
 const ADDED_PROPERTIES_MAX = 4;
 
-const TOO_LARGE = 'it is larger than the other side takes';
+const TOO_LARGE = 'it is too large for the remote broker';
 const REJECTIONS = new Map<ReasonCode, string>([
-  [ReasonCode.notAuthorized, 'the other side does not allow it'],
-  [ReasonCode.topicNameInvalid, 'the other side takes no such topic'],
+  [ReasonCode.notAuthorized, 'the remote broker does not authorize it'],
+  [ReasonCode.topicNameInvalid, 'the remote broker rejects its topic name'],
   [ReasonCode.packetTooLarge, TOO_LARGE],
-  [ReasonCode.payloadFormatInvalid, 'the other side does not take its payload'],
+  [ReasonCode.payloadFormatInvalid, 'the remote broker rejects its payload format'],
 ]);
 const ERRORS: ReadonlySet<ReasonCode> = new Set([ReasonCode.unspecifiedError, ReasonCode.implementationSpecificError]);
 
@@ -231,7 +231,7 @@ export class Relay {
     if (why !== undefined) this.#reject(packet, why);
     else if (poison.isRemoteAtFault) {
       poison.reset();
-      this.#deps.onMisconfigured('the other side closes the connection, whatever it is sent');
+      this.#deps.onMisconfigured('the remote broker closes the connection on every message');
     } else {
       const verdict = poison.verdictOn(packet.packetId);
       if (verdict === 'send') this.#write(packet, topicName);
@@ -291,13 +291,13 @@ export class Relay {
   onRemoteAck(packetId: number, reasonCode: ReasonCode): void {
     const packet = this.#inFlight.get(packetId);
     if (packet === undefined) {
-      this.#close(`the other side acknowledges packet id ${packetId}, which is not under way`);
+      this.#close(`the remote broker acknowledged packet id ${packetId}, which is not in flight`);
       return;
     }
     const { clock, history, stats } = this.#deps;
     const outcome = this.#outcomeOf(packetId, reasonCode);
     if (outcome === 'failed') {
-      this.#close(`the other side could not take a message: ${describeReason(reasonCode)}; it is sent again`);
+      this.#close(`the remote broker failed to accept a message: ${describeReason(reasonCode)}; it will be resent`);
       return;
     }
     this.#inFlight.delete(packetId);
@@ -316,7 +316,7 @@ export class Relay {
 
   #rejectPoison(packet: PublishPacket): void {
     this.#rejecting++;
-    this.#reject(packet, 'the other side closes the connection when it comes', () => {
+    this.#reject(packet, 'the remote broker closes the connection when it is sent', () => {
       this.#rejecting--;
       this.#deps.history.poison.forget(packet.packetId);
       this.#sendBlocked();
@@ -347,7 +347,7 @@ export class Relay {
     const { errors } = this.#deps.history;
     const count = (errors.get(packetId) ?? 0) + 1;
     errors.set(packetId, count);
-    return count < ERRORS_MAX ? 'failed' : { rejection: `the other side answered ${count} times that it failed` };
+    return count < ERRORS_MAX ? 'failed' : { rejection: `the remote broker returned an error ${count} times` };
   }
 
   /** Handles a message from the remote broker. `isBacklog` means that it was queued there for a removed filter. */
@@ -366,7 +366,7 @@ export class Relay {
         acknowledge,
       );
     if (routed === undefined) {
-      if (isBacklog) reject('it was queued at the other side for a route that was removed');
+      if (isBacklog) reject('it was queued at the remote broker for a route that was removed');
       else if (this.#options.in.hasInvalidDestination(packet.topicName)) reject(INVALID_DESTINATION);
       else acknowledge();
     } else if (pathId !== undefined && (hasPassed(packet, pathId) || hasPassed(packet, mark))) {
@@ -389,14 +389,14 @@ export class Relay {
   /** Discards an inbound message that is too malformed to be delivered, even as a dead letter. */
   skip({ topicName, qos, packetId, why }: UnreadablePublish): void {
     this.#deps.stats.refused++;
-    this.#deps.onRejected(topicName, `${why}: it is left out`);
+    this.#deps.onRejected(topicName, `${why}: it is discarded`);
     if (qos > 0) this.#remote.acknowledge(packetId);
   }
 
   /** Handles a PUBACK from the local broker for an inbound message or a dead letter. */
   onLocalAck(packetId: number, reasonCode: ReasonCode): void {
     const onAck = this.#localAcks.get(packetId);
-    assert(onAck !== undefined, 'this broker acknowledges what it was sent', packetId);
+    assert(onAck !== undefined, 'the local broker acknowledges only messages in flight', packetId);
     this.#localAcks.delete(packetId);
     onAck(reasonCode);
   }
@@ -416,7 +416,7 @@ export class Relay {
       // For a retained message, a quota error means the retained limit. If the disk is full, the dead letter fails too.
       const isOfMessage = REJECTIONS.has(reasonCode) || (packet.retain && reasonCode === ReasonCode.quotaExceeded);
       if (isOfMessage) then(reason);
-      else this.#local.close(`this broker could not keep a message: ${reason}; it comes again`);
+      else this.#local.close(`the local broker could not store a message: ${reason}; it will be redelivered`);
     });
   }
 
@@ -425,7 +425,7 @@ export class Relay {
     const { packetBytesMax } = this.#local;
     if (3 * message.topicName.length > TOPIC_BYTES_MAX && Buffer.byteLength(message.topicName) > TOPIC_BYTES_MAX)
       return 'its topic is too long';
-    if (message.properties?.topicAlias !== undefined) return 'it has a topic alias, and the bridge has allowed none';
+    if (message.properties?.topicAlias !== undefined) return 'it has a topic alias, which the bridge does not allow';
     if (propertyCountOf(message) > PROPERTY_COUNT_MAX + ADDED_PROPERTIES_MAX)
       return `it has more than ${PROPERTY_COUNT_MAX} properties`;
     if (this.#local.publish(message, packetBytesMax + ADDED_BYTES_MAX) === 'written') return undefined;
@@ -433,7 +433,7 @@ export class Relay {
   }
 
   #newId(): number {
-    assert(this.#localAcks.size < PACKET_IDS, 'each message under way has a packet id of its own');
+    assert(this.#localAcks.size < PACKET_IDS, 'a packet id is free');
     do this.#lastId = (this.#lastId % PACKET_IDS) + 1;
     while (this.#localAcks.has(this.#lastId));
     return this.#lastId;
@@ -443,7 +443,7 @@ export class Relay {
   #reject(packet: PublishPacket, why: string, then: () => void = () => {}): void {
     const { history, onMisconfigured } = this.#deps;
     if (refusedAtMsOf(packet) === undefined && ++history.consecutiveRejections > REJECTIONS_MAX) {
-      onMisconfigured(`the other side refuses all it is sent: ${why}`);
+      onMisconfigured(`the remote broker rejects every message: ${why}`);
       return;
     }
     const { message, publishedAtMs } = this.#withoutTime(packet);
@@ -461,7 +461,7 @@ export class Relay {
       stats.refused++;
       onRejected(
         packet.topicName,
-        rejection === undefined ? why : `${why}; it cannot be a dead letter either, and is lost`,
+        rejection === undefined ? why : `${why}; it cannot be stored as a dead letter either, and is lost`,
       );
       done();
     });

@@ -99,6 +99,9 @@ export class RemoteSubscriptions {
   async #subscribe(filter: string): Promise<void> {
     const [code = ReasonCode.unspecifiedError] = await this.#sides.remote.subscribe([requestFor(filter, 'all')]);
     if (code >= ReasonCode.unspecifiedError)
-      throw new BridgeError('REFUSED', `the other side refuses the subscription to ${filter}: ${describeReason(code)}`);
+      throw new BridgeError(
+        'REFUSED',
+        `the remote broker rejected the subscription to ${filter}: ${describeReason(code)}`,
+      );
   }
 }

@@ -41,7 +41,7 @@ export class CheckpointTable {
     const make = exists === true ? '' : `CREATE TABLE ${this.#name} ${COLUMNS}; `;
     throw new BridgeError(
       'UNREACHED',
-      `the bridge may not note in ${this.#name} how far it has come: let an administrator type ${make}GRANT SELECT, INSERT, UPDATE ON ${this.#name} TO ${name}`,
+      `the bridge may not store its checkpoints in ${this.#name}: ask an administrator to run ${make}GRANT SELECT, INSERT, UPDATE ON ${this.#name} TO ${name}`,
     );
   }
 

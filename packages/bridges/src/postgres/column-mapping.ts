@@ -97,7 +97,7 @@ function placeholder(column: string, name: string): Value {
   if (/^[1-9]\d?$/.test(name)) return ({ message }) => JSON.stringify(message.wildcards[Number(name) - 1]);
   throw new BridgeError(
     'INVALID_COLUMN',
-    `the column ${column} cannot be filled: \${${name}} is not time, topic, payload, bytes, json, json.FIELD or the number of a wildcard`,
+    `the column ${column} has an invalid template: \${${name}} is not time, topic, payload, bytes, json, json.FIELD or the number of a wildcard`,
   );
 }
 
@@ -127,7 +127,7 @@ class MessageFields {
 
   get text(): string {
     if (this.#text === undefined && !isUtf8(this.message.payload))
-      throw new RowConversionError('the payload is no text in UTF-8');
+      throw new RowConversionError('the payload is not valid UTF-8');
     this.#text ??= String(this.message.payload);
     return this.#text;
   }
@@ -149,6 +149,6 @@ function parseJson(text: string): unknown {
       ),
     );
   } catch {
-    throw new RowConversionError('the payload is no JSON');
+    throw new RowConversionError('the payload is not valid JSON');
   }
 }

@@ -93,7 +93,7 @@ export class PostgresSink implements Sink {
       if (rows[0]?.may !== true)
         throw new BridgeError('UNREACHED', `the user may not insert into ${this.#table}: GRANT INSERT, SELECT`);
       await this.#checkpoints.exists(client);
-      return [`the database lets the bridge in, and ${this.#table} has all columns`];
+      return [`connected to the database, and ${this.#table} has all columns`];
     } finally {
       await client.end();
     }

@@ -76,7 +76,7 @@ export async function connectLocal(
   deps: LocalSessionDeps,
 ): Promise<ClientConnection> {
   const stream = deps.broker.openLink({ publishedAt });
-  if (stream === undefined) throw new BridgeError('UNREACHED', 'this broker takes no clients now');
+  if (stream === undefined) throw new BridgeError('UNREACHED', 'the local broker is not accepting clients');
   const { clock, events } = deps;
   // The subscriptions use No Local, so the bridge receives its own dead letters only during a resend.
   const prefix = deadLetterPrefix(name);
@@ -85,7 +85,11 @@ export async function connectLocal(
     else if (isInbound(packet)) connection.acknowledge(packet.packetId);
     else events.onPublish(fromDeadLetter(name, packet));
   };
-  const connection = new ClientConnection(stream, 5, { clock, peer: 'this broker', events: { ...events, onPublish } });
+  const connection = new ClientConnection(stream, 5, {
+    clock,
+    peer: 'the local broker',
+    events: { ...events, onPublish },
+  });
   const { reasonCode } = await connection.connect({
     protocolVersion: 5,
     clientId: clientIdOf(name),
@@ -98,7 +102,7 @@ export async function connectLocal(
     bridge: false,
   });
   if (reasonCode !== ReasonCode.success)
-    throw new BridgeError('UNREACHED', `this broker refuses the bridge: ${describeReason(reasonCode)}`);
+    throw new BridgeError('UNREACHED', `the local broker refused the connection: ${describeReason(reasonCode)}`);
   return connection;
 }
 
@@ -112,5 +116,5 @@ export async function subscribeLocal(
     isIdentified ? { subscriptionIdentifiers: [identifierOf(topicFilter)] } : undefined,
   );
   if (code >= ReasonCode.unspecifiedError)
-    throw new BridgeError('UNREACHED', `this broker refuses the subscription to ${topicFilter}`);
+    throw new BridgeError('UNREACHED', `the local broker rejected the subscription to ${topicFilter}`);
 }

@@ -36,7 +36,7 @@ export class DeadLetterPublisher {
     const codes = await Promise.all(letters.map((letter) => this.#publish(letter)));
     const failed = codes.find((code) => RETRYABLE.has(code));
     if (failed !== undefined)
-      throw new BridgeError('UNREACHED', `this broker could not keep a dead letter (0x${failed.toString(16)})`);
+      throw new BridgeError('UNREACHED', `the local broker could not store a dead letter (0x${failed.toString(16)})`);
     return new Set(letters.filter((_, index) => (codes[index] ?? 0) >= ReasonCode.unspecifiedError));
   }
 

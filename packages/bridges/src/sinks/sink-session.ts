@@ -97,7 +97,7 @@ export class SinkSession {
     const interrupt = () => void deps.sink.close().catch(() => {});
     signal.addEventListener('abort', interrupt, { once: true });
     try {
-      if (signal.aborted) throw new BridgeError('UNREACHED', 'the bridge ends');
+      if (signal.aborted) throw new BridgeError('UNREACHED', 'the bridge is stopping');
       await session.#open();
     } catch (error) {
       await deps.sink.close();
@@ -105,7 +105,7 @@ export class SinkSession {
     } finally {
       signal.removeEventListener('abort', interrupt);
     }
-    if (signal.aborted) session.close('the bridge ends');
+    if (signal.aborted) session.close('the bridge is stopping');
     void session.#run();
     return session;
   }
@@ -304,11 +304,11 @@ export class SinkSession {
     if (letters.length === batch.length)
       this.#consecutiveRejections += letters.filter(({ packet }) => refusedAtMsOf(packet) === undefined).length;
     if (this.#consecutiveRejections >= REJECTIONS_MAX)
-      throw new BridgeError('REFUSED', `the other side refuses all it is sent: ${letters.at(-1)?.why}`);
+      throw new BridgeError('REFUSED', `the target rejects every message: ${letters.at(-1)?.why}`);
     this.#source?.connection.resume(); // the acknowledgements arrive on this connection
     const lost = await this.#deadLetters?.store(letters);
     for (const letter of letters) {
-      const end = lost?.has(letter) ? '; this broker does not take it as a dead letter either: it is lost' : '';
+      const end = lost?.has(letter) ? '; it cannot be stored as a dead letter either, and is lost' : '';
       this.#deps.onRejected(letter.packet.topicName, `${letter.why}${end}`);
     }
   }

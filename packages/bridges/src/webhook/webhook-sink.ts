@@ -78,9 +78,9 @@ export class WebhookSink implements Sink {
     );
     if (response instanceof NoResponse) throw new BridgeError('UNREACHED', response.message);
     const { status } = response;
-    if (status >= 200 && status < 300) return ['the service answers'];
+    if (status >= 200 && status < 300) return ['the service is reachable'];
     if (status === 401 || status === 407) throw this.#sessionError(response);
-    return [`the service answers: to HEAD with status ${status}, and perhaps otherwise to POST`];
+    return [`the service is reachable: it responds to HEAD with status ${status}, which may differ for POST`];
   }
 
   /** Errors: UNREACHED. */
@@ -159,8 +159,7 @@ export class WebhookSink implements Sink {
     try {
       return await send(AbortSignal.any([signal, timeout.signal]));
     } catch (cause) {
-      if (timeout.signal.aborted)
-        return new NoResponse(`no answer within ${REQUEST_TIMEOUT_MS / 1000} s`, { wasIdle: false });
+      if (timeout.signal.aborted) return new NoResponse('X', { wasIdle: false });
       if (cause instanceof NoResponse) return cause;
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause });
     } finally {
@@ -171,9 +170,9 @@ export class WebhookSink implements Sink {
   #sessionError({ status, retryAfter, text }: HttpResponse): BridgeError {
     const advice =
       status < 400
-        ? ': the server sends to another address: name that as url'
+        ? ': the server redirects to another URL: set url to it'
         : status === 401 || status === 407
-          ? ': check the login'
+          ? ': check the credentials'
           : text && `: ${text}`;
     const afterMs = retryAfter === undefined ? undefined : this.#delayOf(retryAfter);
     return new BridgeError('UNREACHED', `status ${status}${advice}`, { afterMs });

@@ -25,83 +25,83 @@ const text = () => z.string().min(1, 'must not be empty').optional();
 const bridge = z.strictObject({
   url: setting(
     stringList(),
-    'The other side, such as mqtts://mqtt.example.com. Of several addresses the first that answers is taken.',
+    'The URL of the target, such as mqtts://mqtt.example.com. Several URLs are tried in order.',
   ),
-  username: setting(text(), 'Who logs in at the other side.'),
-  password: setting(text(), { description: 'The password of username.', secret: true }),
+  username: setting(text(), 'The username for the target.'),
+  password: setting(text(), { description: 'The password for the target.', secret: true }),
   ca: setting(
     text(),
-    'A PEM file of the authorities that may vouch for the other side; those of the system when absent.',
+    'A PEM file with the CA certificates that verify the target. If unset, the default CAs are used.',
   ),
-  cert: setting(text(), 'A PEM file with the certificate of this client, where the other side asks for one. With key.'),
-  key: setting(text(), 'A PEM file with the key of cert.'),
+  cert: setting(text(), 'A PEM file with the client certificate for mutual TLS. Requires key.'),
+  key: setting(text(), 'A PEM file with the private key for cert.'),
   alpn: setting(text(), {
-    description: 'For mqtts: the protocol that the TLS handshake names (ALPN), where the other side asks for one.',
-    defaultText: 'none; with the preset aws-iot x-amzn-mqtt-ca, or mqtt for a login without a certificate',
+    description: 'The ALPN protocol name for mqtts, if the remote broker requires one.',
+    defaultText: 'none; with the aws-iot preset, x-amzn-mqtt-ca, or mqtt for password authentication',
   }),
   client_id: setting(text(), {
-    description: 'Under which client id the bridge connects to a broker.',
-    defaultText: 'the name of the bridge, behind an id of this cluster',
+    description: 'The client id of the bridge on the remote broker.',
+    defaultText: 'the cluster id, a hyphen and the bridge name',
   }),
   keep_alive_seconds: setting(
     z.int().min(5).max(65_535).prefault(60),
-    'Seconds of silence after which the bridge asks whether a broker is still there.',
+    'The MQTT keep alive for the remote broker, in seconds.',
   ),
   notify: setting(
     z.boolean().prefault(false),
-    'Whether a broker shows 1 while the bridge is connected, and 0 afterwards, at $SYS/broker/connection/<client id>/state.',
+    'Whether to publish the connection state (1 or 0) to $SYS/broker/connection/<client id>/state on the remote broker.',
   ),
   nodes: setting(nodes(), {
-    description: 'In a cluster: the ids of the nodes that reach the other side, such as [1, 2].',
+    description: 'The ids of the nodes that can reach the target and may run the bridge, such as [1, 2].',
     defaultText: 'all nodes',
   }),
   out: setting(
     stringList(),
-    `Topics that are sent there, such as "sensors/#", or "sensors/# -> plant7/\${1}" to send them under another name, where \${1} is what the first wildcard stands for; "-sensors/debug/#" leaves topics out. The first that fits decides.`,
+    `Routes for outbound messages. "sensors/#" forwards topics unchanged. "sensors/# -> plant7/\${1}" renames them, where \${1} is the value of the first wildcard. "-sensors/debug/#" excludes topics. The first matching route applies.`,
   ),
   in: setting(
     stringList(),
-    `Topics of the other side that are published here, written as in out: "plant7/commands/# -> commands/\${1}". A filter that begins with $share/GROUP/ is a shared subscription there.`,
+    `Routes for inbound messages from the remote broker, in the same syntax as out: "plant7/commands/# -> commands/\${1}". A filter that starts with $share/GROUP/ is a shared subscription on the remote broker.`,
   ),
   preset: setting(
     z.enum(['none', 'aws-iot', 'azure-event-grid']).prefault('none'),
-    'A cloud service whose limits the bridge keeps to: AWS IoT Core, or Azure Event Grid.',
+    'Applies the limits of a cloud service: AWS IoT Core or Azure Event Grid.',
   ),
   max_age: setting(duration.optional(), {
     description:
-      'Messages that are older are not sent any more: 90s, 10m, 24h or 7d. What waits longer than journal.retention_ms is gone in any case.',
-    defaultText: 'none: all that is kept is sent',
+      'Messages older than this are dropped instead of sent, for example 90s, 10m, 24h or 7d. journal.retention_ms always applies too.',
+    defaultText: 'none; all queued messages are sent',
   }),
   published_at: setting(
     z.boolean().prefault(false),
-    'Whether messages tell a broker of MQTT 5 when they were published, in milliseconds since 1970: as the user property published-at.',
+    'Whether to add the publish time, in Unix milliseconds, as the user property published-at. MQTT 5 only.',
   ),
   path: setting(
     z.boolean().prefault(true),
-    'Messages for a broker of MQTT 5 name the clusters that they have passed, in user properties called bridge-path, so that none goes round in a circle.',
+    'Whether to prevent loops by recording each cluster that a message passes through in the user property bridge-path. MQTT 5 only.',
   ),
   batch: setting(
     z.int().min(1).max(1000).prefault(1),
-    'For a web server: how many messages go into one request. With 1 the body is the payload, with more a JSON array.',
+    'Webhooks: the number of messages per request. With 1 the body is the payload; otherwise it is a JSON array.',
   ),
   concurrency: setting(
     z.int().min(1).max(64).prefault(16),
-    'For a web server: how many requests may be in flight. Messages of one topic always arrive in order; with 1, those of all topics do.',
+    'Webhooks: the maximum number of requests in flight. Messages of one topic always arrive in order. With 1, the order is preserved across all topics.',
   ),
   headers: setting(
-    z.record(z.string().regex(/^[!#$%&'*+.^`|~\w-]+$/, 'must be the name of a header'), z.string()).prefault({}),
+    z.record(z.string().regex(/^[!#$%&'*+.^`|~\w-]+$/, 'must be a valid HTTP header name'), z.string()).prefault({}),
     {
-      description: 'For a web server: headers of each request, such as { authorization = "Bearer …" }.',
+      description: 'Webhooks: headers to send with each request, such as { authorization = "Bearer …" }.',
       secret: true,
     },
   ),
   table: setting(
     text(),
-    'For a database: the table that gets a row for each message, with its schema if it needs one.',
+    'PostgreSQL: the table into which each message is inserted, optionally qualified with a schema.',
   ),
   columns: setting(
     z.record(z.string().min(1, 'must not be empty'), z.string()).prefault({}),
-    `For a database: what stands in each column, such as { time = "\${time}", device = "\${1}", celsius = "\${json.temperature}" }. docs/bridges.md has the rest.`,
+    `PostgreSQL: the template for each column, such as { time = "\${time}", device = "\${1}", celsius = "\${json.temperature}" }. See docs/bridges.md.`,
   ),
 });
 
@@ -109,7 +109,7 @@ export const bridges = z
   .record(
     z.string().regex(NAME, {
       message:
-        'is no name for a bridge: use up to 32 of a-z, 0-9 and single _, so that an environment variable can name it',
+        'is not a valid bridge name: use up to 32 characters from a-z, 0-9 and single _, so that it works in environment variables',
     }),
     bridge,
   )
@@ -123,10 +123,10 @@ export function* bridgeConflicts(
 ): Iterable<{ readonly path: readonly string[]; readonly message: string }> {
   for (const [name, { url, out, in: inbound, cert, key }] of Object.entries(all)) {
     const at = (setting: string, message: string) => ({ path: ['bridges', name, setting], message });
-    if (url.length === 0) yield at('url', 'is required: name the other side, such as mqtts://mqtt.example.com');
+    if (url.length === 0) yield at('url', 'is required: set the URL of the target, such as mqtts://mqtt.example.com');
     if (out.length + inbound.length === 0)
-      yield at('out', 'is required where in names nothing: name topics that are sent there, such as "sensors/#"');
+      yield at('out', 'is required if in is empty: list the topics to forward, such as "sensors/#"');
     if ((cert === undefined) !== (key === undefined))
-      yield at(cert === undefined ? 'cert' : 'key', 'is required because the other of cert and key is given');
+      yield at(cert === undefined ? 'cert' : 'key', 'is required because cert and key must be set together');
   }
 }

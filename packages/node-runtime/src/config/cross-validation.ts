@@ -88,47 +88,50 @@ export function* settingConflicts(config: DependentSettings): Iterable<Conflict>
     ['key', 'cert'],
   ] as const)
     if (http.tls[name] === undefined && http.tls[other] !== undefined)
-      yield { path: ['http', 'tls', name], message: `is required beside http.tls.${other}` };
+      yield { path: ['http', 'tls', name], message: `is required because http.tls.${other} is set` };
   if (!isLoopback(grpc.bind.host) && grpc.secret === undefined && grpc.tls.ca === undefined) {
     yield {
       path: ['grpc', 'secret'],
-      message: `is required because grpc.bind (${grpc.bind.host}) can be reached from other machines: set the same secret on every node, or grpc.tls.cert, key and ca, or bind to 127.0.0.1`,
+      message: `is required because grpc.bind (${grpc.bind.host}) is reachable from other machines: set the same secret on every node, or set grpc.tls.cert, key and ca, or bind to 127.0.0.1`,
     };
   }
   if (meta.election_ms < 4 * meta.heartbeat_ms) {
     yield {
       path: ['meta', 'election_ms'],
-      message: `must be at least four times meta.heartbeat_ms (${meta.heartbeat_ms}), so that one lost heartbeat starts no election`,
+      message: `must be at least four times meta.heartbeat_ms (${meta.heartbeat_ms}), so that one lost heartbeat does not start an election`,
     };
   }
   if (meta.join && meta.bootstrap) {
     yield {
       path: ['meta', 'bootstrap'],
-      message: 'is set beside meta.join: a node without data either founds a cluster of its own or joins one',
+      message: 'conflicts with meta.join: a new node either bootstraps a cluster or joins one',
     };
   }
   yield* storageConflicts(config);
   yield* clusterConflicts(config);
   const { bytes_per_second: bytesPerSecond } = config.mqtt.limits;
   if (bytesPerSecond > 0 && bytesPerSecond < 1024)
-    yield { path: ['mqtt', 'limits', 'bytes_per_second'], message: 'must be 0 for no bound, or at least 1024' };
+    yield { path: ['mqtt', 'limits', 'bytes_per_second'], message: 'must be 0 (unlimited) or at least 1024' };
   const buckets = [
     { path: ['storage', 's3'], given: config.storage.s3 },
     { path: ['journal', 'tier'], given: config.journal.tier },
   ];
   for (const { path, given } of buckets) {
     if ((given.access_key_id === undefined) === (given.secret_access_key === undefined)) continue;
-    yield { path: [...path, 'secret_access_key'], message: 'and access_key_id go together: give both or none' };
+    yield { path: [...path, 'secret_access_key'], message: 'and access_key_id must be set together' };
   }
   const { jwt } = config.mqtt.auth;
   if (jwt.jwks_url !== undefined && jwt.key_file !== undefined) {
-    yield { path: ['mqtt', 'auth', 'jwt', 'key_file'], message: 'is given beside mqtt.auth.jwt.jwks_url: one of them' };
+    yield {
+      path: ['mqtt', 'auth', 'jwt', 'key_file'],
+      message: 'conflicts with mqtt.auth.jwt.jwks_url: set only one of them',
+    };
   }
   const hasKeys = jwt.jwks_url !== undefined || jwt.key_file !== undefined;
   if (hasKeys !== jwt.algorithms.length > 0) {
     yield {
       path: ['mqtt', 'auth', 'jwt', 'algorithms'],
-      message: hasKeys ? 'must name what tokens may be signed with, such as RS256' : 'needs a jwks_url or a key_file',
+      message: hasKeys ? 'must list the allowed signature algorithms, such as RS256' : 'needs a jwks_url or a key_file',
     };
   }
   yield* tlsConflicts('tls', config.mqtt.listeners.tls);
@@ -146,8 +149,7 @@ function* storageConflicts(config: DependentSettings): Iterable<Conflict> {
     // a key of `needed`
     const isOther = others.has(engine as keyof typeof needed) && !storage.rules.includes(`-${engine}`);
     if (location !== undefined || (storage.type !== engine && !isOther)) continue;
-    const because =
-      storage.type === engine ? `storage.type is ${engine}` : `a storage rule or a stream names ${engine}`;
+    const because = storage.type === engine ? `storage.type is ${engine}` : `a storage rule or a stream uses ${engine}`;
     yield { path: ['storage', engine, engine === 's3' ? 'bucket' : 'url'], message: `is required because ${because}` };
   }
 }
@@ -159,12 +161,12 @@ function* clusterConflicts(config: DependentSettings): Iterable<Conflict> {
   if (because !== undefined)
     yield {
       path: ['mqtt', 'cluster', 'brokers'],
-      message: `is "many", which needs storages that several brokers write to (journal, postgres, redis): ${because}`,
+      message: `is "many", which requires a storage that supports several writers (journal, postgres, redis), but ${because}`,
     };
   if (brokers !== 'one' && bind && !isLoopback(bind.host) && grpc.secret === undefined && grpc.tls.ca === undefined)
     yield {
       path: ['grpc', 'secret'],
-      message: `is required because other machines reach the port for brokers (mqtt.cluster.bind, ${bind.host}): set the same secret on every node, or grpc.tls.cert, key and ca`,
+      message: `is required because mqtt.cluster.bind (${bind.host}) is reachable from other machines: set the same secret on every node, or set grpc.tls.cert, key and ca`,
     };
 }
 
@@ -173,7 +175,7 @@ function* rpcTlsConflicts(tls: RpcTlsSettings): Iterable<Conflict> {
   const missing = names.filter((name) => tls[name] === undefined);
   if (missing.length === 0 || missing.length === names.length) return;
   for (const name of missing) {
-    const message = 'is required beside the others of grpc.tls: certificate, key and authority belong together';
+    const message = 'is required because grpc.tls.cert, key and ca must be set together';
     yield { path: ['grpc', 'tls', name], message };
   }
 }
@@ -186,7 +188,7 @@ function* tlsConflicts(kind: 'tls' | 'wss', tls: TlsSettings): Iterable<Conflict
   }
   if (tls.cert.length !== tls.key.length) {
     const counts = `${tls.key.length} for ${tls.cert.length}`;
-    yield { path: [...path, 'key'], message: `must name one key for each file of cert (${counts})` };
+    yield { path: [...path, 'key'], message: `must list one key for each file in cert (${counts})` };
   }
   if (tls.client_certificate !== 'none' && tls.ca === undefined) {
     yield { path: [...path, 'ca'], message: `is required because client_certificate is "${tls.client_certificate}"` };
@@ -206,25 +208,25 @@ function* quicConflicts(quic: QuicSettings): Iterable<Conflict> {
 
 function* embeddedConflicts({ roles, meta, node_id }: DependentSettings): Iterable<Conflict> {
   if (!meta.groups.includes('metadata')) {
-    yield { path: ['meta', 'groups'], message: 'must name metadata, which has the members of the cluster' };
+    yield { path: ['meta', 'groups'], message: 'must include metadata, the group that stores the cluster membership' };
   }
   const hasMeta = roles.includes('meta');
   if (hasMeta && meta.peers.size > 0 && !meta.peers.has(node_id)) {
     yield {
       path: ['meta', 'peers'],
-      message: `does not list this node (node_id ${node_id}), which has the role meta: add it, or take the role away`,
+      message: `does not list this node (node_id ${node_id}), which has the meta role: add the node, or remove the role`,
     };
   }
   if (!hasMeta && meta.peers.size === 0) {
     yield {
       path: ['meta', 'peers'],
-      message: 'is required without the role meta: name the node that has it, such as meta.peers.1=127.0.0.1:1228',
+      message: 'is required without the meta role: list the nodes that have it, such as meta.peers.1=127.0.0.1:1228',
     };
   }
   if (meta.etcd.endpoints.length > 0) {
     yield {
       path: ['meta', 'etcd', 'endpoints'],
-      message: 'names an etcd, and meta.backend is embedded: set meta.backend to etcd, or take the endpoints away',
+      message: 'is set, but meta.backend is embedded: set meta.backend to etcd, or remove the endpoints',
     };
   }
 }
@@ -233,7 +235,7 @@ function* etcdConflicts({ roles, meta }: DependentSettings): Iterable<Conflict> 
   const { endpoints, username, password, ca, cert, key } = meta.etcd;
   const at = (name: string, message: string): Conflict => ({ path: ['meta', 'etcd', name], message });
   if (roles.includes('meta')) {
-    const message = 'contains meta, and meta.backend is etcd, which keeps the metadata instead: take the role away';
+    const message = 'contains meta, but meta.backend is etcd, which replaces that role: remove the role';
     yield { path: ['roles'], message };
   }
   const inapplicable = {
@@ -243,26 +245,26 @@ function* etcdConflicts({ roles, meta }: DependentSettings): Iterable<Conflict> 
     groups: meta.groups.length > 1,
   };
   for (const [name, given] of Object.entries(inapplicable)) {
-    const message = 'means nothing with meta.backend etcd, where no node carries metadata: take it away';
+    const message = 'does not apply when meta.backend is etcd: remove it';
     if (given) yield { path: ['meta', name], message };
   }
   if (endpoints.length === 0) {
-    yield at('endpoints', 'is required because meta.backend is etcd: name its members, such as 127.0.0.1:2379');
+    yield at('endpoints', 'is required because meta.backend is etcd: list its members, such as 127.0.0.1:2379');
   }
   if ((username === undefined) !== (password === undefined)) {
     yield at(
       username === undefined ? 'username' : 'password',
-      'is required because the other half of the login is given',
+      'is required because username and password must be set together',
     );
   }
   const encrypted = endpoints.filter((endpoint) => endpoint.startsWith('https://')).length;
   if (encrypted > 0 && encrypted < endpoints.length) {
-    yield at('endpoints', 'are https in part: all of them, or none');
+    yield at('endpoints', 'must either all use https or all use http');
   }
   if (encrypted === 0 && (ca ?? cert ?? key) !== undefined) {
-    yield at('endpoints', 'must be https://host:port because meta.etcd names certificates');
+    yield at('endpoints', 'must be https://host:port because meta.etcd has TLS files');
   }
   if ((cert === undefined) !== (key === undefined)) {
-    yield at(cert === undefined ? 'cert' : 'key', 'is required because the other of cert and key is given');
+    yield at(cert === undefined ? 'cert' : 'key', 'is required because cert and key must be set together');
   }
 }

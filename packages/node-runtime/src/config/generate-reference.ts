@@ -14,13 +14,13 @@ export function configurationReference(): string {
   return `${lines.join('\n')}\n`;
 }
 
-const TABLE_HEAD = ['| setting | what it does | values | default |', '|---|---|---|---|'];
+const TABLE_HEAD = ['| Setting | Description | Values | Default |', '|---|---|---|---|'];
 
 const INTRODUCTION = `# Settings
 
 <!-- Written from packages/node-runtime/src/config/schema.ts by scripts/reference.mjs. Do not edit. -->
 
-How a setting is given, and those that people change: [configure a server](../configure.md).`;
+For the syntax and the most common settings, see [Configuration](../configure.md).`;
 
 function rowOf(setting: Setting): string {
   const cells = [`\`${setting.path.join('.')}\``, setting.description, typeText(setting), defaultText(setting)];

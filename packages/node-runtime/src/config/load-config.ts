@@ -114,7 +114,7 @@ function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonl
   return assignments.flatMap(({ path, origin }) => {
     if (settingAt(path)) return [];
     const key = path.join('.');
-    if (isTable(path)) return [`${origin}: ${key} is a table of settings and takes no value itself`];
+    if (isTable(path)) return [`${origin}: ${key} is a table of settings and cannot have a value`];
     const keys = allSettings().map(({ path: own }) => namedAs(own, path).join('.'));
     const suggestions = suggestKeys(path, keys);
     const hint =
@@ -153,7 +153,7 @@ function throwIfAny(problems: readonly string[]): void {
   const text =
     problems.length === 1
       ? `${only}`
-      : `${problems.length} settings are wrong:\n${problems.map((p) => `  ${p}`).join('\n')}`;
+      : `${problems.length} settings are invalid:\n${problems.map((p)`;
   throw new RuntimeError('CONFIG_INVALID', maskUrlsIn(text));
 }
 

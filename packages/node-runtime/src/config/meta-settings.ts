@@ -21,22 +21,23 @@ const etcd = z
             .regex(/^(https?:\/\/)?[^\s/]+:\d{1,5}$/, 'must be host:port, http://host:port or https://host:port'),
         )
         .prefault([]),
-      'With meta.backend etcd: its members, host:port, or https://host:port for TLS. One is enough while it lives.',
+      'The etcd members, as host:port, or https://host:port for TLS. One reachable member is enough. Used if meta.backend is etcd.',
     ),
     namespace: setting(
       z.string().max(128, 'must have at most 128 characters').prefault('robustmq/'),
-      'What every key in etcd begins with. The name of the cluster and a slash follow, so that clusters may share an etcd.',
+      'The prefix of all keys in etcd. The cluster name and a slash are appended, so that clusters can share an etcd.',
     ),
     username: setting(z.string().min(1, 'must not be empty').optional(), {
-      description: 'Who logs in, where etcd has authentication enabled. Needs a role with readwrite on the keys above.',
+      description:
+        'The username, if etcd has authentication enabled. The user needs readwrite permission on the namespace.',
     }),
     password: setting(z.string().min(1, 'must not be empty').optional(), {
-      description: 'The password of meta.etcd.username.',
+      description: 'The password for meta.etcd.username.',
       secret: true,
     }),
-    ca: setting(file(), 'A PEM file of the authorities that may vouch for etcd; those of the system when absent.'),
-    cert: setting(file(), 'A PEM file with the certificate of this client, for an etcd that asks for one.'),
-    key: setting(file(), 'A PEM file with the key of meta.etcd.cert.'),
+    ca: setting(file(), 'A PEM file with the CA certificates that verify etcd. If unset, the default CAs are used.'),
+    cert: setting(file(), 'A PEM file with the client certificate, if etcd requires one.'),
+    key: setting(file(), 'A PEM file with the private key for meta.etcd.cert.'),
   })
   .prefault({});
 
@@ -44,41 +45,41 @@ export const meta = z
   .strictObject({
     backend: setting(
       z.enum(['embedded', 'etcd']).prefault('embedded'),
-      'Who keeps the metadata. embedded: the nodes with the role meta, with a Raft of their own. etcd: an etcd of yours, 3.4 or later; no node has the role meta then (docs/etcd.md).',
+      'The metadata backend. embedded: a Raft cluster formed by the nodes with the meta role. etcd: an external etcd 3.4 or later, in which case no node has the meta role (docs/etcd.md).',
     ),
     peers: setting(peers.prefault({}), {
       description:
-        'The gRPC addresses of all nodes with the role meta, by node id, this one included. Nodes without data found one cluster together when each has met all others once; with one missing they wait and say for whom. Empty, or only this node: it is a cluster of its own at once.',
+        'The gRPC addresses of all nodes with the meta role, including this one, by node id. New nodes bootstrap a cluster once each has reached all the others; until then they wait and log which peers are missing. If the map is empty or has only this node, it starts a single-node cluster.',
     }),
     join: setting(
       z.boolean().prefault(false),
-      'A node without data joins the cluster of the other meta.peers instead of founding one with them: it catches up and then votes. A node that lost its data joins under a new node_id. Means nothing once it has data.',
+      'Makes a new node join the existing cluster in meta.peers instead of bootstrapping one. The node catches up and then becomes a voter. A node that lost its data must join with a new node_id. Ignored once the node has data.',
     ),
     bootstrap: setting(
       z.boolean().prefault(false),
-      'A node without data founds a cluster of itself alone at once (--bootstrap), whatever meta.peers says; the others then join it with meta.join. Nothing else makes one node found a cluster while meta.peers names more. Means nothing once it belongs to a cluster.',
+      'Makes a new node bootstrap a single-node cluster immediately, regardless of meta.peers (--bootstrap). Other nodes then join with meta.join. This is the only way for a node to bootstrap alone when meta.peers lists others. Ignored once the node belongs to a cluster.',
     ),
     groups: setting(
       z
         .array(z.enum(['metadata', 'mqtt', 'offset']))
-        .min(1, 'must name at least metadata')
+        .min(1, 'must include at least metadata')
         .prefault(['metadata']),
-      'The Raft groups of the cluster, the same on every node and chosen when it is founded. With mqtt, sessions are in a group of their own; with offset, the offsets of consumer groups are. One is enough.',
+      'The Raft groups of the cluster. They are fixed at bootstrap and must be the same on every node. mqtt moves sessions to a separate group, and offset does the same for consumer group offsets. One group is usually enough.',
     ),
     heartbeat_ms: setting(
       z.int().min(10).max(10_000).prefault(100),
-      'Milliseconds between the heartbeats of the Raft leader.',
+      'The heartbeat interval of the Raft leader, in milliseconds.',
     ),
     election_ms: setting(
       z.int().min(50).max(60_000).prefault(600),
-      'Milliseconds without a heartbeat after which an election begins; drawn between this and twice this. At least four times heartbeat_ms.',
+      'The Raft election timeout, in milliseconds. The actual timeout is random, between this value and twice this value. Must be at least four times heartbeat_ms.',
     ),
     disk_reserve_bytes: setting(
       z
         .int()
         .min(0)
         .prefault(64 * MiB),
-      'A node with less free space than this, in bytes, is short of space. When a quorum is, changes are refused except for those that make room; reading goes on. It ends by itself when there is a quarter more.',
+      'A node with less free space than this, in bytes, is low on disk. While a quorum is low on disk, only reads and writes that free space are accepted. The node recovers when its free space is 25% above this value.',
     ),
     etcd,
   })

@@ -12,29 +12,35 @@ const text = z.string().min(1, 'must not be empty').optional();
 
 const jwt = z
   .strictObject({
-    jwks_url: setting(text, 'Where the public keys of the issuer of tokens are; https, or http on this machine.'),
+    jwks_url: setting(text, 'The JWKS URL of the token issuer. It must use https, unless it is on this machine.'),
     key_file: setting(
       text,
-      'A file with the public key that tokens are signed with, in PEM or as a JWKS, or with the secret of HS256, HS384 and HS512.',
+      'A file with the public key that verifies tokens, as PEM or JWKS, or with the secret for HS256, HS384 and HS512.',
     ),
     algorithms: setting(
       z.array(z.string()).prefault([]),
-      'What tokens may be signed with, such as RS256 or ES256. Required with jwks_url or key_file.',
+      'The allowed signature algorithms, such as RS256 or ES256. Required with jwks_url or key_file.',
     ),
-    issuer: setting(text, 'What the claim iss of a token must be.'),
-    audience: setting(text, 'What the claim aud of a token must be, or hold.'),
-    username_claim: setting(z.string().min(1).prefault('sub'), 'The claim with the user name.'),
+    issuer: setting(text, 'The required value of the iss claim.'),
+    audience: setting(text, 'A value that the aud claim must equal or contain.'),
+    username_claim: setting(z.string().min(1).prefault('sub'), 'The claim that contains the username.'),
   })
   .prefault({});
 
 const http = z
   .strictObject({
-    url: setting(text, 'A service that is asked with POST and JSON who a client is: docs/logins.md.'),
+    url: setting(
+      text,
+      'The URL of an HTTP service that authenticates clients. It receives a JSON POST request (docs/logins.md).',
+    ),
     timeout_ms: setting(
       z.int().min(1).max(60_000).prefault(5000),
-      'Milliseconds for one answer, of which 15,000 count; a client without one is refused.',
+      'The request timeout in milliseconds, capped at 15,000. If it expires, the connection is refused.',
     ),
-    cache_ms: setting(z.int().min(0).max(HOUR_MS).prefault(0), 'Milliseconds for which "allow" is remembered.'),
+    cache_ms: setting(
+      z.int().min(0).max(HOUR_MS).prefault(0),
+      'How long a successful authentication is cached, in milliseconds.',
+    ),
   })
   .prefault({});
 
@@ -42,27 +48,27 @@ export const auth = z
   .strictObject({
     anonymous: setting(
       z.enum(['loopback', 'everywhere', 'nowhere']).prefault('loopback'),
-      'Who may connect without a user name. loopback: clients on this machine only.',
+      'From where clients may connect without a username. loopback allows only clients on this machine.',
     ),
     users: setting(users.prefault({}), {
-      description: 'User names and the scrypt hashes of their passwords: scrypt$N$r$p$salt$key.',
+      description: 'Usernames and their password hashes, in the format scrypt$N$r$p$salt$key.',
       secret: true,
     }),
     password_file: setting(
       text,
-      'A file of users, name:hash on each line, as mosquitto_passwd of any version writes it. It is read every 30 seconds.',
+      'A password file with one name:hash per line, as written by any version of mosquitto_passwd. It is reloaded every 30 seconds.',
     ),
     certificate_username: setting(
       z.enum(['none', 'common_name', 'alternative_name']).prefault('none'),
-      'Which name of a verified client certificate is a user name.',
+      'The field of a verified client certificate that is used as the username.',
     ),
     psk_username: setting(
       z.enum(['none', 'identity']).prefault('none'),
-      'Whether the identity of a pre-shared key is the user name. It is asked as certificate in order.',
+      'Whether the TLS-PSK identity is used as the username. In order, this method counts as certificate.',
     ),
     order: setting(
       z.array(z.enum(['certificate', 'jwt', 'password', 'http'])).prefault(['certificate', 'jwt', 'password', 'http']),
-      'Who is asked first who a client is. The first that knows it decides; what is not configured is passed over.',
+      'The order in which authentication methods are tried. The first method that recognizes the client decides. Methods that are not configured are skipped.',
     ),
     jwt,
     http,
@@ -73,19 +79,19 @@ const httpAuthorizer = z
   .strictObject({
     url: setting(
       text,
-      'A service that is asked with POST and JSON whether a client may do what the rules allow it: docs/logins.md.',
+      'The URL of an HTTP service that authorizes requests which the access rules allow. It receives a JSON POST request (docs/logins.md).',
     ),
     timeout_ms: setting(
       z.int().min(1).max(60_000).prefault(2000),
-      'Milliseconds for one answer, of which 5,000 count; without one the client keeps its message and tries again.',
+      'The request timeout in milliseconds, capped at 5,000. If it expires, the message is not accepted and the client must retry.',
     ),
     cache_ms: setting(
       z.int().min(0).max(HOUR_MS).prefault(10_000),
-      'Milliseconds for which an answer is remembered with the connection.',
+      'How long a decision is cached per connection, in milliseconds.',
     ),
     max_at_once: setting(
       z.int().min(1).max(4096).prefault(64),
-      'Requests in flight at one time; 4,096 more are queued. A request beyond those counts as unanswered, not as denied.',
+      'The maximum number of requests in flight. Up to 4,096 more are queued. Further requests are treated as timed out, not as denied.',
     ),
   })
   .prefault({});
@@ -94,15 +100,15 @@ export const acl = z
   .strictObject({
     rules: setting(
       z.array(z.string()).prefault([]),
-      'Access rules: allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>. A name or a filter with a space is quoted. The first that concerns a request decides. Those in the metadata follow.',
+      'Access rules: allow|deny publish|subscribe|all [user=NAME] [client=ID] <topic filter>. Quote a name or filter that contains a space. The first matching rule applies. Rules stored in the metadata are evaluated after these.',
     ),
     default: setting(
       z.enum(['deny-with-rules', 'allow', 'deny']).prefault('deny-with-rules'),
-      'What holds where no rule does. deny-with-rules: everything is allowed until there is a rule, and then nothing but what rules allow.',
+      'The decision if no rule matches. deny-with-rules allows everything while there are no rules, and denies once there is at least one.',
     ),
     subscriptions: setting(
       z.enum(['part', 'whole']).prefault('part'),
-      'What a client gets that subscribes to more than the rules let it read, such as #. part: the messages that it may read. whole: a refusal, as for a shared subscription.',
+      'How to handle a filter, such as #, that the client may only partly read. part: accept the subscription and deliver only the permitted messages. whole: reject it, which is always the case for shared subscriptions.',
     ),
     http: httpAuthorizer,
   })

@@ -8,26 +8,25 @@ export const cluster = z
   .strictObject({
     brokers: setting(z.enum(['one', 'many']).optional(), {
       description:
-        'many: every node with the role broker serves clients, and together they are one service. one: one broker at a time serves the cluster, and the other nodes stand by. The same on all nodes. With messages in PostgreSQL or Redis many is possible, too (docs/backends.md).',
-      defaultText: 'many for a cluster of several nodes whose messages are all in the journal, one otherwise',
+        'many: all nodes with the broker role serve clients as one logical broker. one: a single broker is active and the others are on standby. Must be the same on all nodes. many also works with PostgreSQL and Redis storage (docs/backends.md).',
+      defaultText: 'many for a multi-node cluster that stores all messages in the journal; otherwise one',
     }),
     bind: setting(address.optional(), {
-      description:
-        'Where the other brokers reach this one when several serve clients. They prove themselves with grpc.secret, or with grpc.tls.',
-      defaultText: 'the host of grpc.bind, port 1229; another port while that one is taken',
+      description: 'The listen address for traffic between brokers. Peers authenticate with grpc.secret or grpc.tls.',
+      defaultText: 'the host of grpc.bind and port 1229, or another port if that one is in use',
     }),
     drain_delay_seconds: setting(
       z.int().min(0).max(600).prefault(5),
-      'A node that stops, or is drained, is not ready at once (/health/ready), and takes clients for so many seconds more, until load balancers have noticed. Only when it has clients that another node can take.',
+      'How long a node keeps accepting clients, in seconds, after a shutdown or drain has made /health/ready fail. This gives load balancers time to react. Applies only if the node has clients that another node can serve.',
     ),
     drain_seconds: setting(
       z.int().min(0).max(3600).prefault(10),
-      'Seconds over which it then sends its clients away, evenly; a hundred a second go at least. A stop shortens both where shutdown.deadline_ms is near.',
+      'The time over which a draining node disconnects its clients, in seconds, at a rate of at least 100 per second. A shutdown shortens this time and the drain delay if needed to meet shutdown.deadline_ms.',
     ),
     redirect: setting(z.string().min(1, 'must not be empty').optional(), {
       description:
-        'Where clients of MQTT 5 are told to go when they are sent away (0x9C): one server, or several with blanks between them, such as "node2.example.net:1883 node3.example.net:1883". Of several, each client is told another one first.',
-      defaultText: 'none: they know the other nodes',
+        'The Server Reference that MQTT 5 clients receive (0x9C) when a node is drained or rebalanced. Separate several servers with spaces, such as "node2.example.net:1883 node3.example.net:1883". The list is rotated for each client.',
+      defaultText: 'none',
     }),
     max_unconfirmed_bytes: setting(
       z
@@ -35,7 +34,7 @@ export const cluster = z
         .min(MiB)
         .max(GiB)
         .prefault(16 * MiB),
-      'Bytes of messages that may wait for one other broker, and one message more. What clients publish above 1 MiB goes there in pieces before, and does not count. Above three quarters of it, who publishes for its connected clients waits; beyond it their messages are dropped and counted. What is kept for sessions does not go this way.',
+      "The limit on unacknowledged bytes queued for one peer broker, plus one message. Above 75% of the limit, publishers are slowed by backpressure. Above the limit, messages for the peer's connected clients are dropped and counted. Stored messages, and messages above 1 MiB, which are sent ahead in chunks, do not count.",
     ),
   })
   .prefault({});

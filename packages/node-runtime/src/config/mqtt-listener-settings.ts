@@ -9,30 +9,30 @@ const networks = z
 
 const proxyProtocol = setting(
   networks,
-  'Addresses and networks of load balancers. What connects from there must begin with a header of the PROXY protocol, version 1 or 2, and counts as the client that the header names.',
+  'The addresses and networks of load balancers. Connections from them must start with a PROXY protocol header (version 1 or 2), which supplies the client address.',
 );
 
 const proxyCertificates = setting(
   z.enum(['ignored', 'trusted']).prefault('ignored'),
-  'Whether a client certificate counts that a load balancer has verified and names in the header of the PROXY protocol, version 2 (HAProxy: send-proxy-v2-ssl-cn). The header has the common name.',
+  'Whether to trust a client certificate that a load balancer has verified and reported in a PROXY protocol version 2 header (HAProxy: send-proxy-v2-ssl-cn). The header carries the common name.',
 );
 
 const trustedProxies = setting(
   networks,
-  'Addresses and networks of HTTP proxies such as nginx. The broker takes the addresses of their clients from X-Forwarded-For, so the proxy must set that header. A client that comes through any other proxy has the address of that proxy.',
+  'The addresses and networks of trusted HTTP proxies, such as nginx. The broker reads the client address from X-Forwarded-For, which the proxy must set. A client of any other proxy appears with the address of that proxy.',
 );
 
 const maxConnections = setting(
   z.int().min(1).max(10_000_000).optional(),
-  'Connections open through this listener at one time. Without it, as many as mqtt.limits.max_connections.',
+  'The maximum number of connections on this listener. If unset, only mqtt.limits.max_connections applies.',
 );
 
 const path = setting(
   z
     .string()
-    .regex(/^\/[^\s?#]*$/, 'must begin with / and hold no blank, ? or #')
+    .regex(/^\/[^\s?#]*$/, 'must start with / and contain no space, ? or #')
     .prefault('/mqtt'),
-  'The path of the WebSocket upgrade request. / is served too.',
+  'The path of the WebSocket endpoint. / is accepted too.',
 );
 
 const pemFiles = z.array(z.string().min(1, 'must not be empty')).prefault([]);
@@ -40,23 +40,23 @@ const pemFiles = z.array(z.string().min(1, 'must not be empty')).prefault([]);
 const tlsSettings = {
   cert: setting(
     pemFiles,
-    'PEM files with a certificate and what leads to its authority. A client that names a server gets the one for that name, others get the first. The files are read every 30 seconds; when they change, new connections get the new ones.',
+    'PEM files, each with a certificate chain. The certificate is selected by SNI, and the first is the default. The files are reloaded every 30 seconds, and changes apply to new connections.',
   ),
-  key: setting(pemFiles, 'PEM files with the private keys, in the order of cert.'),
-  ca: setting(z.string().min(1).optional(), 'PEM file of the authorities that sign client certificates.'),
+  key: setting(pemFiles, 'PEM files with the private keys, in the same order as cert.'),
+  ca: setting(z.string().min(1).optional(), 'A PEM file with the CA certificates that verify client certificates.'),
   crl: setting(
     z.string().min(1).optional(),
-    'PEM file of revoked client certificates: one list of every authority in the chain of a client, the root included.',
+    "A PEM file with certificate revocation lists. It needs one list for each CA in the client's chain, including the root.",
   ),
   client_certificate: setting(
     z.enum(['none', 'optional', 'required']).prefault('none'),
-    'Whether clients show a certificate. One that is shown and not signed by an authority in ca is always refused.',
+    'Whether clients must present a certificate. A certificate that is not signed by a CA in ca is always rejected.',
   ),
   psk_file: setting(
     z.string().min(1).optional(),
-    'A file of pre-shared keys (TLS-PSK) as Mosquitto reads it: identity:key on each line, the key in hexadecimal digits. With it cert and key are optional. It is read every 30 seconds.',
+    "A TLS-PSK file in Mosquitto's format: one identity:key per line, with the key in hexadecimal. It is reloaded every 30 seconds. If it is set, cert and key are optional.",
   ),
-  min_version: setting(z.enum(['1.2', '1.3']).prefault('1.2'), 'The oldest version of TLS that is spoken.'),
+  min_version: setting(z.enum(['1.2', '1.3']).prefault('1.2'), 'The minimum TLS version.'),
 };
 
 export const listeners = z
@@ -65,7 +65,7 @@ export const listeners = z
       .strictObject({
         bind: setting(
           listenerAddress.prefault('[::]:1883'),
-          'MQTT over TCP; "off" for none. [::] is every address of this machine, of IPv4 and where it has IPv6 of that; 0.0.0.0 every one of IPv4, and localhost 127.0.0.1 and ::1.',
+          'The listen address for MQTT over TCP, or "off". [::] means all IPv4 and IPv6 addresses, 0.0.0.0 all IPv4 addresses, and localhost both 127.0.0.1 and ::1.',
         ),
         proxy_protocol: proxyProtocol,
         proxy_certificates: proxyCertificates,
@@ -74,7 +74,10 @@ export const listeners = z
       .prefault({}),
     tls: z
       .strictObject({
-        bind: setting(listenerAddress.prefault('off'), 'MQTT over TLS, such as [::]:8883; "off" for none.'),
+        bind: setting(
+          listenerAddress.prefault('off'),
+          'The listen address for MQTT over TLS, such as [::]:8883, or "off".',
+        ),
         ...tlsSettings,
         proxy_protocol: proxyProtocol,
         proxy_certificates: proxyCertificates,
@@ -83,7 +86,7 @@ export const listeners = z
       .prefault({}),
     ws: z
       .strictObject({
-        bind: setting(listenerAddress.prefault('[::]:8083'), 'MQTT over WebSocket; "off" for none.'),
+        bind: setting(listenerAddress.prefault('[::]:8083'), 'The listen address for MQTT over WebSocket, or "off".'),
         path,
         proxy_protocol: proxyProtocol,
         proxy_certificates: proxyCertificates,
@@ -95,7 +98,7 @@ export const listeners = z
       .strictObject({
         bind: setting(
           listenerAddress.prefault('off'),
-          'MQTT over WebSocket over TLS, such as [::]:8084; "off" for none.',
+          'The listen address for MQTT over secure WebSocket, such as [::]:8084, or "off".',
         ),
         path,
         ...tlsSettings,
@@ -109,10 +112,10 @@ export const listeners = z
       .strictObject({
         bind: setting(
           listenerAddress.prefault('off'),
-          'MQTT over QUIC (UDP), such as [::]:14567; "off" for none. Experimental: needs the package @matrixai/quic beside the program, and carries far fewer messages than TCP.',
+          'The UDP listen address for MQTT over QUIC, such as [::]:14567, or "off". Experimental: it requires the package @matrixai/quic next to the server, and its throughput is much lower than that of TCP.',
         ),
-        cert: setting(z.string().min(1).optional(), 'PEM file with the certificate and what leads to its authority.'),
-        key: setting(z.string().min(1).optional(), 'PEM file with the private key of cert.'),
+        cert: setting(z.string().min(1).optional(), 'A PEM file with the certificate chain.'),
+        key: setting(z.string().min(1).optional(), 'A PEM file with the private key for cert.'),
         max_connections: maxConnections,
       })
       .prefault({}),

@@ -20,7 +20,7 @@ const processes = setting(
       error: `must be a whole number from 1 to ${PROCESSES_MAX}, or "auto"`,
     })
     .prefault(1),
-  'Processes of this server. All but one hold the connections of clients for it, so that it uses as many cores. auto: one for each core, 8 at most. Linux with Node 22.12 or newer.',
+  'The number of server processes. All but one are listener processes that handle client connections, so that the server can use several CPU cores. auto: one per core, up to 8. Requires Linux and Node.js 22.12 or later.',
 );
 
 const PLUGINS_MAX = 64;

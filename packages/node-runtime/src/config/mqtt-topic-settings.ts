@@ -8,15 +8,15 @@ export const topics = z
   .strictObject({
     rewrite: setting(
       z.array(z.string()).max(256).prefault([]),
-      `Rules such as "publish old/+/# -> new/\${1}/\${2}", with publish, subscribe or both; the first that fits decides, and access rules judge the result. docs/topics.md has the form.`,
+      `Topic rewrite rules, such as "publish old/+/# -> new/\${1}/\${2}". Each starts with publish, subscribe or both. The first matching rule applies, and access rules are checked against the rewritten topic. See docs/topics.md.`,
     ),
     auto_subscribe: setting(
       z.array(z.string()).max(64).prefault([]),
-      `What every client is subscribed to when it connects, such as "qos=1 commands/\${clientid}/#"; nl, rap and rh=N are the other options.`,
+      `Subscriptions that are added for every client when it connects, such as "qos=1 commands/\${clientid}/#". The other options are nl, rap and rh=N.`,
     ),
     streams: setting(
       z.array(z.string()).max(64).prefault([]),
-      'Topics whose messages are kept to be read again, such as "sensors keep=30d bytes=50GiB sensors/#": a name, how long (7 days), how much (no bound), how safe (store=strict, store=relaxed: a crash may take the newest tenth of a second, store=memory: gone with the process, store=s3 and the like: in that storage), and a topic filter that overlaps no other. docs/streams.md has the rest.',
+      'Streams, whose messages are stored for replay, such as "sensors keep=30d bytes=50GiB sensors/#". Each has a name, options, and a topic filter that overlaps no other stream. keep is the retention time (default 7 days), and bytes the size limit (default none). store is strict, relaxed (a crash may lose the last 100 ms), memory (lost on restart), or a storage such as s3. See docs/streams.md.',
     ),
     ...settingsOf(BROKER_OPTIONS['mqtt.topics']),
   })

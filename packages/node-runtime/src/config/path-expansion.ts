@@ -22,7 +22,7 @@ export function expandPaths(assignment: Assignment, warn: Warn): Assignment {
     const expanded = written.replace(/[\r\n]+$/, '').replace(/^~(?=\/|$)/, () => homedir());
     if (expanded === written || !existsSync(written)) return expanded;
     warn(
-      `${origin}: ${path.join('.')} is taken literally as ${JSON.stringify(written)}, because that exists. If ${expanded} is meant, stop the server and move it there`,
+      `${origin}: ${path.join('.')} is used literally as ${JSON.stringify(written)}, because that path exists. If you meant ${expanded}, stop the server and move the data there`,
     );
     return written;
   };

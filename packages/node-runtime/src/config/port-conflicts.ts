@@ -19,7 +19,7 @@ export function collidingListeners(
     binds
       .slice(index + 1)
       .filter((other) => collide([bind, other.bind], platform))
-      .map((other) => `${setting} and ${other.setting} both bind ${formatAddress(bind)}: give each a port of its own`),
+      .map((other) => `${setting} and ${other.setting} both bind ${formatAddress(bind)}: use different ports`),
   );
 }
 

@@ -23,26 +23,26 @@ export type Role = (typeof ROLES)[number];
 const SECRET_LENGTH_MIN = 16;
 
 const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, {
-  message: 'must be 1 to 64 letters, digits, dots, dashes or underscores, the first a letter or digit',
+  message: 'must be 1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit',
 });
 
 const nodeId = z.int().min(1).max(0xffff_ffff);
 
 const roles = z
   .array(z.enum([...ROLES, 'engine']))
-  .min(1, 'must name at least one role')
+  .min(1, 'must list at least one role')
   .transform((given): readonly Role[] => [...new Set(given.map((role) => (role === 'engine' ? 'journal' : role)))]);
 
 const pemFile = () => z.string().min(1, 'must not be empty').optional();
 
 const grpc = z
   .strictObject({
-    bind: setting(address.prefault('127.0.0.1:1228'), 'Where the other nodes of the cluster reach this one.'),
+    bind: setting(address.prefault('127.0.0.1:1228'), 'The listen address for gRPC traffic between nodes.'),
     secret: setting(
       z.string().min(SECRET_LENGTH_MIN, `must have at least ${SECRET_LENGTH_MIN} characters`).optional(),
       {
         description:
-          'The secret all nodes of a cluster share; every call between them carries it. This or grpc.tls is required when grpc.bind is not a loopback address.',
+          'The shared secret that authenticates calls between nodes. This or grpc.tls is required if grpc.bind is not a loopback address.',
         secret: true,
       },
     ),
@@ -50,12 +50,12 @@ const grpc = z
       .strictObject({
         cert: setting(
           pemFile(),
-          'TLS between nodes: a PEM file with the certificate of this node, for the host names or addresses the others reach it by. With key and ca; both sides then show a certificate. Read at the start.',
+          "A PEM file with this node's certificate for mutual TLS between nodes. It must be valid for the host names or addresses that peers use. Requires key and ca. It is read only at startup.",
         ),
-        key: setting(pemFile(), 'A PEM file with the key of grpc.tls.cert.'),
+        key: setting(pemFile(), 'A PEM file with the private key for grpc.tls.cert.'),
         ca: setting(
           pemFile(),
-          'A PEM file with the authority of the cluster: who shows no certificate of it is refused, on every gRPC service, health included.',
+          'A PEM file with the CA certificate of the cluster. Callers without a certificate from this CA are rejected on every gRPC service, including health.',
         ),
       })
       .prefault({}),
@@ -68,27 +68,27 @@ const http = z
   .strictObject({
     bind: setting(
       listenerAddress.prefault('127.0.0.1:8080'),
-      'The dashboard, health, status and metrics over HTTP; "off" for none. What http.open names needs no login: bind it where only operators reach it, or shorten that list.',
+      'The HTTP listen address for the dashboard, health checks, status and metrics, or "off". The routes in http.open need no login, so use an address that only operators can reach, or shorten that list.',
     ),
     login: setting(
       z.enum(['safe', 'everywhere', 'off']).prefault('safe'),
-      'From where people log in to the dashboard. safe: from this machine, and over TLS (http.tls) from everywhere; everywhere: also where nothing is encrypted, for a proxy that encrypts, and for the port of a container; off: there is no dashboard.',
+      'From where dashboard logins are allowed. safe: from this machine, or from anywhere over TLS (http.tls). everywhere: also without TLS, for a TLS-terminating proxy or a container port. off: the dashboard is disabled.',
     ),
     open: setting(
       z.array(z.enum(HTTP_ROUTES)).prefault([...HTTP_ROUTES]),
-      'What answers without a login: /health/…, /metrics, /status, /clients and /brokers. Where the port can be reached from outside, health and metrics are enough for probes and scrapers; the others then need a user with a role.',
+      'The routes that need no login: /health/…, /metrics, /status, /clients and /brokers. If the port is exposed, list only health and metrics. The other routes then require a user with a role.',
     ),
     hosts: setting(
       z.array(z.string().min(1, 'must not be empty')).prefault([]),
-      'Names by which browsers reach the dashboard, besides addresses, localhost and advertise_host: a proxy passes on the name that its users type.',
+      'The host names under which browsers may reach the dashboard, such as the public name of a reverse proxy. IP addresses, localhost and advertise_host are always allowed.',
     ),
     tls: z
       .strictObject({
         cert: setting(
           pemFile(),
-          'A PEM file with a certificate for the dashboard, and those behind it. With it the port of http.bind takes HTTPS as well, and people may log in from other machines.',
+          'A PEM file with the certificate chain for the dashboard. If it is set, http.bind also accepts HTTPS, and users can log in from other machines.',
         ),
-        key: setting(pemFile(), 'A PEM file with the key of http.tls.cert.'),
+        key: setting(pemFile(), 'A PEM file with the private key for http.tls.cert.'),
       })
       .prefault({}),
   })
@@ -98,12 +98,12 @@ const journal = z
   .strictObject({
     data_dirs: setting(z.array(z.string().min(1, 'must not be empty')).prefault([]), {
       description:
-        'Directories of the journal, one on each disk it may use; all of them must exist. Left out: journal below data_path. Who adds a disk to a node that has messages names that one as well. One disk may fail or fill while the others go on (docs/disks.md).',
-      defaultText: 'journal below data_path',
+        'The journal directories, one per disk. All must exist. When you add a disk to a node that has messages, also list the existing directory. If one disk fails or fills up, the others keep working (docs/disks.md).',
+      defaultText: 'the directory journal in data_path',
     }),
     lost_disks: setting(
-      z.array(z.uuid('must be the id of a disk, as the refused start names it')).prefault([]),
-      'Ids of disks of this node that will not come back although they had the only copy of messages: the node starts without those. Never needed while another node or a bucket has them.',
+      z.array(z.uuid('must be a disk id, as shown in the startup error')).prefault([]),
+      'The ids of permanently lost disks that held the only replica of some messages. The node then starts without those messages. Not needed if another node or tiered storage has them.',
     ),
     segment_bytes: setting(
       z
@@ -111,7 +111,7 @@ const journal = z
         .min(MiB)
         .max(GiB)
         .prefault(256 * MiB),
-      'Size at which a segment is closed and the next begins, in bytes. Retention removes whole segments.',
+      'The size at which a segment is closed and a new one is started, in bytes. Retention deletes whole segments.',
     ),
     segment_age_ms: setting(
       z
@@ -119,7 +119,7 @@ const journal = z
         .min(1000)
         .max(365 * DAY_MS)
         .prefault(HOUR_MS),
-      'Age at which a segment with records is closed, in milliseconds, so that retention by time works.',
+      'The age at which a non-empty segment is closed, in milliseconds, so that time-based retention can delete it.',
     ),
     tail_cache_bytes: setting(
       z
@@ -127,7 +127,7 @@ const journal = z
         .min(0)
         .max(64 * GiB)
         .prefault(64 * MiB),
-      'Memory for the newest records of all shards, in bytes. Readers within it leave the disk alone.',
+      'The size of the cache for the newest records of all shards, in bytes. Reads from the cache need no disk access.',
     ),
     disk_reserve_bytes: setting(
       z
@@ -135,13 +135,13 @@ const journal = z
         .min(0)
         .max(1024 * GiB)
         .prefault(256 * MiB),
-      'A disk with less free space than this, in bytes, takes nothing new; what is there can still be read.',
+      'A disk with less free space than this, in bytes, accepts no new writes. Its data remains readable.',
     ),
     replication_factor: setting(z.int().min(1).max(7).optional(), {
       description:
-        'On how many journal nodes each new shard is kept; it is acknowledged when a majority of them has it on disk. 3 lets one node be gone, 5 two. A majority of so many nodes with the role journal must be there when shards are created, and the rest may join later. Shards that exist keep theirs; those that a node has alone get so many when it starts beside others.',
+        'The number of replicas of each new shard. A write is acknowledged when a majority of the replicas has it on disk, so 3 tolerates one failed node and 5 tolerates two. Creating a shard requires that majority of journal nodes; the rest may join later. Existing shards keep their factor, except that the shards of a single node are raised to it when the node starts in a cluster.',
       defaultText:
-        '3 when meta.peers names three nodes or more, 1 otherwise; as many as the shards of the cluster have where that is more',
+        '3 if meta.peers lists three or more nodes, otherwise 1; or the factor of the existing shards if that is higher',
     }),
     ...settingsOf(BROKER_OPTIONS.journal),
     tier,
@@ -152,9 +152,12 @@ const log = z
   .strictObject({
     level: setting(
       z.enum(['trace', 'debug', 'info', 'warn', 'error', 'silent']).prefault('info'),
-      'The least severe lines that are written.',
+      'The minimum log level.',
     ),
-    format: setting(z.enum(['auto', 'pretty', 'json']).prefault('auto'), 'auto: pretty on a terminal, JSON otherwise.'),
+    format: setting(
+      z.enum(['auto', 'pretty', 'json']).prefault('auto'),
+      'The log format. auto selects pretty on a terminal and json otherwise.',
+    ),
   })
   .prefault({});
 
@@ -162,7 +165,7 @@ const start = z
   .strictObject({
     deadline_ms: setting(
       z.int().min(1000).max(3_600_000).prefault(60_000),
-      'Milliseconds a start step may go without progress before the start fails. Recovery that keeps reading or receiving data has no time limit.',
+      'How long a startup step may run without progress before startup fails, in milliseconds. Recovery has no time limit while it makes progress.',
     ),
   })
   .prefault({});
@@ -171,19 +174,16 @@ const shutdown = z
   .strictObject({
     deadline_ms: setting(
       z.int().min(100).max(600_000).prefault(20_000),
-      'Milliseconds an orderly stop may take before it is cut short.',
+      'How long a graceful shutdown may take before the process is forced to exit, in milliseconds.',
     ),
   })
   .prefault({});
 
 const settings = z.strictObject({
-  cluster_name: setting(
-    name.prefault('robustmq'),
-    'The cluster this node belongs to. Written into the data directory.',
-  ),
+  cluster_name: setting(name.prefault('robustmq'), 'The name of the cluster. It is recorded in the data directory.'),
   node_id: setting(
     nodeId.prefault(1),
-    'This node in its cluster, a whole number from 1 up. Written into the data directory.',
+    'The unique id of this node in the cluster. It is recorded in the data directory.',
   ),
   advertise_host: setting(
     z
@@ -191,18 +191,18 @@ const settings = z.strictObject({
       .regex(/^[^\s/]+$/, 'must be a host name or an address')
       .optional(),
     {
-      description: 'The host name or address under which the other nodes reach this one.',
+      description: 'The host name or address that other nodes use to reach this node.',
       defaultText:
-        "the host of grpc.bind; when that is every interface, this node's host in meta.peers or the host name",
+        "the host of grpc.bind; if that is a wildcard, this node's host in meta.peers or the machine's host name",
     },
   ),
   roles: setting(roles.prefault([...ROLES]), {
-    description: 'What this node does: meta, broker, journal (also called engine).',
-    defaultText: 'all three; with meta.backend etcd all but meta',
+    description: 'The roles of this node: meta, broker and journal (alias: engine).',
+    defaultText: 'all three, or all except meta if meta.backend is etcd',
   }),
   data_path: setting(
     z.string().min(1, 'must not be empty').prefault('./data'),
-    'The directory of everything this node keeps. Relative to the working directory.',
+    'The data directory of this node. A relative path is resolved against the working directory.',
   ),
   grpc,
   http,

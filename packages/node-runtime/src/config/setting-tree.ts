@@ -151,6 +151,6 @@ function kindOf(schema: JsonSchema, path: readonly string[]): SettingKind {
     case 'object':
       return 'map';
     default:
-      assert(false, 'a setting has a kind that text can express', path);
+      assert(false, 'a setting has a type that can be parsed from text', path);
   }
 }

@@ -63,21 +63,21 @@ export const bucketName = z
   .string()
   .regex(
     /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
-    'must be 3 to 63 of a-z 0-9 . - and begin and end with a letter or digit',
+    'must be 3 to 63 characters from a-z 0-9 . - and start and end with a letter or digit',
   );
 
 /** Settings common to all object stores. */
 export const objectStore = {
   region: setting(
     z.string().min(1).prefault('us-east-1'),
-    'The region of the bucket. Left out: what the AWS SDK finds in AWS_REGION or in ~/.aws, else us-east-1, and what Amazon S3 then names. Stores that know none take any.',
+    'The region of the bucket. If unset, it comes from AWS_REGION or ~/.aws, or is us-east-1 until Amazon S3 reports the actual region. Object stores without regions accept any value.',
   ),
   access_key_id: setting(
     z.string().min(1).optional(),
-    'Who signs requests. Left out: what the AWS SDK finds in the environment, in ~/.aws, or at the machine.',
+    'The access key id. If unset, the AWS SDK looks for credentials in the environment, ~/.aws and the instance role.',
   ),
   secret_access_key: setting(z.string().min(1).optional(), {
-    description: 'The secret of access_key_id.',
+    description: 'The secret access key.',
     secret: true,
   }),
 };

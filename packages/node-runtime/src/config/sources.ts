@@ -81,7 +81,7 @@ export function environmentAssignments(variables: Readonly<Record<string, string
     if (line === text) return textAssignment(path, text, origin);
     if (KEY_PREFIX_SETTINGS.has(path.at(-1) ?? '')) {
       warn(
-        `${origin} ends with a line end, which is part of the keys of all data. Without it they would be other keys`,
+        `${origin} ends with a newline, which is part of every storage key. Removing it would select different keys`,
       );
       return textAssignment(path, text, origin);
     }

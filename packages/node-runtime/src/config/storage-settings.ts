@@ -5,32 +5,32 @@ import { address, bucketName, objectStore, setting } from './setting.js';
 
 const url = (schemes: readonly string[]) =>
   z.string().refine((text) => schemes.some((scheme) => text.startsWith(`${scheme}://`)), {
-    message: `must begin with ${schemes.map((scheme) => `${scheme}://`).join(' or ')}`,
+    message: `must start with ${schemes.map((scheme)`,
   });
 
 const redis = z
   .strictObject({
     url: setting(url(['redis', 'rediss']).optional(), {
       description:
-        'With storage.type redis, or a rule that names it: the server, redis://user:password@host:port/database, or rediss:// for TLS. With sentinels, the name of the master takes the place of host and port. Redis Cluster is not supported.',
+        'The Redis URL: redis://user:password@host:port/database, or rediss:// for TLS. Required if storage.type or a storage rule uses redis. With sentinels, the master name replaces the host and port. Redis Cluster is not supported.',
       secret: true,
     }),
     sentinels: setting(
       z.array(address).max(16).prefault([]),
-      'The Sentinels that are asked for the master, each as host:port. The host of url is then the name of the master.',
+      'The Redis Sentinel addresses, each as host:port. If set, the host in url is the master name.',
     ),
-    sentinel_username: setting(z.string().optional(), 'The user at the Sentinels, if they have ACL users.'),
+    sentinel_username: setting(z.string().optional(), 'The ACL username for the Sentinels.'),
     sentinel_password: setting(z.string().optional(), {
-      description: 'The password at the Sentinels, if they require one. That of the master is in url.',
+      description: 'The password for the Sentinels. The password for the master goes in url.',
       secret: true,
     }),
     prefix: setting(
       z.string().prefault('robustmq:'),
-      'What every key begins with. The name of the cluster follows, so that clusters may share a server.',
+      'The prefix of all keys. The cluster name is appended, so that clusters can share a server.',
     ),
     settings_check: setting(
       z.enum(['required', 'skipped']).prefault('required'),
-      'required: a server that evicts, or that writes no append-only file, is refused. skipped: for hosted servers that do not answer CONFIG GET; you answer for their settings.',
+      'Whether to verify the Redis configuration. required: reject a server that evicts keys or has no append-only file. skipped: for managed servers that disable CONFIG GET; you must verify their settings yourself.',
     ),
   })
   .prefault({});
@@ -39,15 +39,15 @@ const postgres = z
   .strictObject({
     url: setting(url(['postgres', 'postgresql']).optional(), {
       description:
-        'With storage.type postgres, or a rule that names it: the database, postgres://user:password@host:port/database. With ?sslmode=require the certificate of the server is checked, by &sslrootcert=FILE where no public authority signed it; sslmode=no-verify does not check it.',
+        'The PostgreSQL URL: postgres://user:password@host:port/database. Required if storage.type or a storage rule uses postgres. ?sslmode=require verifies the server certificate; add &sslrootcert=FILE for a private CA. sslmode=no-verify skips the verification.',
       secret: true,
     }),
     schema: setting(
       z
         .string()
-        .regex(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'must be 1 to 63 of a-z 0-9 _, no digit and no pg_ first')
+        .regex(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'must be 1 to 63 characters from a-z 0-9 _, and not start with a digit or pg_')
         .prefault('robustmq'),
-      'The schema of all tables. Another one for each cluster that shares the database: two clusters in one schema disturb each other.',
+      'The schema for all tables. Clusters that share a database must use different schemas.',
     ),
   })
   .prefault({});
@@ -56,16 +56,16 @@ const s3 = z
   .strictObject({
     bucket: setting(
       bucketName.optional(),
-      'With storage.type s3, or a rule that names it: the bucket, which must exist.',
+      'The name of an existing bucket. Required if storage.type or a storage rule uses s3.',
     ),
     endpoint: setting(
       url(['http', 'https']).optional(),
-      'The object store, such as http://10.0.0.5:7480; left out for Amazon S3 of the region.',
+      'The endpoint of an S3-compatible object store, such as http://10.0.0.5:7480. Leave it unset for Amazon S3.',
     ),
     region: objectStore.region,
     prefix: setting(
       z.string().prefault('robustmq/'),
-      'What every key begins with. The name of the cluster follows, so that clusters may share a bucket.',
+      'The prefix of all object keys. The cluster name is appended, so that clusters can share a bucket.',
     ),
     access_key_id: objectStore.access_key_id,
     secret_access_key: objectStore.secret_access_key,
@@ -97,14 +97,14 @@ export function otherStorages({ storage: { type, rules }, mqtt }: StoragePlaces)
 /** Returns the reason why these settings rule out several active brokers, or undefined if they do not. */
 export function singleWriterReason(settings: StoragePlaces): string | undefined {
   const { type, rules } = settings.storage;
-  if (!MANY_WRITERS.includes(type)) return `the storage ${type} (storage.type) takes one writer`;
+  if (!MANY_WRITERS.includes(type)) return `the storage ${type} (storage.type) supports only one writer`;
   const others = [...otherStorages(settings)];
   const single = others.filter((one) => !MANY_WRITERS.includes(one));
-  if (single.length > 0) return `the storage ${single.join(', ')} takes one writer, and some topics are kept there`;
+  if (single.length > 0) return `the storage ${single.join(', ')} supports only one writer, and some topics are stored there`;
   const abandoned = others.filter((one) => rules.includes(`-${one}`)); // each node substitutes an empty one
-  if (abandoned.length > 0) return `what lies in the storage ${abandoned.join(', ')} is given up (storage.rules)`;
+  if (abandoned.length > 0) return `the data in the storage ${abandoned.join(', ')} is being discarded (storage.rules)`;
   const hasMemoryStream = settings.mqtt.topics.streams.some((line) => / store=memory /.test(line));
-  return hasMemoryStream ? 'a stream is kept in the memory of one node (mqtt.topics.streams, store=memory)' : undefined;
+  return hasMemoryStream ? 'a stream is stored in the memory of one node (mqtt.topics.streams, store=memory)' : undefined;
 }
 
 /**
@@ -113,7 +113,7 @@ export function singleWriterReason(settings: StoragePlaces): string | undefined 
  */
 export function oneBrokerBecause(settings: StoragePlaces): string | undefined {
   const external = [settings.storage.type, ...otherStorages(settings)].filter((one) => one !== 'journal');
-  const mayLose = `a failover of ${external.join(', ')} may lose the newest messages; where it does not, mqtt.cluster.brokers = "many" has all nodes serve`;
+  const mayLose = `a failover of ${external.join(', ')} may lose the newest messages; if yours cannot, set mqtt.cluster.brokers = "many" to make all nodes active`;
   return singleWriterReason(settings) ?? (external.length > 0 ? mayLose : undefined);
 }
 
@@ -121,18 +121,18 @@ export const storage = z
   .strictObject({
     type: setting(
       z.enum(TYPES).prefault('journal'),
-      'Where messages are kept. journal: on disk, every acknowledged message synced. level: on disk, for small nodes. memory: gone with the process. postgres: in a PostgreSQL database of yours. s3: in a bucket of an object store, tens of milliseconds for an acknowledgement. redis: in a Redis server of yours, which may lose the newest messages when it fails over (docs/backends.md).',
+      'The message storage. journal: on disk, synced before each acknowledgement. level: LevelDB on disk, for small nodes. memory: lost on restart. postgres: an external PostgreSQL database. s3: an object store, with an acknowledgement latency of tens of milliseconds. redis: an external Redis server, which may lose the newest messages in a failover (docs/backends.md).',
     ),
     rules: setting(
       z
         .array(
           z
             .string()
-            .regex(RULE, 'must be "<storage> <topic filter>", such as "redis telemetry/#", with a storage as in type'),
+            .regex(RULE, 'must be "<storage> <topic filter>", such as "redis telemetry/#", where <storage> is a valid storage.type'),
         )
         .max(256)
         .prefault([]),
-      'Topics whose messages lie in another storage, such as "redis telemetry/#"; the first that fits counts, and "default telemetry/alarms/#" before it makes an exception. docs/backends.md has the rest.',
+      'Rules that store some topics in another storage, such as "redis telemetry/#". The first matching rule applies, so an earlier "default telemetry/alarms/#" makes an exception. See docs/backends.md.',
     ),
     redis,
     postgres,

@@ -8,19 +8,19 @@ export const tier = z
   .strictObject({
     bucket: setting(
       bucketName.optional(),
-      'The bucket of an object store that closed segments move to; it must exist. Left out: everything stays on the disks of the nodes (docs/backends.md).',
+      'The existing bucket to which closed segments are offloaded. If unset, tiered storage is disabled (docs/backends.md).',
     ),
     endpoint: setting(
       z
         .string()
-        .regex(/^https?:\/\/.+/, 'must begin with http:// or https://')
+        .regex(/^https?:\/\/.+/, 'must start with http:// or https://')
         .optional(),
-      'The object store, such as http://10.0.0.5:7480; left out for Amazon S3 of the region.',
+      'The endpoint of an S3-compatible object store, such as http://10.0.0.5:7480. Leave it unset for Amazon S3.',
     ),
     region: objectStore.region,
     prefix: setting(
       z.string().prefault('robustmq/'),
-      'What every key begins with; the name of the cluster follows. The same on every node: they read what others uploaded. Two clusters of one name need two prefixes.',
+      "The prefix of all object keys. The cluster name is appended. It must be the same on every node, because nodes read each other's uploads. Two clusters with the same name need different prefixes.",
     ),
     access_key_id: objectStore.access_key_id,
     secret_access_key: objectStore.secret_access_key,
@@ -30,18 +30,18 @@ export const tier = z
         .min(0)
         .max(365 * DAY_MS)
         .prefault(HOUR_MS),
-      'A closed segment is uploaded when its newest message is so old, in milliseconds. An hour: what a short retention removes is not uploaded first.',
+      'A closed segment is uploaded when its newest message reaches this age, in milliseconds. The default avoids uploading data that a short retention would soon delete.',
     ),
     interval_ms: setting(
       z.int().min(100).max(DAY_MS).prefault(60_000),
-      'Milliseconds between two looks for segments to upload, and for files to remove. A minute: a disk fills slower than that.',
+      'The interval between scans for segments to upload and local files to delete, in milliseconds.',
     ),
     keep_local_bytes: setting(
       z
         .int()
         .min(0)
         .prefault(10 * GiB),
-      'Bytes of segments that stay on disk, on each node of the shards it writes, the newest ones; older ones go once they are uploaded and read back. 10 GiB: few reads leave the machine.',
+      'How many bytes of the newest segments each node retains locally for the shards that it writes. Older segments are deleted from disk after their upload is verified.',
     ),
     cache_bytes: setting(
       z
@@ -49,7 +49,7 @@ export const tier = z
         .min(0)
         .max(64 * GiB)
         .prefault(32 * MiB),
-      'Memory for what was fetched from the bucket, in bytes.',
+      'The size of the cache for data read from the bucket, in bytes.',
     ),
   })
   .prefault({});

@@ -26,7 +26,7 @@ export function explainTomlMistake(text: string, mistake: TomlMistake): string {
   const [, key = '', value] = /^\s*([^=]*?)\s*=\s*(.*?)\s*$/.exec(written) ?? [];
   const odd = CURLY.test(value ?? '') ? undefined : oddCharacterIn(written.replace(/"[^"]*"|'[^']*'|#.*|\t/g, ''));
   const isSecret = settingAt(path)?.secret === true || MAY_HOLD_SECRET.test(written);
-  if (odd !== undefined) return `the line contains ${odd}: type it again`;
+  if (odd !== undefined) return `the line contains ${odd}: retype it`;
   if (value === undefined) return noAssignment(written) ?? mistake.reason;
   const suggest = (better: string) => `write ${key} = ${isSecret ? '…' : better}`;
   const name = path.at(-1) ?? '';
@@ -42,19 +42,18 @@ function explainDuplicate(path: readonly string[], before: TomlLines): string | 
   if (first === undefined) return undefined;
   const [known, line] = first;
   const there = known.replaceAll('\0', '.');
-  return `${there} is already in line ${line}: write its settings together there, each once`;
+  return `${there} is already defined in line ${line}: put all its settings there, and set each only once`;
 }
 
 function noAssignment(written: string): string | undefined {
   const line = written.trim();
-  if (line.startsWith('```')) return 'this is the code fence of Markdown: remove the line';
-  if (line.startsWith('['))
-    return `a table is written [name], alone in its line, and not ${line.replace(/=.*/, '= …')}`;
+  if (line.startsWith('```')) return 'this is a Markdown code fence: remove the line';
+  if (line.startsWith('[')) return `a table header must be [name] on its own line, not ${line.replace(/=.*/, '= …')}`;
   const [, key, colon, value] = /^([\w.-]+)\s*(:?)\s*(.*)$/.exec(line) ?? [];
   if (key === undefined) return undefined;
-  if (colon === ':') return `write ${key} = …, with = in the place of the colon`;
+  if (colon === ':') return `write ${key} = …, with = instead of the colon`;
   if (value === '') return `${key} has no value: write ${key} = …`;
-  return `a setting is written key = value, and not ${key} with a blank. For a mosquitto.conf see docs/mosquitto.md`;
+  return `a setting must be key = value, but ${key} is followed by a space. For a mosquitto.conf see docs/mosquitto.md`;
 }
 
 interface LineContext {
@@ -69,29 +68,29 @@ const EMPTY_VALUE = /^(#.*)?$/;
 const CURLY = /^[\u2018-\u201e\u00ab\u00bb]\s*(.*?)\s*[\u2018-\u201e\u00ab\u00bb]?$/;
 
 function valueMistake(value: string, { name, suggest }: LineContext): string | undefined {
-  if (EMPTY_VALUE.test(value)) return 'there is no value behind =';
+  if (EMPTY_VALUE.test(value)) return 'there is no value after =';
   const curly = CURLY.exec(value)?.[1];
-  if (curly !== undefined) return `text stands in straight quotes: ${suggest(quoted(curly))}`;
+  if (curly !== undefined) return `text needs straight quotes: ${suggest(quoted(curly))}`;
   if (/^["']/.test(value)) return textMistake(value, suggest);
   if (/^[[{]/.test(value)) return undefined;
   const plain = value.replace(/\s+#.*$/, '');
   const number = plainNumber(plain, name);
-  if (number !== undefined) return `a number has no unit: ${suggest(number.replace(/ .*/, ''))}`;
-  if (/^\d{1,3}(,\d{3})+$/.test(plain)) return `a number has no comma: ${suggest(plain.replaceAll(',', ''))}`;
-  if (/^\d+,\d+$/.test(plain)) return `a part of a number stands behind a point: ${suggest(plain.replace(',', '.'))}`;
+  if (number !== undefined) return `a number cannot have a unit: ${suggest(number.replace(/ .*/, ''))}`;
+  if (/^\d{1,3}(,\d{3})+$/.test(plain)) return `a number cannot contain a comma: ${suggest(plain.replaceAll(',', ''))}`;
+  if (/^\d+,\d+$/.test(plain)) return `the decimal separator is a point: ${suggest(plain.replace(',', '.'))}`;
   if (/^(true|yes|on)$/i.test(plain)) return suggest('true');
   if (/^(false|no|off)$/i.test(plain)) return plain === 'off' ? suggest('"off"') : suggest('false');
-  return /^[+-]?\d[\d_.]*$/.test(plain) ? undefined : `text stands in quotes: ${suggest(quoted(plain))}`;
+  return /^[+-]?\d[\d_.]*$/.test(plain) ? undefined : `text needs quotes: ${suggest(quoted(plain))}`;
 }
 
 function textMistake(value: string, suggest: LineContext['suggest']): string {
   const quote = value.charAt(0);
   const end = value.indexOf(quote, 1);
-  if (end === -1) return `the quote before the value is not closed: ${suggest(`${quote}…${quote}`)}`;
+  if (end === -1) return `the closing quote is missing: ${suggest(`${quote}…${quote}`)}`;
   const inside = value.slice(1, end);
   if (quote === '"' && inside.includes('\\'))
-    return `a backslash in double quotes begins a sign of its own: ${suggest(`'${inside}'`)}`;
-  return 'something follows the closing quote: a comment begins with #, and text that holds quotes stands in the other kind';
+    return `a backslash in double quotes starts an escape sequence: ${suggest(`'${inside}'`)}`;
+  return 'unexpected text after the closing quote: start a comment with #, or enclose text that contains quotes in the other kind of quotes';
 }
 
 /** Quotes the text, avoiding escapes where possible. */

@@ -19,11 +19,11 @@ export function literalValueWarning({ path, value, origin }: Assignment): string
 
 function mistakeIn(text: string, path: readonly string[]): string | undefined {
   if (path.join('.') === 'grpc.secret' && /[^ -~]/.test(text))
-    return 'contains a character outside printable ASCII, which gRPC cannot send: calls to this node fail. Choose another secret';
+    return 'contains a character outside printable ASCII, which gRPC cannot send, so calls to this node will fail. Choose another secret';
   const isSecret = settingAt(path)?.secret === true;
   if (!isSecret && !isPathSetting(path) && path.at(-1) !== 'username') return undefined;
   if (VARIABLE.test(text))
-    return 'is taken literally: variables are not expanded. Write the value itself, or use a ROBUSTMQ_ variable';
+    return 'is used literally: variables are not expanded. Write the value itself, or use a ROBUSTMQ_ variable';
   const ends = text.replace(/[\r\n]+$/, '').replace(/(?<=^.).*(?=.$)/s, '');
   if (ends === "''" || ends.includes(' ') || oddCharacterIn(ends) !== undefined)
     return 'begins or ends with a quote, a space or a typographic character, which is part of the value';
