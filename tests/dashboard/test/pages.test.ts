@@ -21,9 +21,9 @@ afterAll(async () => {
 });
 
 const VIEWS = [
-  ['#/overview', 'Who publishes, who receives'],
-  ['#/topics?name=garden/north/temperature', 'Keep this chart'],
-  ['#/topics?name=plant/line-1/press-1/state', 'what changed is underlined'],
+  ['#/overview', 'Publishers and subscribers'],
+  ['#/topics?name=garden/north/temperature', 'Pin this chart'],
+  ['#/topics?name=plant/line-1/press-1/state', 'changes are underlined'],
   ['#/clients', 'sensor-3'],
   ['#/clients?id=app-9', 'Subscriptions'],
   ['#/events', 'its queue is full'],
@@ -123,7 +123,7 @@ inBrowser('the dashboard', () => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);
     await page.goto(server.url);
-    await page.getByText('Who publishes').first().waitFor();
+    await page.getByText('Publishers and subscribers').first().waitFor();
     await page.keyboard.press('g');
     await page.keyboard.press('t');
     await page.getByRole('treeitem', { name: 'valve' }).waitFor(); // small branches open by themselves
@@ -144,20 +144,20 @@ inBrowser('the dashboard', () => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/topics?name=garden/north/temperature`);
-    await page.getByRole('button', { name: 'Keep this chart' }).press('Enter');
-    await page.getByRole('button', { name: 'Kept on this page' }).waitFor();
+    await page.getByRole('button', { name: 'Pin this chart' }).press('Enter');
+    await page.getByRole('button', { name: 'Pinned' }).waitFor();
     await page.goto(`${server.url}/#/topics?name=plant/line-1/press-1/state`);
     await page.getByRole('button', { name: 'pressure.bar' }).press('Enter');
-    await page.getByRole('button', { name: 'Keep this chart' }).press('Enter');
+    await page.getByRole('button', { name: 'Pin this chart' }).press('Enter');
     await page.goto(`${server.url}/#/topics`);
     await page.reload();
     await page.getByRole('img', { name: /^pressure.bar: between/ }).waitFor();
     await page.getByRole('button', { name: 'Remove the chart of garden/north/temperature' }).press('Enter');
     await page.keyboard.press('Enter'); // the other chart has the focus now
-    await page.getByText('Kept charts').waitFor({ state: 'detached' });
+    await page.getByText('Pinned charts').waitFor({ state: 'detached' });
     await page.reload();
-    await page.getByText('Numbers in the open branches').waitFor();
-    expect(await page.getByText('Kept charts').count()).toBe(0);
+    await page.getByText('Values in expanded branches').waitFor();
+    expect(await page.getByText('Pinned charts').count()).toBe(0);
     expect(faults).toEqual([]);
     await page.context().close();
   });
@@ -186,7 +186,7 @@ inBrowser('a page that is not live', () => {
     await page.getByLabel('Name').fill('ann');
     await page.getByLabel('Password').fill('secret');
     await Promise.all([page.waitForEvent('load'), page.keyboard.press('Enter')]);
-    await page.getByRole('heading', { name: 'What happened', level: 1 }).waitFor();
+    await page.getByRole('heading', { name: 'Events', level: 1 }).waitFor();
     expect(page.url()).toMatch(/#\/events$/);
     await page.context().close();
   });
@@ -200,10 +200,10 @@ inBrowser('a page that is not live', () => {
     expect(await page.getByRole('navigation').textContent()).not.toContain('Live');
     await page.getByRole('button', { name: 'Publish' }).click();
     await page.locator('form.form').getByRole('button', { name: 'Publish' }).click();
-    await page.getByText('Does it run?').waitFor();
+    await page.getByText('Check that it is running.').waitFor();
     await page.unroute(LIVE);
     await page.clock.fastForward(10_000);
-    await page.getByText('Does it run?').waitFor({ state: 'detached' });
+    await page.getByText('Check that it is running.').waitFor({ state: 'detached' });
     await page.context().close();
   });
 
@@ -212,8 +212,8 @@ inBrowser('a page that is not live', () => {
     await page.route(LIVE, () => undefined);
     await Promise.all([page.waitForRequest(LIVE), page.getByRole('link', { name: 'Overview', exact: true }).click()]);
     await page.clock.fastForward(10_000);
-    await page.getByText('The server sends no updates.').waitFor();
-    expect(await page.locator('body').textContent()).not.toMatch(/Live|Nobody publishes|No events/);
+    await page.getByText('The server is not sending updates.').waitFor();
+    expect(await page.locator('body').textContent()).not.toMatch(/Live|No messages are being published|No events/);
     await page.context().close();
   });
 });
@@ -248,13 +248,13 @@ inBrowser('the pages', () => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/clients`);
-    await page.getByRole('button', { name: 'Publishes /s' }).click();
+    await page.getByRole('button', { name: 'Published /s' }).click();
     await page.getByLabel('Search').fill('sensor');
     await page.getByText('8 clients found').waitFor();
     await page.getByRole('link', { name: 'sensor-3' }).click();
     await page.reload();
     await page.getByText('8 clients found').waitFor();
-    expect(await page.locator('th[aria-sort]:visible').textContent()).toBe('Publishes /s');
+    expect(await page.locator('th[aria-sort]:visible').textContent()).toBe('Published /s');
     await page.context().close();
   });
 
@@ -264,7 +264,7 @@ inBrowser('the pages', () => {
     await page.goto(server.url);
     const [published] = await Promise.all([
       page.waitForRequest('**/api/v1/publish'),
-      page.getByRole('button', { name: 'Start the demo garden' }).click(),
+      page.getByRole('button', { name: 'Start the demo' }).click(),
     ]);
     expect(published.postDataJSON()).toMatchObject({ qos: 1 });
     server.show('garden');
@@ -280,7 +280,7 @@ inBrowser('the pages', () => {
     server.show('odd-names');
     const { page } = await open(browser, server.url, { width: 360, theme: 'dark' });
     await page.goto(`${server.url}/#/topics?name=invoice%E2%80%AEfdp.exe`);
-    await page.getByText('retained messages of invoice\\u202efdp.exe').waitFor();
+    await page.getByText('retained messages match invoice\\u202efdp.exe').waitFor();
     const value = page.locator('.value strong');
     expect(await value.textContent()).toBe('12345678901234567890');
     expect(await value.evaluate((element) => element.getBoundingClientRect().right)).toBeLessThanOrEqual(360);

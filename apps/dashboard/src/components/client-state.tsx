@@ -6,5 +6,7 @@ const CLASSES: Readonly<Record<ClientState, string>> = { now: '', slow: 'wait', 
 /** The state of a client, as an icon and a label. The normal state, connected, has no icon. */
 export function State({ client: { state, say } }: { client: ClientRow }): JSX.Element {
   if (state === 'now') return <span class="dim">connected</span>;
-  return <span class={`st ${CLASSES[state]} ${CLASSES[state]}-t`}>{say ?? state}</span>;
+  return (
+    <span class={`st ${CLASSES[state]} ${CLASSES[state]}-t`}>{say ?? (state === 'away' ? 'offline' : state)}</span>
+  );
 }

@@ -14,7 +14,7 @@ export function Command({ text }: { text: string }): JSX.Element {
 export function CopyButton({ text, label }: { text: () => string; label: string }): JSX.Element {
   const [status, setStatus] = useState('');
   const copy = async (): Promise<void> => {
-    setStatus((await copied(text())) ? 'Copied' : 'Not copied: the browser forbids it');
+    setStatus((await copied(text())) ? 'Copied' : 'The browser blocked copying');
     setTimeout(() => setStatus(''), 1500);
   };
   return (

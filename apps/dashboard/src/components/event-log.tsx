@@ -24,11 +24,11 @@ export function EventsSince({ events }: { events: Events }): JSX.Element {
   const isEmpty = items.length === 0;
   return (
     <p class="dim">
-      {isEmpty && (since ? `No events since ${since}. ` : 'No events are in the memory of the nodes. ')}
-      {missing.map(({ node }) => `Node ${node} does not respond: its events are missing here. `)}
+      {isEmpty && (since ? `No events since ${since}. ` : 'No events are recorded. ')}
+      {missing.map(({ node }) => `Node ${node} is not responding, so its events are missing. `)}
       {begins.map(({ node, atMs }) => `Node ${node} started at ${time(atMs)}. `)}
       {!isEmpty && since && missing.length === 0 && `Complete since ${since}. `}
-      {since && 'Earlier events may be gone: each node holds up to 20,000, until it restarts.'}
+      {since && 'Earlier events may have been discarded: each node stores up to 20,000, until it restarts.'}
     </p>
   );
 }

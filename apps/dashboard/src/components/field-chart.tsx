@@ -55,11 +55,11 @@ export function FieldChart({ chart, live, earlier }: FieldChartProps): JSX.Eleme
 function PinButton({ chart }: { chart: PinnedChart }): JSX.Element {
   const isOn = isPinned(chart);
   if (!isOn && pinnedCharts.value.length >= PINNED_MAX) {
-    return <span class="dim push">{PINNED_MAX} charts are kept: remove one to keep this</span>;
+    return <span class="dim push">{PINNED_MAX} charts are pinned: remove one to pin this chart</span>;
   }
   return (
     <button type="button" class="plain push" aria-pressed={isOn} onClick={() => (isOn ? unpin : pin)(chart)}>
-      {isOn ? 'Kept on this page' : 'Keep this chart'}
+      {isOn ? 'Pinned' : 'Pin this chart'}
     </button>
   );
 }
@@ -85,15 +85,15 @@ export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartPro
   return (
     <>
       <Chart label={chart.field.at(-1) ?? 'Value'} points={points} fromMs={points[0]?.timeMs ?? sinceMs} toMs={toMs}>
-        {error ?? (data && 'The chart begins with the next two numbers.')}
+        {error ?? (data && 'The chart appears after two values have arrived.')}
       </Chart>
       {rememberedMs > sinceMs + MINUTE_MS && (
         <p class="dim">
-          Numbers since {clockTime(rememberedMs, nowMs.value)}, when this chart was first opened. A stream would have
-          more.
+          Data since {clockTime(rememberedMs, nowMs.value)}, when this chart was first opened. Configure a stream for a
+          longer history.
         </p>
       )}
-      {data?.isSampled && <p class="dim">The nodes read only a part of these messages: peaks may be missing.</p>}
+      {data?.isSampled && <p class="dim">These messages are sampled, so peaks may be missing.</p>}
       {data?.untilMs !== undefined && <p class="dim">Only the first part is shown: there are too many messages.</p>}
     </>
   );

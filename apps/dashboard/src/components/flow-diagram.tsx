@@ -13,16 +13,16 @@ import {
 import { formatCompact, truncateMiddle } from '../format.js';
 import { useSize } from './use-size.js';
 
-const OUTCOME_LABELS = { arrives: 'arrives', waits: 'waits', lost: 'is lost', nobody: 'nobody receives it' };
+const OUTCOME_LABELS = { arrives: 'delivered', waits: 'queued', lost: 'dropped', nobody: 'no subscribers' };
 /** CSS class names. */
 const CLASSES = { arrives: '', waits: 'wait', lost: 'lost', nobody: 'ghost' };
 
 export function FlowLegend(): JSX.Element {
   return (
     <p class="key">
-      <span>arrives</span>
-      <span class="wait">waits</span>
-      <span class="lost">is lost</span>
+      <span>delivered</span>
+      <span class="wait">queued</span>
+      <span class="lost">dropped</span>
     </p>
   );
 }
@@ -222,7 +222,7 @@ function AsTable({ flow, label }: { flow: Flow; label: string }): JSX.Element {
             <th scope="col">From</th>
             <th scope="col">To</th>
             <th scope="col" class="num">
-              Messages a second
+              Messages per second
             </th>
             <th scope="col">State</th>
           </tr>

@@ -34,13 +34,13 @@ export function PayloadView({ payload }: { payload: Payload }): JSX.Element {
       </pre>
       {text === undefined && (
         <p class="dim">
-          This is no text: {bytes(shown.length / 2)} of {bytes(payload.bytes)} are shown in hexadecimal.
+          Binary payload: {bytes(shown.length / 2)} of {bytes(payload.bytes)} are shown in hexadecimal.
         </p>
       )}
       {isCut && (
         <p class="dim">
-          The node has only the beginning of these {bytes(payload.bytes)}. While the topic is open, the next message is
-          stored up to 1 MiB.
+          This payload of {bytes(payload.bytes)} is truncated. While the topic is open, new messages are captured up to
+          1 MiB.
         </p>
       )}
     </>

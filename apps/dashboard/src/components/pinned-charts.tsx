@@ -14,7 +14,7 @@ export function PinnedCharts({ besides }: { besides?: string }): JSX.Element | n
   return (
     <section>
       <div class="title">
-        <h2>Kept charts</h2>
+        <h2>Pinned charts</h2>
         <div class="push">
           <TimeRangeControl span={span} onPick={setSpan} />
         </div>

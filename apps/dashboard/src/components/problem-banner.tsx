@@ -24,11 +24,11 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
         <div class="problem soft">
           <span class="st wait" />
           <p>
-            <b>These numbers are {duration(nowMs.value - broken.sinceMs)} old.</b>{' '}
-            <span class="more">{broken.why} The page keeps trying.</span>
+            <b>This data is {duration(nowMs.value - broken.sinceMs)} old.</b>{' '}
+            <span class="more">{broken.why} Reconnecting automatically.</span>
           </p>
           <button type="button" class="plain" onClick={reconnect}>
-            Try now
+            Retry now
           </button>
         </div>
       )}
@@ -36,7 +36,7 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
         <div class="problem soft">
           <span class="st wait" />
           <p>
-            <b>A part of this page is not up to date.</b> <span class="more">{failed.why}</span>
+            <b>Part of this page is out of date.</b> <span class="more">{failed.why}</span>
           </p>
         </div>
       )}

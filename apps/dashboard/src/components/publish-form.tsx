@@ -53,7 +53,7 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
           </select>
         </label>
         <label class="tick">
-          <input type="checkbox" name="retain" /> Retain: also for who subscribes later
+          <input type="checkbox" name="retain" /> Retain for future subscribers
         </label>
         <button type="submit" class="main push">
           Publish
@@ -65,9 +65,9 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
 }
 
 const OUTCOMES: Readonly<Record<Outcome, readonly [string, string]>> = {
-  got: ['', 'got it'],
-  will: ['wait', 'waits'],
-  not: ['lost', 'is lost'],
+  got: ['', 'delivered'],
+  will: ['wait', 'queued'],
+  not: ['lost', 'dropped'],
 };
 
 function ResultView({ result }: { result: PublishResult }): JSX.Element {

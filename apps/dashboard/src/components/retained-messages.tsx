@@ -21,12 +21,12 @@ export function Retained({ filter }: { filter: string }): JSX.Element | null {
     <section>
       <h2>Retained</h2>
       <div>
-        {messages} of <code>{filter}</code> {total === 1 ? 'waits' : 'wait'} for who subscribes later.{' '}
+        {messages} {total === 1 ? 'matches' : 'match'} <code>{filter}</code>.{' '}
         {hasRole('operate') && (
           <Confirm
             label="Delete…"
             isPlain
-            question={`${messages} of ${filter} will be deleted on all nodes. Who subscribes later gets nothing until the next message.`}
+            question={`${messages} matching ${filter} will be deleted on all nodes. New subscribers receive nothing until the next message is published.`}
             verb={`Delete ${messages}`}
             act={act}
             isDestructive

@@ -15,14 +15,14 @@ export function RulePreview({ name, rules }: SetRules): JSX.Element {
     post<Answer>('/rules/try', JSON.parse(body)).then(setPreview, (failed: Error) => setError(failed.message));
   }, [body]);
   if (error) return <p class="lost-t">{error}</p>;
-  if (!preview) return <p class="dim">Asking whom it concerns …</p>;
+  if (!preview) return <p class="dim">Checking the affected clients …</p>;
   const { items, more, missing } = preview;
   const beyond = more + items.length - Math.min(items.length, SHOWN_MAX);
   const unreachable = missing.map(({ node }) => `node ${node}`).join(', ');
   return (
     <div role="status">
       <p>
-        {preview.say} {unreachable && `Without ${unreachable}.`}
+        {preview.say} {unreachable && `No response from ${unreachable}.`}
       </p>
       {items.length > 0 && (
         <ul class="tried">

@@ -58,16 +58,16 @@ export async function request(path: string, init: RequestInit): Promise<Response
   const headers = { ...init.headers, 'x-requested-with': 'fetch' };
   const response = await fetch(`/api/v1${path}`, { ...init, headers }).catch((error: Error) => {
     if (error.name === 'AbortError') throw error;
-    throw new RequestError({ ...NO_RESPONSE, detail: 'The server does not answer. Does it run?' });
+    throw new RequestError({ ...NO_RESPONSE, detail: 'The server is not responding. Check that it is running.' });
   });
   if (response.ok) return response;
   const { status } = response;
   const problem: ApiError | undefined = isJson(response) ? await response.json().catch(() => undefined) : undefined;
   if (problem?.code === 'LOGIN_NEEDED') loginEnded.dispatchEvent(new Event('ended'));
   throw new RequestError(
-    problem?.detail ? problem : { ...NO_RESPONSE, status, detail: `The server answered ${status}.` },
+    problem?.detail ? problem : { ...NO_RESPONSE, status, detail: `The server returned status ${status}.` },
   );
 }
 
-const NO_RESPONSE = { status: 0, title: 'No answer', code: 'NO_ANSWER' };
+const NO_RESPONSE = { status: 0, title: 'No response', code: 'NO_ANSWER' };
 const isJson = (response: Response): boolean => /[/+]json/.test(response.headers.get('content-type') ?? '');

@@ -78,7 +78,7 @@ function open(path: string): void {
   const ended = (error?: unknown): void => {
     if (own.signal.aborted) return;
     const isRefused = error instanceof RequestError && error.status > 0;
-    fail(isRefused ? error.message : 'The connection to the server is broken.');
+    fail(isRefused ? error.message : 'The connection to the server was lost.');
     if (error === undefined) void refreshLogin(); // the server closes the stream when the user's role changes
     wait(isRefused && error.status === 429 ? BUSY_RETRY_MS : RETRY_MS, reconnect);
   };
@@ -120,7 +120,7 @@ listen({
 /** Reports a silent stream, but waits longer before replacing it, because a slow server may still respond. */
 function watchSilence(): void {
   wait(SILENCE_MS, () => {
-    fail('The server sends no updates.');
+    fail('The server is not sending updates.');
     wait(SILENCE_MS, reconnect);
   });
 }

@@ -12,7 +12,7 @@ export const ROLES: readonly Role[] = ['view', 'read', 'operate', 'admin'];
 
 loginEnded.addEventListener('ended', () => {
   if (!login.value) return;
-  loginError.value = 'You were logged out: the login has expired, or the user has no role any more.';
+  loginError.value = 'You were logged out: your login expired, or your role was removed.';
   login.value = null;
 });
 

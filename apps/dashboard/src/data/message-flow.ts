@@ -20,7 +20,7 @@ const OUTCOMES: Readonly<Record<ClientState, FlowOutcome>> = {
   away: 'waits',
   losing: 'lost',
 };
-const NO_SUBSCRIBERS = 'nobody receives it yet';
+const NO_SUBSCRIBERS = 'no subscribers yet';
 
 /** The label for messages with an empty client id, which the dashboard and hooks publish. */
 const SERVER: FlowItem['id'] = 'dashboard or API';
@@ -105,23 +105,23 @@ export const EXAMPLE: Picture = {
   columns: [
     [
       { id: 'a sensor', note: 'publishes' },
-      { id: 'a program', note: 'publishes' },
+      { id: 'an application', note: 'publishes' },
     ],
     [{ id: 'a topic', note: '' }],
     [
-      { id: 'connected', note: 'gets it' },
-      { id: 'away', note: 'it waits', outcome: 'waits' },
-      { id: 'too slow', note: 'loses it', outcome: 'lost' },
+      { id: 'connected', note: 'delivered' },
+      { id: 'offline', note: 'queued', outcome: 'waits' },
+      { id: 'too slow', note: 'dropped', outcome: 'lost' },
     ],
   ],
   bands: [
     [
       { from: 'a sensor', to: 'a topic', rate: 2, outcome: 'arrives' },
-      { from: 'a program', to: 'a topic', rate: 1, outcome: 'arrives' },
+      { from: 'an application', to: 'a topic', rate: 1, outcome: 'arrives' },
     ],
     [
       { from: 'a topic', to: 'connected', rate: 3, outcome: 'arrives' },
-      { from: 'a topic', to: 'away', rate: 1, outcome: 'waits' },
+      { from: 'a topic', to: 'offline', rate: 1, outcome: 'waits' },
       { from: 'a topic', to: 'too slow', rate: 1, outcome: 'lost' },
     ],
   ],

@@ -9,7 +9,10 @@ import { usePolling } from '../data/use-polling.js';
 
 const NEW_SET = '50-dashboard';
 
-const OTHERWISE = { allow: 'Where none fits, the answer is yes.', deny: 'Where none fits, the answer is no.' };
+const OTHERWISE = {
+  allow: 'If none matches, the request is allowed.',
+  deny: 'If none matches, the request is denied.',
+};
 
 /** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
 export function Rules(): JSX.Element {
@@ -22,16 +25,16 @@ export function Rules(): JSX.Element {
   };
   return (
     <>
-      <p>The first rule that fits decides. {data && OTHERWISE[data.otherwise]}</p>
+      <p>The first matching rule applies. {data && OTHERWISE[data.otherwise]}</p>
       {error && <p class="lost-t">{error}</p>}
       <RuleTable configured={data?.configured ?? []} sets={sets} onSet={set} />
       <section>
         <h2>Add a rule</h2>
         <AddRule sets={sets} onSet={set} />
         <p class="dim">
-          A rule begins with <code>allow</code> or <code>deny</code>, then <code>publish</code>, <code>subscribe</code>{' '}
-          or <code>all</code>. <code>user=</code> and <code>client=</code> say whom it concerns; without them it
-          concerns everybody. Rule sets count in the order of their names.
+          A rule starts with <code>allow</code> or <code>deny</code>, then <code>publish</code>, <code>subscribe</code>{' '}
+          or <code>all</code>. <code>user=</code> and <code>client=</code> restrict it to a user or client; otherwise it
+          applies to all clients. Rule sets are evaluated in name order.
         </p>
       </section>
     </>
@@ -66,7 +69,7 @@ function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly 
           />
         </label>
         <label>
-          As the last of
+          Append to rule set
           <input
             name="name"
             list="rule-sets"
@@ -107,9 +110,9 @@ function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
             <span class="unseen">Number</span>
           </th>
           <th scope="col">Rule</th>
-          <th scope="col">From</th>
+          <th scope="col">Source</th>
           <th scope="col">
-            <span class="unseen">Change</span>
+            <span class="unseen">Actions</span>
           </th>
         </tr>
       </thead>
@@ -122,7 +125,7 @@ function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
                 <bdi>{rule}</bdi>
               </code>
             </td>
-            <td class="dim" data-t="From">
+            <td class="dim" data-t="Source">
               {from?.name ?? 'the configuration'}
             </td>
             <td class="num">
@@ -130,7 +133,7 @@ function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
                 <Confirm
                   label="Remove…"
                   isPlain
-                  question={`Rule ${number + 1} holds no more, on every node: ${rule}`}
+                  question={`Rule ${number + 1} will be removed on every node: ${rule}`}
                   more={<RulePreview name={from.name} rules={left} />}
                   verb="Remove the rule"
                   act={() => onSet(from.name, left)}

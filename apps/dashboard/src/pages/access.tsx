@@ -21,7 +21,7 @@ const TABS: readonly Tab[] = [
   { of: 'users', name: 'Users', role: 'admin', Body: Users },
   { of: 'rules', name: 'Rules', role: 'admin', Body: Rules },
   { of: 'bans', name: 'Bans', role: 'operate', Body: Bans },
-  { of: 'changes', name: 'Changes', role: 'admin', Body: AuditLog },
+  { of: 'changes', name: 'Audit log', role: 'admin', Body: AuditLog },
 ];
 
 export function Access(): JSX.Element {
@@ -45,7 +45,7 @@ export function Access(): JSX.Element {
         </>
       ) : (
         <p>
-          {login.value?.name} has the role {login.value?.role}. Users, rules and bans need the role operate or admin.
+          {login.value?.name} has the role {login.value?.role}. Users, rules and bans require the operate or admin role.
         </p>
       )}
     </>

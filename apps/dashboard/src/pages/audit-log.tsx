@@ -8,15 +8,15 @@ export function AuditLog(): JSX.Element {
   const { data, error } = usePolling<ChangesAnswer>('/changes');
   return (
     <>
-      <p>Who has changed what, here or with a command. The newest stands first.</p>
+      <p>Changes made in the dashboard or with a command, newest first.</p>
       {error && <p class="lost-t">{error}</p>}
-      {data?.items.length === 0 && <p class="dim">Nothing was changed yet.</p>}
+      {data?.items.length === 0 && <p class="dim">No changes yet.</p>}
       <table class="stack">
         <thead>
           <tr>
             <th scope="col">Time</th>
-            <th scope="col">Who</th>
-            <th scope="col">What</th>
+            <th scope="col">User</th>
+            <th scope="col">Change</th>
           </tr>
         </thead>
         <tbody>
@@ -25,12 +25,12 @@ export function AuditLog(): JSX.Element {
               <td class="dim" data-t="Time">
                 {clockTime(atMs, nowMs.value)}
               </td>
-              <td data-t="Who">
+              <td data-t="User">
                 <span>
                   <bdi>{who}</bdi>, from {from}
                 </span>
               </td>
-              <td data-t="What">
+              <td data-t="Change">
                 <bdi>{what}</bdi>
               </td>
             </tr>

@@ -9,10 +9,10 @@ import { clockTime } from '../format.js';
 
 const HOUR_MS = 3_600_000;
 const LENGTHS = [
-  ['an hour', HOUR_MS],
+  ['1 hour', HOUR_MS],
   ['12 hours', 12 * HOUR_MS],
-  ['a week', 168 * HOUR_MS],
-  ['for good', 0],
+  ['1 week', 168 * HOUR_MS],
+  ['permanent', 0],
 ] as const;
 
 export function Bans(): JSX.Element {
@@ -30,17 +30,17 @@ export function Bans(): JSX.Element {
   };
   return (
     <>
-      <p>Who may not connect. A ban disconnects at once, on every node.</p>
+      <p>Banned clients cannot connect. A ban disconnects matching clients immediately, on every node.</p>
       {error && <p class="lost-t">{error}</p>}
       {items.length > 0 && (
         <table class="stack">
           <thead>
             <tr>
-              <th scope="col">Who</th>
-              <th scope="col">Until</th>
+              <th scope="col">Banned</th>
+              <th scope="col">Expires</th>
               <th scope="col">Reason</th>
               <th scope="col">
-                <span class="unseen">Change</span>
+                <span class="unseen">Actions</span>
               </th>
             </tr>
           </thead>
@@ -53,13 +53,13 @@ export function Bans(): JSX.Element {
                     <bdi>{value}</bdi>
                   </b>
                 </td>
-                <td data-t="Until">{untilMs === undefined ? 'for good' : clockTime(untilMs, nowMs.value)}</td>
+                <td data-t="Expires">{untilMs === undefined ? 'permanent' : clockTime(untilMs, nowMs.value)}</td>
                 <td data-t="Reason">{reason}</td>
                 <td class="num">
                   <Confirm
                     label="Lift…"
                     isPlain
-                    question={`The ${kind} ${value} may connect again.`}
+                    question={`The ${kind} ${value} will be able to connect again.`}
                     verb="Lift the ban"
                     act={() => done(remove<Done>('/bans', { kind, value }))}
                   />
@@ -69,7 +69,7 @@ export function Bans(): JSX.Element {
           </tbody>
         </table>
       )}
-      {data && items.length === 0 && <p class="dim">Nobody is banned.</p>}
+      {data && items.length === 0 && <p class="dim">No bans.</p>}
       <BanForm act={add} />
     </>
   );
@@ -78,10 +78,10 @@ export function Bans(): JSX.Element {
 function BanForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.Element {
   return (
     <section>
-      <h2>Ban somebody</h2>
+      <h2>Add a ban</h2>
       <ChangeForm verb="Ban" act={act}>
         <label>
-          What
+          Type
           <select name="kind">
             <option value="client">client id</option>
             <option value="user">user</option>
@@ -89,11 +89,11 @@ function BanForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.Ele
           </select>
         </label>
         <label>
-          Which
+          Value
           <input name="value" spellcheck={false} required />
         </label>
         <label>
-          How long
+          Duration
           <select name="forMs">
             {LENGTHS.map(([text, lengthMs]) => (
               <option key={text} value={lengthMs}>

@@ -15,9 +15,9 @@ export function Bridges(): JSX.Element | null {
           <tr>
             <th scope="col">Bridge</th>
             <th scope="col">State</th>
-            <th scope="col">Behind</th>
+            <th scope="col">Lag</th>
             <th scope="col" class="num">
-              Refused
+              Rejected
             </th>
             <th scope="col">Node</th>
           </tr>
@@ -50,8 +50,8 @@ function BridgeLine({ row }: { row: BridgeRow }): JSX.Element {
           </div>
         )}
       </td>
-      <td data-t="Behind">{behindMs < 1000 ? 'no' : duration(behindMs)}</td>
-      <td class="num" data-t="Refused">
+      <td data-t="Lag">{behindMs < 1000 ? 'none' : duration(behindMs)}</td>
+      <td class="num" data-t="Rejected">
         {formatInteger(refused)}
       </td>
       <td data-t="Node">{node}</td>
@@ -71,14 +71,14 @@ function OrphanLine({ queue: { name, node, say, behindMs } }: { queue: OrphanedQ
           <bdi>{say.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}</bdi>
         </div>
       </td>
-      <td data-t="Behind">{behindMs < 1000 ? 'no' : duration(behindMs)}</td>
-      <td class="num" data-t="Refused" />
+      <td data-t="Lag">{behindMs < 1000 ? 'none' : duration(behindMs)}</td>
+      <td class="num" data-t="Rejected" />
       <td data-t="Node">{node}</td>
     </tr>
   );
 }
 
 function stateLabel({ state, nextMs = 0 }: BridgeRow): string {
-  const next = `next try in ${duration(nextMs)}`;
-  return state === 'waiting' ? next : state === 'held' ? `held, ${next}` : state;
+  const next = `retrying in ${duration(nextMs)}`;
+  return state === 'waiting' ? next : state === 'held' ? `configuration error, ${next}` : state;
 }

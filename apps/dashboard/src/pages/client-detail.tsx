@@ -53,7 +53,7 @@ export function ClientDetail({ id }: { id: string }): JSX.Element {
       </div>
       {isGone && (
         <p>
-          {error.message} <a href={link('why', { client: id, does: 'connect' })}>Ask why</a>.
+          {error.message} <a href={link('why', { client: id, does: 'connect' })}>Find out why</a>.
         </p>
       )}
       {error && !isGone && <p class="lost-t">{error.message}</p>}
@@ -88,7 +88,7 @@ function ClientEvents({ id }: { id: string }): JSX.Element | null {
   if (!data) return null;
   return (
     <section>
-      <h2>What happened</h2>
+      <h2>Events</h2>
       <EventLog events={data.items} />
       {!data.next && <EventsSince events={data} />}
     </section>
@@ -96,27 +96,27 @@ function ClientEvents({ id }: { id: string }): JSX.Element | null {
 }
 
 const rateText = (rate: number | undefined): string | undefined =>
-  rate === undefined ? undefined : rate === 0 ? 'nothing at the moment' : `${formatCompact(rate)} a second`;
+  rate === undefined ? undefined : rate === 0 ? 'idle' : `${formatCompact(rate)} per second`;
 
 function Facts({ client }: { client: Client }): JSX.Element {
   const { state, node, sinceMs, user, address, mqtt, keepAliveS, will, waiting, oldestMs, sessionEndsS } = client;
   const since = sinceMs === undefined ? '' : `, for ${duration(nowMs.value - sinceMs)}`;
   const rows: readonly (readonly [string, string | undefined])[] = [
-    [state === 'away' ? 'Away' : 'Connected', state === 'away' ? since.slice(2) : `to node ${node}${since}`],
+    [state === 'away' ? 'Offline' : 'Connected', state === 'away' ? since.slice(2) : `to node ${node}${since}`],
     ['User', user],
     ['Address', address],
     [
-      'Speaks',
+      'Protocol',
       mqtt &&
         `MQTT ${mqtt}${keepAliveS === undefined ? '' : keepAliveS ? `, keep alive ${keepAliveS} s` : ', no keep alive'}`,
     ],
-    ['Publishes', rateText(client.in)],
-    ['Gets', rateText(client.out)],
+    ['Publishing', rateText(client.in)],
+    ['Receiving', rateText(client.out)],
     [
-      'Waiting',
+      'Queued',
       waiting
         ? `${plural(waiting, 'message')}${oldestMs === undefined ? '' : `, the oldest for ${duration(nowMs.value - oldestMs)}`}`
-        : 'nothing',
+        : 'none',
     ],
     ['Session', sessionText(sessionEndsS)],
     ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
@@ -139,8 +139,8 @@ function Facts({ client }: { client: Client }): JSX.Element {
 
 function sessionText(endsS: number | null | undefined): string | undefined {
   if (endsS === undefined) return undefined;
-  if (endsS === null) return 'kept for ever';
-  return endsS === 0 ? 'ends with the connection' : `kept for ${duration(endsS * 1000)} after it has left`;
+  if (endsS === null) return 'never expires';
+  return endsS === 0 ? 'ends with the connection' : `expires ${duration(endsS * 1000)} after disconnect`;
 }
 
 async function trace(client: string): Promise<void> {
@@ -156,22 +156,22 @@ function Actions({ client: { id, state, waiting } }: { client: Client }): JSX.El
       {state !== 'away' && (
         <Confirm
           label="Disconnect…"
-          question={`${id} is disconnected. It may come back after 3 seconds, and most programs do.`}
-          verb="Disconnect it"
+          question={`${id} will be disconnected. It may reconnect after 3 seconds, which most clients do automatically.`}
+          verb="Disconnect client"
           act={end(false)}
         />
       )}
       <Confirm
-        label="End its session…"
-        question={`${id} loses its subscriptions${waiting ? ` and the ${plural(waiting, 'message')} that wait for it` : ''}. When it connects again, it begins anew.`}
-        verb="End its session"
+        label="Delete session…"
+        question={`${id} will lose its subscriptions${waiting ? ` and ${plural(waiting, 'queued message')}` : ''}. It starts a new session when it reconnects.`}
+        verb="Delete session"
         act={end(true)}
         isDestructive
       />
       <Confirm
         label="Ban…"
-        question={`${id} is disconnected and cannot come back for 12 hours.`}
-        verb="Ban it"
+        question={`${id} will be disconnected and cannot reconnect for 12 hours.`}
+        verb="Ban client"
         act={async () => (await post<Done>('/bans', { kind: 'client', value: id, forMs: BAN_MS })).say}
         isDestructive
       />

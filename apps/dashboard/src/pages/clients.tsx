@@ -20,8 +20,8 @@ type Sorted = 'id' | 'in' | 'out' | 'waiting';
 
 const SHOWN: readonly (readonly [Shown, string])[] = [
   ['all', 'All'],
-  ['away', 'Away'],
-  ['losing', 'Losing messages'],
+  ['away', 'Offline'],
+  ['losing', 'Dropping messages'],
 ];
 
 const ROW = 32;
@@ -50,8 +50,8 @@ export function Clients(): JSX.Element {
             <p class="push count">
               {matching || shown !== 'all'
                 ? list.isLoaded && `${plural(list.total, 'client')} found`
-                : state && `${formatInteger(state.now.clients ?? 0)} connected, ${formatInteger(state.away)} away`}
-              {list.missing.length > 0 && `, without node ${list.missing.map(({ node }) => node).join(', ')}`}
+                : state && `${formatInteger(state.now.clients ?? 0)} connected, ${formatInteger(state.away)} offline`}
+              {list.missing.length > 0 && `, excluding node ${list.missing.map(({ node }) => node).join(', ')}`}
             </p>
             <a href={link('events')}>Events</a>
           </div>
@@ -125,9 +125,9 @@ const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
   { name: 'User' },
   { name: 'Address' },
   { name: 'Node' },
-  { name: 'Publishes /s', sort: 'in' },
-  { name: 'Gets /s', sort: 'out' },
-  { name: 'Waiting', sort: 'waiting' },
+  { name: 'Published /s', sort: 'in' },
+  { name: 'Received /s', sort: 'out' },
+  { name: 'Queued', sort: 'waiting' },
 ];
 
 /** Returns the CSS classes of the columns. A narrow list hides `c3`, then `c2`, but never the sort column. */
@@ -237,7 +237,7 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
       </td>
       <td>
         {/* The number of queued messages has its own column. */}
-        <State client={client.state === 'away' ? { ...client, say: 'away' } : client} />
+        <State client={client.state === 'away' ? { ...client, say: 'offline' } : client} />
       </td>
       <td class={classes[2]}>{user}</td>
       <td class={classes[3]} title={address}>

@@ -53,8 +53,8 @@ export function Events(): JSX.Element {
     <>
       <Problems />
       <div class="title">
-        <h1>What happened</h1>
-        <a href={link('clients')}>Back to the clients</a>
+        <h1>Events</h1>
+        <a href={link('clients')}>Back to clients</a>
       </div>
       <SegmentedControl label="Kind" choices={KINDS} chosen={kind} onPick={setKind} />
       {error && <p class="lost-t">{error}</p>}
@@ -79,7 +79,7 @@ export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Ele
           <th scope="col">Time</th>
           <th scope="col">Kind</th>
           <th scope="col">Client</th>
-          <th scope="col">What</th>
+          <th scope="col">Description</th>
         </tr>
       </thead>
       <tbody>

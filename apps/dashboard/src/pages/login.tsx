@@ -39,8 +39,8 @@ export function LoginPage(): JSX.Element {
       </form>
       <div>
         <h2>No password yet?</h2>
-        <p>Use the link in the terminal where the broker started. It logs you in with one click.</p>
-        <p>You cannot see that terminal, or the link was used? Print another one on the machine of any node:</p>
+        <p>Open the login link that the server printed at startup.</p>
+        <p>If you do not have that link, or it was already used, print a new one on any node:</p>
         <Command text="robust-server dashboard" />
         <p class="dim">
           In a container: <code>docker exec robustmq robust-server dashboard</code>

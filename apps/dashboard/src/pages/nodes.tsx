@@ -34,7 +34,7 @@ export function Nodes(): JSX.Element {
             <th scope="col">Version</th>
             {hasRole('operate') && nodes.length > 1 && (
               <th scope="col">
-                <span class="unseen">Change</span>
+                <span class="unseen">Actions</span>
               </th>
             )}
           </tr>
@@ -83,16 +83,16 @@ function DrainButton({ row: { node, clients = 0, isDrained } }: { row: NodeRow }
   if (isDrained)
     return (
       <Confirm
-        label="Serve again…"
-        question={`Clients may connect to node ${node} again.`}
-        verb="Serve again"
+        label="Resume…"
+        question={`Node ${node} will accept clients again.`}
+        verb="Resume"
         act={command('serve')}
       />
     );
   return (
     <Confirm
       label="Drain…"
-      question={`Node ${node} takes no more clients, and sends its ${plural(clients, 'client')} to the other nodes. They keep their sessions, and no message is lost.`}
+      question={`Node ${node} will stop accepting clients and move its ${plural(clients, 'client')} to the other nodes. They keep their sessions, and no message is lost.`}
       verb={`Drain node ${node}`}
       act={command('drain')}
     />

@@ -40,10 +40,10 @@ function Welcome({ state }: { state: State }): JSX.Element {
     <>
       <Problems all />
       <div class="first">
-        <h1>{state.nodes.some(({ isReady }) => isReady) && 'The broker runs. '}No client is connected.</h1>
+        <h1>{state.nodes.some(({ isReady }) => isReady) && 'The broker is running. '}No client is connected.</h1>
         <FirstSteps state={state} />
         <h2>What you will see here</h2>
-        <FlowDiagram flow={EXAMPLE} label="An example: who publishes and who receives" />
+        <FlowDiagram flow={EXAMPLE} label="Example of publishers and subscribers" />
       </div>
     </>
   );
@@ -52,16 +52,17 @@ function Welcome({ state }: { state: State }): JSX.Element {
 /** Shows the listener address and two ways to produce the first messages. */
 export function FirstSteps({ state: { mqtt, anonymous } }: { state: State }): JSX.Element {
   const [url] = mqtt;
-  if (url === undefined) return <p>This node takes no clients now. The dashboard of a broker shows its address.</p>;
+  if (url === undefined)
+    return <p>This node is not accepting clients. Open the dashboard of an active broker to see its address.</p>;
   return (
     <>
       <p>
-        Clients connect to <code>{url}</code>. Who may connect: {anonymous}.
+        Clients connect to <code>{url}</code>. Allowed clients: {anonymous}.
       </p>
       <div class="two">
         <div>
           <h2>Send the first message</h2>
-          <p>Wait for it in one terminal, send it from another{machineHint(url)}.</p>
+          <p>Subscribe in one terminal and publish from another{machineHint(url)}.</p>
           <Command text={`npx mqtt sub ${clientOptions(url)} -t 'hello/#' -v`} />
           <Command text={`npx mqtt pub ${clientOptions(url)} -t hello/world -m 'it works'`} />
         </div>
@@ -74,18 +75,19 @@ export function FirstSteps({ state: { mqtt, anonymous } }: { state: State }): JS
 const LOOPBACK = /^\w+:\/\/(127\.|localhost\b|\[::1\])/;
 
 const machineHint = (url: string): string =>
-  LOOPBACK.test(url) && !LOOPBACK.test(location.href) ? ', on the machine of the server' : '';
+  LOOPBACK.test(url) && !LOOPBACK.test(location.href) ? ', on the server machine' : '';
 
 export function DemoOffer(): JSX.Element | null {
   if (!hasRole('operate')) return null;
   return (
     <div>
-      <h2>Or look at a garden</h2>
+      <h2>Or run a demo</h2>
       <p>
-        Eight sensors, published by this page below <code>demo/</code>. They end when you close it.
+        This page publishes the readings of eight garden sensors under <code>demo/</code>. The demo stops when you close
+        the page.
       </p>
       <button type="button" class="main" onClick={startDemo}>
-        Start the demo garden
+        Start the demo
       </button>
       {demo.value.stoppedBy && <p class="lost-t">{demo.value.stoppedBy}</p>}
     </div>
@@ -103,18 +105,18 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
       <FigureRow state={state} />
       <section>
         <div class="title">
-          <h2>Who publishes, who receives</h2>
+          <h2>Publishers and subscribers</h2>
           {hasFlow && <FlowLegend />}
         </div>
         {hasFlow ? (
-          <FlowDiagram flow={diagramOf(shown)} label="Who publishes and who receives" />
+          <FlowDiagram flow={diagramOf(shown)} label="Publishers and subscribers" />
         ) : (
           <NoFlow state={state} />
         )}
         {isDemo && state.mqtt[0] && <DemoGuide url={state.mqtt[0]} />}
         {hasFlow && !isDemo && shown.topics.every(({ path }) => path === 'demo') && hasRole('operate') && (
           <button type="button" class="plain" onClick={startDemo}>
-            Start the demo garden
+            Start the demo
           </button>
         )}
       </section>
@@ -131,15 +133,16 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
  */
 function NoFlow({ state: { now } }: { state: State }): JSX.Element {
   if (flow.value === undefined || now.in !== 0 || demo.value.isRunning)
-    return <p class="dim pending">Waiting for the next messages, to see who publishes them …</p>;
+    return <p class="dim pending">Waiting for messages …</p>;
   return (
     <p class="pending">
-      {now.clients === 1 ? '1 client is' : `${plural(now.clients ?? 0, 'client')} are`} connected. Nobody publishes now.{' '}
+      {now.clients === 1 ? '1 client is' : `${plural(now.clients ?? 0, 'client')} are`} connected. No messages are being
+      published.{' '}
       {hasRole('operate') && (
         <>
-          <a href={link('topics')}>Publish a message</a> to see who gets it, or{' '}
+          <a href={link('topics')}>Publish a message</a> to see which clients receive it, or{' '}
           <button type="button" class="plain" onClick={startDemo}>
-            start the demo garden
+            start the demo
           </button>
           .
         </>
@@ -152,13 +155,13 @@ function DemoGuide({ url }: { url: string }): JSX.Element {
   return (
     <div class="first">
       <p>
-        Receive the garden yourself{machineHint(url)}, and watch your line appear. Stop your program: what it misses
-        waits for it.
+        Subscribe to the demo topics{machineHint(url)}, and your client appears in the diagram. When you stop the
+        client, its messages are queued.
       </p>
       <Command text={`npx mqtt sub ${clientOptions(url)} -t 'demo/#' -v -q 1 -i my-program --no-clean`} />
       <div class="row after">
         <button type="button" onClick={() => stopDemo()}>
-          End the demo garden
+          Stop the demo
         </button>
       </div>
     </div>
@@ -179,7 +182,7 @@ const FIGURES: readonly FigureKind[] = [
   { name: 'clients', label: 'Clients', unit: '', page: 'clients', show: formatInteger },
   { name: 'in', label: 'Messages in', unit: '/s', page: 'topics', show: rate },
   { name: 'out', label: 'Messages out', unit: '/s', page: 'clients', show: rate },
-  { name: 'ackMs', label: 'Time to PUBACK', unit: 'ms', page: 'nodes', show: formatCompact },
+  { name: 'ackMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
 ];
 
 type Span = '15min' | 'day';
@@ -192,7 +195,7 @@ const LENGTH_MS = { '15min': 900_000, day: 86_400_000 } as const;
 function FigureRow({ state }: { state: State }): JSX.Element {
   const [span, setSpan] = useState<Span>('15min');
   return (
-    <section class="figures" aria-label="Numbers of the cluster">
+    <section class="figures" aria-label="Cluster metrics">
       {span === 'day' ? <DayFigures state={state} /> : <Trends state={state} lengthMs={LENGTH_MS[span]} />}
       <div class="under">
         <SegmentedControl label="Time" choices={SPANS} chosen={span} onPick={setSpan} />
@@ -214,7 +217,7 @@ function historyNote({ history, nodes }: State, lengthMs: number): string {
   const last = late.toSorted((one, other) => other.atMs - one.atMs)[0];
   if (!last) return '';
   const since = clockTime(last.atMs, nowMs.value);
-  return nodes.length === 1 ? `Numbers since ${since}` : `Complete since ${since}, when node ${last.node} started`;
+  return nodes.length === 1 ? `Data since ${since}` : `Complete since ${since}, when node ${last.node} started`;
 }
 
 function Trends({ state, lengthMs }: { state: State; lengthMs: number }): JSX.Element {
@@ -319,7 +322,7 @@ function RecentEvents({ events }: { events: readonly ApiEvent[] | undefined }): 
   return (
     <section>
       <div class="title">
-        <h2>What happened</h2>
+        <h2>Recent events</h2>
         <a class="push" href={link('events')}>
           All events
         </a>

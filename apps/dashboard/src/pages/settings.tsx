@@ -22,20 +22,20 @@ export function Settings(): JSX.Element {
       <div class="title">
         <h2>Settings{data && ` of node ${data.node}`}</h2>
         <button type="button" class="plain push" onClick={reload}>
-          Read the configuration again
+          Reload configuration
         </button>
       </div>
       <p role="status">{status}</p>
       {error && <p class="lost-t">{error}</p>}
       {data?.items.length === 0 ? (
-        <p class="dim">None was given: every setting has its default.</p>
+        <p class="dim">All settings have their default values.</p>
       ) : (
         <table class="stack">
           <thead>
             <tr>
               <th scope="col">Setting</th>
               <th scope="col">Value</th>
-              <th scope="col">From</th>
+              <th scope="col">Source</th>
             </tr>
           </thead>
           <tbody>
@@ -49,7 +49,7 @@ export function Settings(): JSX.Element {
                     <bdi>{value}</bdi>
                   </code>
                 </td>
-                <td class="dim" data-t="From">
+                <td class="dim" data-t="Source">
                   {from}
                 </td>
               </tr>
@@ -58,7 +58,7 @@ export function Settings(): JSX.Element {
         </table>
       )}
       <p class="dim">
-        All settings, with their defaults: <code>robust-server config print</code>
+        To list all settings, including defaults: <code>robust-server config print</code>
       </p>
     </section>
   );

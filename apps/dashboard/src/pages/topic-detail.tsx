@@ -97,10 +97,10 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
         {currentFlow && currentFlow.topics.length > 0 && (
           <section>
             <div class="title">
-              <h2>Who publishes, who receives</h2>
+              <h2>Publishers and subscribers</h2>
               <FlowLegend />
             </div>
-            <FlowDiagram flow={diagramOf(currentFlow)} label={`Who publishes and who receives ${name}`} />
+            <FlowDiagram flow={diagramOf(currentFlow)} label={`Publishers and subscribers of ${name}`} />
           </section>
         )}
         {messages.value.length > 0 && <Messages items={messages.value} skipped={skipped.value} />}
@@ -144,12 +144,12 @@ function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): J
 /** Shown for a branch without its own message, or for a topic with no message since tracking started. */
 function NoMessage({ row, isKnown }: { row: TopicRow | undefined; isKnown: boolean }): JSX.Element | null {
   if (!row && !isKnown) return null;
-  if (!row) return <p>Nobody has published this topic since the page was opened, and nothing of it is retained.</p>;
+  if (!row) return <p>This topic has no retained message, and none has been published since the page was opened.</p>;
   return (
     <div class="value">
       <strong>{formatCompact(row.rate)}</strong>
       <p>
-        messages a second
+        messages per second
         <br />
         in {plural(row.topics, 'topic')}
       </p>
@@ -198,7 +198,9 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
           <Fields topicName={topicName} fields={fields} chosen={field?.path} />
           <details class="astable">
             <summary>
-              {fields.length < FIELDS_MAX ? 'As JSON' : `These are the first ${FIELDS_MAX} fields. All of it as JSON`}
+              {fields.length < FIELDS_MAX
+                ? 'As JSON'
+                : `Only the first ${FIELDS_MAX} fields are listed. Show all as JSON`}
             </summary>
             <PayloadView payload={payload} />
           </details>
@@ -284,9 +286,11 @@ function Messages({ items, skipped }: { items: readonly TopicMessage[]; skipped:
     <section>
       <div class="title">
         <h2>Messages</h2>
-        {isCompared && <span class="dim push">what changed is underlined</span>}
+        {isCompared && <span class="dim push">changes are underlined</span>}
       </div>
-      {skipped > 0 && <p class="dim">{plural(skipped, 'message')} came too fast for this list and for the chart.</p>}
+      {skipped > 0 && (
+        <p class="dim">{plural(skipped, 'message')} omitted from this list and the chart because of the high rate.</p>
+      )}
       <table class="msgs">
         <tbody>
           {items.slice(0, MESSAGES_SHOWN).map((message, index) => (

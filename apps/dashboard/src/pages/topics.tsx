@@ -142,8 +142,8 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
       {lines.length === 0 && matching ? (
         <p class="tools">
           <span>
-            Nothing matches “{matching}”. <a href={link('why', { does: 'get', topic: matching })}>Ask why</a> it does
-            not arrive.
+            Nothing matches “{matching}”. <a href={link('why', { does: 'get', topic: matching })}>Find out why</a>{' '}
+            messages do not arrive.
           </span>
         </p>
       ) : (
@@ -174,12 +174,12 @@ function SamplingNote(): JSX.Element | null {
   if (seen.oneOf > 1)
     return (
       <>
-        1 of {seen.oneOf} messages is seen{uncounted}
+        Sampling 1 in {seen.oneOf} messages{uncounted}
       </>
     );
   return (
     <>
-      All of {seen.rate < 10 ? formatCompact(seen.rate) : formatInteger(seen.rate)}/s are seen{uncounted}
+      Tracking all {seen.rate < 10 ? formatCompact(seen.rate) : formatInteger(seen.rate)}/s{uncounted}
     </>
   );
 }
@@ -192,9 +192,9 @@ function NoTopic(): JSX.Element {
       <div class="first">
         <h1>Waiting for a message</h1>
         <p>
-          Nothing is retained, and other topics appear with their next message.{' '}
+          There are no retained messages. Other topics appear when their next message is published.{' '}
           {clients != null && `${clients === 1 ? '1 client is' : `${formatInteger(clients)} clients are`} connected. `}
-          {hasRole('operate') && 'A message can come from here.'}
+          {hasRole('operate') && 'You can publish a message here.'}
         </p>
         <div class="two">
           {hasRole('operate') && (
@@ -225,13 +225,13 @@ function ValueGrid({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Elemen
       numbers.push({ path, field, unit: unitOf(field, path, fields) });
   }
   const hint =
-    numbers.length === 0 ? 'Open a branch to see its numbers.' : 'Choose one for its chart, and who gets it.';
+    numbers.length === 0 ? 'Expand a branch to see its values.' : 'Select a value to see its chart and subscribers.';
   return (
     <>
       <PinnedCharts />
       <section>
-        <h2>Numbers in the open branches</h2>
-        <p class="dim">{hasRole('read') ? hint : 'Values need the role read.'}</p>
+        <h2>Values in expanded branches</h2>
+        <p class="dim">{hasRole('read') ? hint : 'Viewing values requires the read role.'}</p>
         <div class="wall">
           {numbers.slice(0, GRID_MAX).map(({ path, field, unit }) => (
             <a

@@ -26,7 +26,7 @@ export function Traces(): JSX.Element {
         <h1>Traces</h1>
         <a href={link('why')}>Back to Why</a>
       </div>
-      {hasRole('operate') ? <TraceList chosen={id} /> : <p>Traces need the role operate.</p>}
+      {hasRole('operate') ? <TraceList chosen={id} /> : <p>Traces require the operate role.</p>}
       {isFollowed && <Entries key={id} />}
     </>
   );
@@ -42,7 +42,7 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
     });
     refetch();
     navigate('traces', { id: trace.id });
-    return 'The trace has begun.';
+    return 'The trace has started.';
   };
   const stop = async (id: string): Promise<void> => {
     await remove<Done>('/traces', { id });
@@ -58,7 +58,7 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
               <th scope="col">Trace of</th>
               <th scope="col">Ends in</th>
               <th scope="col">
-                <span class="unseen">Change</span>
+                <span class="unseen">Actions</span>
               </th>
             </tr>
           </thead>
@@ -73,7 +73,7 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
                 <td data-t="Ends in">{duration(untilMs - nowMs.value)}</td>
                 <td class="num">
                   <button type="button" class="plain" onClick={() => void stop(id)}>
-                    End
+                    Stop
                   </button>
                 </td>
               </tr>
@@ -89,11 +89,11 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
 function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.Element {
   return (
     <section>
-      <h2>Begin a trace</h2>
-      <p>It writes each packet down for an hour, also of a client that has yet to connect.</p>
-      <ChangeForm verb="Begin" act={act}>
+      <h2>Start a trace</h2>
+      <p>A trace records every matching packet for an hour. The client does not have to be connected yet.</p>
+      <ChangeForm verb="Start" act={act}>
         <label>
-          Of
+          Type
           <select name="of">
             {Object.entries(KINDS).map(([value, text]) => (
               <option key={value} value={value}>
@@ -103,11 +103,11 @@ function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.E
           </select>
         </label>
         <label class="wide">
-          Which
+          Value
           <input name="value" spellcheck={false} dir="auto" required />
         </label>
         <label class="tick">
-          <input type="checkbox" name="payloads" /> with payloads
+          <input type="checkbox" name="payloads" /> Include payloads
         </label>
       </ChangeForm>
     </section>
@@ -115,7 +115,7 @@ function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.E
 }
 
 const SHOWN_MAX = 500;
-const DIRECTIONS = { in: 'from it', out: 'to it', broker: '' } as const;
+const DIRECTIONS = { in: 'received', out: 'sent', broker: '' } as const;
 
 /** The trace entries, newest first. */
 function Entries(): JSX.Element {
@@ -136,7 +136,7 @@ function Entries(): JSX.Element {
   return (
     <section>
       <h2>Packets</h2>
-      {entries.length === 0 && <p class="dim">Nothing yet.</p>}
+      {entries.length === 0 && <p class="dim">No packets yet.</p>}
       <table class="stack brief packets">
         <tbody>
           {entries.toReversed().map((entry) => (

@@ -13,7 +13,7 @@ import { clockTime } from '../format.js';
 import { EventTable } from './events.js';
 
 const DOES = [
-  ['get', 'get'],
+  ['get', 'receive'],
   ['publish', 'publish to'],
   ['subscribe', 'subscribe to'],
   ['connect', 'connect'],
@@ -47,10 +47,10 @@ export function Troubleshoot(): JSX.Element {
         <Diagnosis key={`answer to ${query}`} question={question} />
       ) : (
         <>
-          <p>Each node remembers what it dropped, refused and closed. Nothing has to be switched on before.</p>
+          <p>Each node always records dropped messages, refused requests and closed connections.</p>
           {hasRole('operate') && (
             <p>
-              To see each packet of a client, begin a <a href={link('traces')}>trace</a>.
+              To see every packet of a client, start a <a href={link('traces')}>trace</a>.
             </p>
           )}
           <RecentFailures />
@@ -85,11 +85,7 @@ function QueryForm({ question }: { question: Query }): JSX.Element {
       <span>Why does</span>
       <input name="client" aria-label="Client" placeholder="a client" defaultValue={question.client} {...PLAIN} />
       <span>not</span>
-      <select
-        aria-label="What it does not"
-        value={does}
-        onChange={(event) => setDoes(doesOf(event.currentTarget.value))}
-      >
+      <select aria-label="Action" value={does} onChange={(event) => setDoes(doesOf(event.currentTarget.value))}>
         {DOES.map(([value, text]) => (
           <option key={value} value={value}>
             {text}
@@ -101,7 +97,7 @@ function QueryForm({ question }: { question: Query }): JSX.Element {
       )}
       <span>?</span>
       <button type="submit" class="main">
-        Ask
+        Check
       </button>
     </form>
   );
@@ -128,9 +124,9 @@ function Diagnosis({ question }: { question: Query }): JSX.Element | null {
         {result.say}
       </p>
       <div class="row">
-        <CopyButton text={() => asText(result)} label="Copy the answer as text" />
+        <CopyButton text={() => asText(result)} label="Copy the result as text" />
         <span class="dim">
-          Asked at {clockTime(checkedMs)}. {unreachable ? `Without ${unreachable}.` : 'All nodes answered.'}
+          Checked at {clockTime(checkedMs)}. {unreachable ? `No response from ${unreachable}.` : 'All nodes responded.'}
         </span>
       </div>
       <div class="parts">
@@ -154,7 +150,7 @@ function Diagnosis({ question }: { question: Query }): JSX.Element | null {
             {result.todo.length > 0 ? (
               result.todo.map((todo) => <Todo key={todo.say} todo={todo} />)
             ) : (
-              <p>Nothing here.</p>
+              <p>No suggestions.</p>
             )}
           </div>
         </section>
@@ -167,9 +163,9 @@ const HOUR_MS = 3_600_000;
 
 /** The diagnosis covers the last hour, or less if the nodes have no older events. */
 function nothingSince(sinceMs: number | undefined, checkedMs: number): string {
-  if (sinceMs === undefined) return 'The nodes have no event of a drop or a refusal.';
+  if (sinceMs === undefined) return 'No drops or refusals are recorded.';
   if (sinceMs < checkedMs - HOUR_MS) return 'Nothing was dropped or refused in the last hour.';
-  return `Nothing was dropped or refused since ${clockTime(sinceMs, checkedMs)}. Earlier events may be gone.`;
+  return `Nothing was dropped or refused since ${clockTime(sinceMs, checkedMs)}. Earlier events may have been discarded.`;
 }
 
 const STEPS: Readonly<Record<WhyStep['outcome'], string>> = { yes: '', waits: 'hold', no: 'stop' };

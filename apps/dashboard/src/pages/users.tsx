@@ -9,10 +9,10 @@ import { usePolling } from '../data/use-polling.js';
 
 const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {
   none: 'MQTT only',
-  view: 'sees no payloads',
-  read: 'sees payloads, changes nothing',
-  operate: 'publishes, disconnects, bans',
-  admin: 'everything',
+  view: 'view without payloads',
+  read: 'view with payloads',
+  operate: 'publish, disconnect, ban',
+  admin: 'full access',
 };
 
 /** Awaits a change request, and resolves to the server's result message. */
@@ -29,20 +29,20 @@ export function Users(): JSX.Element {
     const name = fieldValue(form, 'name');
     const { items } = await get<UsersAnswer>('/users');
     if (items.some((user) => user.name === name))
-      throw new RangeError(`${name} exists already, and was not changed. Use "Set a password…" in that row.`);
+      throw new RangeError(`${name} already exists and was not changed. Use "Set a password…" in that row.`);
     return await change(post<Done>('/users', { name, password: form.get('password'), role: form.get('role') }));
   };
   return (
     <>
-      <p>People and devices that log in with a password. The role says what they may do in this dashboard.</p>
+      <p>Users and devices that authenticate with a password. The role determines their dashboard permissions.</p>
       {error && <p class="lost-t">{error}</p>}
       <table class="stack users">
         <thead>
           <tr>
             <th scope="col">User</th>
-            <th scope="col">Role here</th>
+            <th scope="col">Dashboard role</th>
             <th scope="col">
-              <span class="unseen">Change</span>
+              <span class="unseen">Actions</span>
             </th>
           </tr>
         </thead>
@@ -52,7 +52,7 @@ export function Users(): JSX.Element {
           ))}
         </tbody>
       </table>
-      {data?.items.length === 0 && <p class="dim">No user yet.</p>}
+      {data?.items.length === 0 && <p class="dim">No users yet.</p>}
       <section>
         <h2>Add a user</h2>
         <ChangeForm verb="Save" act={add}>
@@ -71,7 +71,8 @@ export function Users(): JSX.Element {
 function UserRow({ user: { name, role }, change }: { user: User; change: Change }): JSX.Element {
   const set = (field: 'password' | 'role') => (form: FormData) =>
     change(post<Done>('/users', { name, [field]: form.get(field) }));
-  const own = name === login.value?.name ? ' This is your own name: without the role admin you cannot undo it.' : '';
+  const own =
+    name === login.value?.name ? ' This is your own account. Without the admin role, you cannot undo the change.' : '';
   return (
     <tr>
       <td>
@@ -79,13 +80,13 @@ function UserRow({ user: { name, role }, change }: { user: User; change: Change 
           <bdi>{name}</bdi>
         </b>
       </td>
-      <td data-t="Role here">{role ?? 'none'}</td>
+      <td data-t="Dashboard role">{role ?? 'none'}</td>
       <td>
         <div class="row">
           <Confirm
             label="Set a password…"
             isPlain
-            question={`${name} gets another password. The role stays.`}
+            question={`Set a new password for ${name}. The role does not change.`}
             more={<PasswordField />}
             verb="Set the password"
             act={set('password')}
@@ -93,7 +94,7 @@ function UserRow({ user: { name, role }, change }: { user: User; change: Change 
           <Confirm
             label="Change the role…"
             isPlain
-            question={`${name} gets another role, at once.${own}`}
+            question={`The new role of ${name} takes effect immediately.${own}`}
             more={<RoleField first={role ?? 'none'} />}
             verb="Change the role"
             act={set('role')}
@@ -101,7 +102,7 @@ function UserRow({ user: { name, role }, change }: { user: User; change: Change 
           <Confirm
             label="Remove…"
             isPlain
-            question={`${name} cannot log in any more. Clients that are connected as ${name} are disconnected.`}
+            question={`${name} will be unable to log in. Clients that are connected as ${name} will be disconnected.`}
             verb="Remove the user"
             act={() => change(remove<Done>('/users', { name }))}
             isDestructive

@@ -33,7 +33,7 @@ export const TITLES: Readonly<Record<Page, string>> = {
   overview: 'Overview',
   topics: 'Topics',
   clients: 'Clients',
-  events: 'What happened',
+  events: 'Events',
   why: 'Why',
   traces: 'Traces',
   access: 'Access',
@@ -68,7 +68,7 @@ function Console(): JSX.Element {
     <div class={`console${outage.value ? ' old' : ''}`}>
       <LogoSymbol />
       <button type="button" class="skip" onClick={() => main.current?.focus()}>
-        To the content
+        Skip to content
       </button>
       <Sidebar page={page} />
       <Header page={page} />

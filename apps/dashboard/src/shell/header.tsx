@@ -21,10 +21,10 @@ export function Header({ page }: { page: Page }): JSX.Element {
 }
 
 const PERMISSIONS = {
-  view: 'You see names and numbers. Payloads need the role read.',
-  read: 'You see names, numbers and payloads. Changes need the role operate.',
-  operate: 'You may see payloads, publish, and disconnect clients.',
-  admin: 'You may do everything here.',
+  view: 'You can view names and statistics. Payloads require the read role.',
+  read: 'You can view names, statistics and payloads. Changes require the operate role.',
+  operate: 'You can view payloads, publish messages and disconnect clients.',
+  admin: 'You have full access.',
 };
 
 function Menu(): JSX.Element {
@@ -49,9 +49,9 @@ function Menu(): JSX.Element {
           <p>
             {PERMISSIONS[role]} Your role is <b>{role}</b>.
           </p>
-          <SegmentedControl label="Colours" choices={THEMES} chosen={theme.value} onPick={setTheme} />
+          <SegmentedControl label="Theme" choices={THEMES} chosen={theme.value} onPick={setTheme} />
           <button type="button" class="plain" onClick={openKeys}>
-            Keys <kbd>?</kbd>
+            Keyboard shortcuts <kbd>?</kbd>
           </button>
           <button type="button" class="plain" onClick={logOut}>
             Log out

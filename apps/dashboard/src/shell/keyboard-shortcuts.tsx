@@ -42,10 +42,10 @@ const isTyping = (target: EventTarget | null): boolean =>
 const ROWS: readonly (readonly [readonly string[], string])[] = [
   [['/'], 'search'],
   [['↑', '↓'], 'move in the tree and in lists'],
-  [['→', '←'], 'open and close a branch'],
-  [['Enter'], 'show it'],
-  [['g', 'o', 't', 'c', 'w', 'a', 'n'], 'g, then the first letter of a page: go there'],
-  [['Esc'], 'close, go back'],
+  [['→', '←'], 'expand or collapse a branch'],
+  [['Enter'], 'open the selected item'],
+  [['g', 'o', 't', 'c', 'w', 'a', 'n'], 'go to a page: g, then its first letter'],
+  [['Esc'], 'close or go back'],
 ];
 
 export function KeysDialog(): JSX.Element {
@@ -59,7 +59,7 @@ export function KeysDialog(): JSX.Element {
   };
   return (
     <dialog ref={dialog} aria-labelledby="keys-title" onClose={closed}>
-      <h2 id="keys-title">Keys</h2>
+      <h2 id="keys-title">Keyboard shortcuts</h2>
       <dl>
         {ROWS.map(([keys, does]) => (
           <div key={does}>

@@ -6,8 +6,8 @@ import type { Clients, Topics } from '../data/api-types.js';
 import { link, type Page, searchText, updateQuery } from '../data/router.js';
 
 const HINTS: Partial<Readonly<Record<Page, string>>> = {
-  topics: 'Find topics: words, or garden/#',
-  clients: 'Find clients: id, user or address',
+  topics: 'Find topics by name or filter, such as garden/#',
+  clients: 'Find clients by id, user or address',
 };
 
 interface Found {
@@ -105,12 +105,12 @@ function FoundList({ found, chosen, text, onLeave }: FoundListProps): JSX.Elemen
   if (found.length === 0) {
     return (
       <p id="found" role="status">
-        No client and no topic has “{text}” in its name.
+        No client or topic matches “{text}”.
       </p>
     );
   }
   return (
-    <div id="found" role="listbox" aria-label="Found">
+    <div id="found" role="listbox" aria-label="Search results">
       {found.map(({ text: name, kind, href }, index) => (
         <a
           key={href}

@@ -1,7 +1,7 @@
 import { effect, signal } from '@preact/signals';
 
 export const THEMES = [
-  ['system', 'As the system'],
+  ['system', 'System'],
   ['light', 'Light'],
   ['dark', 'Dark'],
 ] as const;

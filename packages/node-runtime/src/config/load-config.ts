@@ -153,7 +153,7 @@ function throwIfAny(problems: readonly string[]): void {
   const text =
     problems.length === 1
       ? `${only}`
-      : `${problems.length} settings are invalid:\n${problems.map((p)`;
+      : `${problems.length} settings are invalid:\n${problems.map((p) => `  ${p}`).join('\n')}`;
   throw new RuntimeError('CONFIG_INVALID', maskUrlsIn(text));
 }
 

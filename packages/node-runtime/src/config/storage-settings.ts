@@ -5,7 +5,7 @@ import { address, bucketName, objectStore, setting } from './setting.js';
 
 const url = (schemes: readonly string[]) =>
   z.string().refine((text) => schemes.some((scheme) => text.startsWith(`${scheme}://`)), {
-    message: `must start with ${schemes.map((scheme)`,
+    message: `must start with ${schemes.map((scheme) => `${scheme}://`).join(' or ')}`,
   });
 
 const redis = z
@@ -45,7 +45,10 @@ const postgres = z
     schema: setting(
       z
         .string()
-        .regex(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'must be 1 to 63 characters from a-z 0-9 _, and not start with a digit or pg_')
+        .regex(
+          /^(?!pg_)[a-z_][a-z0-9_]{0,62}$/,
+          'must be 1 to 63 characters from a-z 0-9 _, and not start with a digit or pg_',
+        )
         .prefault('robustmq'),
       'The schema for all tables. Clusters that share a database must use different schemas.',
     ),
@@ -100,11 +103,14 @@ export function singleWriterReason(settings: StoragePlaces): string | undefined 
   if (!MANY_WRITERS.includes(type)) return `the storage ${type} (storage.type) supports only one writer`;
   const others = [...otherStorages(settings)];
   const single = others.filter((one) => !MANY_WRITERS.includes(one));
-  if (single.length > 0) return `the storage ${single.join(', ')} supports only one writer, and some topics are stored there`;
+  if (single.length > 0)
+    return `the storage ${single.join(', ')} supports only one writer, and some topics are stored there`;
   const abandoned = others.filter((one) => rules.includes(`-${one}`)); // each node substitutes an empty one
   if (abandoned.length > 0) return `the data in the storage ${abandoned.join(', ')} is being discarded (storage.rules)`;
   const hasMemoryStream = settings.mqtt.topics.streams.some((line) => / store=memory /.test(line));
-  return hasMemoryStream ? 'a stream is stored in the memory of one node (mqtt.topics.streams, store=memory)' : undefined;
+  return hasMemoryStream
+    ? 'a stream is stored in the memory of one node (mqtt.topics.streams, store=memory)'
+    : undefined;
 }
 
 /**
@@ -128,7 +134,10 @@ export const storage = z
         .array(
           z
             .string()
-            .regex(RULE, 'must be "<storage> <topic filter>", such as "redis telemetry/#", where <storage> is a valid storage.type'),
+            .regex(
+              RULE,
+              'must be "<storage> <topic filter>", such as "redis telemetry/#", where <storage> is a valid storage.type',
+            ),
         )
         .max(256)
         .prefault([]),
