@@ -5,7 +5,7 @@ import { linePath, runsOf, ticksOf } from '../src/charts/line-geometry.js';
 
 const BOX = { width: 300, height: 40, margin: 3, minSpan: 0.07 };
 
-describe('a line', () => {
+describe('a line chart', () => {
   test('ends where its values end', () => expect(linePath([1, 2], BOX)).toBe('M0.0 37.0L300.0 3.0'));
   test('has a gap where a value is missing', () => expect(linePath([1, null, 2], BOX)).toBe('M0.0 37.0M300.0 3.0'));
   test('is flat for noise', () => {
@@ -15,7 +15,7 @@ describe('a line', () => {
         ?.map(Number) ?? [];
     expect(Math.max(...heights) - Math.min(...heights)).toBeLessThan(1);
   });
-  test('one value alone is no line', () => expect(linePath([null, 5], BOX)).toBe(''));
+  test('draws nothing for a single value', () => expect(linePath([null, 5], BOX)).toBe(''));
 });
 
 test.each([
@@ -72,7 +72,7 @@ const flows = fc
     };
   });
 
-test('the flow picture has no item above another one, outside the picture, or smaller than its bands', () => {
+test('items of the flow diagram do not overlap, stay in bounds, and fit their bands', () => {
   fc.assert(
     fc.property(flows, fc.integer({ min: 300, max: 1700 }), (flow, width) => {
       const layout = layOut(flow, width);

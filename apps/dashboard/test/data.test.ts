@@ -8,7 +8,7 @@ import { foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree
 
 const payload = (text: string): Payload => ({ bytes: text.length, text, isCut: false });
 
-describe('what is in a payload', () => {
+describe('payload fields', () => {
   test.each([
     ['21.4', 21.4],
     ['open', undefined],
@@ -17,14 +17,14 @@ describe('what is in a payload', () => {
     ['-3e2', -300],
   ])('%p is one value', (text, value) => expect(fieldsOf(payload(text))).toEqual([{ path: '', text, value }]));
 
-  test('fields of JSON have their whole path, and a dot in a name stays a dot', () =>
+  test('JSON fields have their full path, and a dot in a name is preserved', () =>
     expect(fieldsOf(payload('{"press":{"bar.g":4.1,"on":true},"names":["a"]}'))).toEqual([
       { path: 'press › bar.g', text: '4.1', value: 4.1 },
       { path: 'press › on', text: 'true' },
       { path: 'names › 0', text: 'a' },
     ]));
 
-  test('numbers in JSON have the digits that were sent', () => {
+  test('JSON numbers keep their original digits', () => {
     const json = '{"serial":12345678901234567890,"a":[{},[],0.320,{"b\\"":"1, {2}"}],"7":20.0}';
     expect(fieldsOf(payload(json)).map(({ path, text }) => [path, text])).toEqual([
       ['serial', '12345678901234567890'],
@@ -35,7 +35,7 @@ describe('what is in a payload', () => {
     expect(indented('{"a":[1.0,"x,y"]}')).toBe('{\n  "a": [\n    1.0,\n    "x,y"\n  ]\n}');
   });
 
-  test('a million fields are 60', () => {
+  test('are limited to 60', () => {
     const many = payload(JSON.stringify(Object.fromEntries(Array.from({ length: 10_000 }, (_, i) => [`f${i}`, i]))));
     expect(fieldsOf(many)).toHaveLength(60);
   });
@@ -45,7 +45,7 @@ describe('what is in a payload', () => {
     expect(fieldsOf({ bytes: 2, hex: 'ff00', isCut: false })).toEqual([]);
   });
 
-  test('only what differs from the message before is new', () => {
+  test('only the differences from the previous message are marked', () => {
     const parts = diffParts(payload('{"a":1,"b":"x y"}'), payload('{"a":1,"b":"x z"}'));
     expect(parts.filter((part) => part.isNew).map((part) => part.text)).toEqual(['"x y"']);
     expect(parts.map((part) => part.text).join('')).toBe('{"a":1,"b":"x y"}');
@@ -60,7 +60,7 @@ describe('what is in a payload', () => {
   ])('%p as a number is %p', (text, value) => expect(fieldsOf(payload(text))[0]?.value).toBe(value));
 });
 
-test('kept charts come from what the browser has stored, whatever that is', () => {
+test('pinned charts are parsed from arbitrary stored text', () => {
   const chart = { topic: 'garden', field: ['soil'] };
   expect(chartsIn(JSON.stringify([chart, { topic: 1, field: [] }, null, { topic: 'a' }]))).toEqual([chart]);
   expect([chartsIn(''), chartsIn('{"a":1}'), chartsIn('[1,')]).toEqual([[], [], []]);
@@ -78,8 +78,8 @@ const SEEN = { rate: 1, oneOf: 1, uncounted: 0 };
 const take = (tree: TopicTree, items: TopicRow[], more = {}, gone: string[] = []): void =>
   tree.apply({ items, gone, more, seen: SEEN }, 1_000_000);
 
-describe('the tree of topics', () => {
-  test('shows the rows below open branches, numbers in their order', () => {
+describe('the topic tree', () => {
+  test('shows the rows of expanded branches, with numbers in numeric order', () => {
     const tree = new TopicTree();
     take(tree, [row('b'), row('a', { isBranch: true }), row('a/s10'), row('a/s9'), row('/x', { isBranch: false })], {
       a: 7,
@@ -92,7 +92,7 @@ describe('the tree of topics', () => {
     expect(names(['a'])).toEqual(['1 a', '2 s9', '2 s10', '+7', '1 b']);
   });
 
-  test('a topic that begins with an empty level stands below a branch without a name', () => {
+  test('a topic with an empty first level is under an unnamed branch', () => {
     const tree = new TopicTree();
     take(tree, [row('', { isBranch: true }), row('/x')]);
     expect(linesOf(tree, new Set(['']), 'name').map((line) => 'row' in line && [line.name, line.level])).toEqual([
@@ -106,7 +106,7 @@ describe('the tree of topics', () => {
     const tree = new TopicTree();
     for (const atMs of [700_000, 900_000, 950_000]) take(tree, [row('t', { atMs, value: payload(String(atMs)) })]);
     tree.clear();
-    take(tree, [row('t', { atMs: 950_000, value: payload('950000') })]); // a new stream repeats it
+    take(tree, [row('t', { atMs: 950_000, value: payload('950000') })]); // a reopened stream resends it
     expect(tree.readings('t').map((reading) => reading.timeMs)).toEqual([900_000, 950_000]);
   });
 
@@ -130,7 +130,7 @@ describe('the tree of topics', () => {
     expect(tree.fields(at(950_000)).map(({ path }) => path)).toEqual(['level', 'limit', 'rssi']);
   });
 
-  test('forgets rows that are gone, and lists found topics by their rate', () => {
+  test('removes deleted rows, and sorts search results by rate', () => {
     const tree = new TopicTree();
     take(tree, [row('a/1', { rate: 1 }), row('a/2', { rate: 9 }), row('a/3')]);
     take(tree, [], {}, ['a/3']);
@@ -142,4 +142,4 @@ test.each([
   ['mqtt://127.0.0.1:27200', '-h 127.0.0.1 -p 27200'],
   ['mqtts://[::1]:8883', '-l mqtts -h ::1 -p 8883'],
   ['ws://broker.example:8083/mqtt', '-l ws -h broker.example -p 8083 --path /mqtt'],
-])('a command to copy leads to %p', (url, options) => expect(clientOptions(url)).toBe(options));
+])('the suggested command connects to %p', (url, options) => expect(clientOptions(url)).toBe(options));

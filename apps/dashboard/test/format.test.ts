@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { ago, bytes, duration, formatCompact, formatInteger, plural } from '../src/format.js';
 
-describe('numbers and times in words', () => {
+describe('formatting numbers and times', () => {
   test.each([
     [0, '0'],
     [0.001, '<0.01'],
@@ -11,7 +11,7 @@ describe('numbers and times in words', () => {
     [312, '312'],
     [18_214, '18.2k'],
     [999_600, '1.0M'],
-  ])('%p a second is written %p', (value, text) => expect(formatCompact(value)).toBe(text));
+  ])('a rate of %p is formatted as %p', (value, text) => expect(formatCompact(value)).toBe(text));
 
   test('whole numbers have commas', () => expect(formatInteger(24_857.4)).toBe('24,857'));
   test('one is singular', () => expect([plural(1, 'client'), plural(0, 'client')]).toEqual(['1 client', '0 clients']));
@@ -21,9 +21,9 @@ describe('numbers and times in words', () => {
     [14 * 60_000, '14 min'],
     [3 * 3_600_000, '3 h'],
     [6 * 86_400_000, '6 days'],
-  ])('%p ms last %p', (length, text) => expect(duration(length)).toBe(text));
+  ])('%p ms is formatted as %p', (length, text) => expect(duration(length)).toBe(text));
 
-  test('what has just happened is now', () => expect([ago(9000, 10_000), ago(0, 10_000)]).toEqual(['now', '10 s ago']));
+  test('a very recent time is "now"', () => expect([ago(9000, 10_000), ago(0, 10_000)]).toEqual(['now', '10 s ago']));
 
   test.each([
     [1, '1 byte'],

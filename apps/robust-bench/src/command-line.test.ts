@@ -56,7 +56,7 @@ describe('the command line', () => {
     expect((await parse('mqtt scenario idle'))?.work).toMatchObject({ kind: 'idle', plan: { connections: 5000 } });
   });
 
-  it('refuses what it does not know, in one line', async () => {
+  it('rejects unknown arguments with a one-line error', async () => {
     expect(await usageError('mqtt scenario pair9')).toMatch(/^<name> must be pair0, .* or custom, not "pair9"/);
     expect(await usageError('mqtt scenaro pair0')).toMatch(/did you mean "mqtt scenario"\?/);
     expect(await usageError('mqtt scenario pair0 --colour red')).toMatch(/^"mqtt scenario" has no flag --colour/);
@@ -74,7 +74,7 @@ describe('the command line', () => {
 });
 
 describe('a plan', () => {
-  it('is refused when it makes no sense or does not fit', () => {
+  it('is rejected if it is invalid or too large', () => {
     const refuse = (fields: Partial<typeof LOAD_DEFAULTS>) => () => checkLoadPlan({ ...LOAD_DEFAULTS, ...fields });
     expect(refuse({ publishers: 3, subscribers: 4 })).toThrow(/as many publishers as subscribers/);
     expect(refuse({ payloadBytes: 23 })).toThrow(/--payload-bytes must be between 24/);
@@ -86,14 +86,14 @@ describe('a plan', () => {
     expect(() => checkIdlePlan({ ...IDLE_DEFAULTS, connections: 0 })).toThrow(/--connections/);
   });
 
-  it('is legal in every scenario', () => {
+  it('is valid in every scenario', () => {
     for (const scenario of Object.values(SCENARIOS)) {
       if (scenario.kind === 'load') expect(checkLoadPlan(scenario.plan)).toBe(scenario.plan);
       else expect(checkIdlePlan(scenario.plan)).toBe(scenario.plan);
     }
   });
 
-  it('gives each pair its topic, and one topic to all others', () => {
+  it('has one topic per pair, and a single topic for other topologies', () => {
     const pairs = { ...LOAD_DEFAULTS, run: 5 };
     expect([topicNameOf(pairs, 3), topicFilterOf(pairs, 3)]).toEqual(['robust-bench/5/3', 'robust-bench/5/3']);
     const shared = { ...pairs, topology: 'shared' } as const;

@@ -6,7 +6,7 @@ import { blankPayload, dueMsOf, isMarked, markOf, publisherOf, sequenceOf, stamp
 import { SequenceAudit } from './sequence-audit.js';
 
 describe('Histogram', () => {
-  it('knows any quantile of any values to 1 %', () => {
+  it('estimates any quantile within 1 %', () => {
     const values = fc.array(fc.integer({ min: 0, max: 2 ** 31 - 1 }), { minLength: 1, maxLength: 200 });
     fc.assert(
       fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (list, fraction) => {
@@ -29,7 +29,7 @@ describe('Histogram', () => {
     expect(histogram.quantile(1)).toBeLessThanOrEqual(1_000_001);
   });
 
-  it('takes what is out of range at its edge, and says 0 of nothing', () => {
+  it('clamps out-of-range values, and returns 0 when empty', () => {
     const histogram = new Histogram();
     expect(histogram.quantile(0.99)).toBe(0);
     histogram.record(-5);
@@ -41,7 +41,7 @@ describe('Histogram', () => {
 });
 
 describe('the payload', () => {
-  it('carries publisher, sequence and time wherever it lies', () => {
+  it('carries publisher, sequence and time at any buffer offset', () => {
     const stamp = fc.record({
       sequence: fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
       dueMs: fc.double({ min: 0, max: 1e15, noNaN: true }),
@@ -67,7 +67,7 @@ describe('the payload', () => {
     );
   });
 
-  it('is not taken for that of another run, nor are a few bytes', () => {
+  it('is distinguished from another run and from short payloads', () => {
     const payload = blankPayload(24, { mark: markOf(1), publisher: 0 });
     expect(isMarked(payload, { at: 0, end: 24 }, markOf(2))).toBe(false);
     expect(isMarked(payload, { at: 0, end: 23 }, markOf(1))).toBe(false);
@@ -76,7 +76,7 @@ describe('the payload', () => {
 });
 
 describe('SequenceAudit', () => {
-  it('counts what a list of everything seen would count', () => {
+  it('agrees with a naive reference implementation', () => {
     const arrivals = fc.array(fc.tuple(fc.integer({ min: 0, max: 2 }), fc.integer({ min: 0, max: 40 })), {
       maxLength: 200,
     });
@@ -104,28 +104,28 @@ describe('SequenceAudit', () => {
     );
   });
 
-  it('begins with whatever comes first where the publisher began before', () => {
+  it('starts at the first received sequence if the publisher started earlier', () => {
     const audit = new SequenceAudit(1, 'any');
     for (const sequence of [1000, 1001, 1003]) audit.record(0, sequence);
     expect(audit).toMatchObject({ unique: 3, missing: 1, duplicates: 0 });
   });
 
-  it('keeps no more than half a million gaps, and the newest of those', () => {
+  it('tracks only the newest 500,000 gaps', () => {
     const audit = new SequenceAudit(1, 'zero');
     audit.record(0, 2_000_000);
     expect(audit.missing).toBe(2_000_000);
     expect(audit.record(0, 1_999_999)).toBe('first');
-    expect(audit.record(0, 0)).toBe('repeated'); // forgotten
+    expect(audit.record(0, 0)).toBe('repeated'); // no longer tracked
   });
 });
 
-describe('processor time', () => {
-  it('is read behind a program name that looks like fields', () => {
+describe('CPU time', () => {
+  it('is parsed after a process name that looks like fields', () => {
     const stat = '4242 (mosquitto) 1 (x) S 1 4242 4242 0 -1 4194560 500 0 0 0 120 34 0 0 20 0 1 0 88 0 0';
     expect(ticksOfProcess(stat)).toBe(154);
   });
 
-  it('of the machine is all but idle and waiting', () => {
+  it('of the machine excludes idle and iowait', () => {
     expect(ticksOfMachine('cpu  10 20 30 1000 500 4 5 6 0 0\ncpu0 1 1 1 1\n')).toBe(75);
     expect(ticksOfMachine('intr 5')).toBeNaN();
   });

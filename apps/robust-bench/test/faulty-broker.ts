@@ -1,8 +1,8 @@
-// A broker that is just enough of one to be wrong on purpose: QoS 0, one subscriber, no wildcards, whole packets.
+// A minimal broker that injects faults. It supports QoS 0, one subscriber, no wildcards, and only unfragmented packets.
 
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 
-/** What becomes of a PUBLISH: the packets that are sent on, in their order. */
+/** Maps a PUBLISH to the packets that are forwarded, in order. */
 export type Fault = (publish: Buffer, number: number) => readonly Buffer[];
 
 const CONNACK = Buffer.from([0x20, 2, 0, 0]);
@@ -71,7 +71,7 @@ export class UnfaithfulPeer implements AsyncDisposable {
   }
 }
 
-/** Infinity while the length is not there. Packets of the test are below 128 bytes. */
+/** Returns Infinity until the length byte has arrived. Test packets are smaller than 128 bytes. */
 function packetLength(bytes: Buffer): number {
   return bytes.length < 2 ? Number.POSITIVE_INFINITY : 2 + (bytes[1] ?? 0);
 }

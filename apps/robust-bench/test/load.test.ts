@@ -53,7 +53,7 @@ const FLAWLESS = {
   failure: undefined,
 };
 
-describe('a load on our broker', () => {
+describe('a load against RobustMQ', () => {
   const loads: readonly [string, Partial<LoadPlan>, Partial<Target>][] = [
     ['pairs at QoS 0', { qos: 0 }, {}],
     ['pairs at QoS 1, MQTT 5', { qos: 1 }, { version: 5 }],
@@ -65,7 +65,7 @@ describe('a load on our broker', () => {
     ['a rate', { rate: 500, window: 0, qos: 1 }, {}],
   ];
 
-  it.each(loads)('%s: all of it arrives once and in order', async (_name, fields, target) => {
+  it.each(loads)('%s: every message arrives once and in order', async (_name, fields, target) => {
     await using broker = await startBroker();
     const plan = { ...SHORT, ...fields };
     const report = await new LoadRun(plan, depsFor(broker.addresses[0]?.port ?? 0, target)).run();
@@ -81,7 +81,7 @@ describe('a load on our broker', () => {
     expect(broker.aedes.connectedClients).toBe(0);
   });
 
-  it('goes over WebSocket too', async () => {
+  it('works over WebSocket', async () => {
     await using broker = await startBroker('ws');
     const deps = depsFor(broker.addresses[0]?.port ?? 0, { transport: 'ws', version: 5 });
     const report = await new LoadRun({ ...SHORT, qos: 1 }, deps).run();
@@ -89,7 +89,7 @@ describe('a load on our broker', () => {
     expect(report.received).toBe(report.sent);
   });
 
-  it('keeps to its rate, and sends what is due without being asked twice', async () => {
+  it('keeps the configured rate, and sends messages when they are due', async () => {
     await using broker = await startBroker();
     const plan = { ...SHORT, rate: 400, window: 0, durationMs: 500, publishers: 4, subscribers: 4 };
     const report = await new LoadRun(plan, depsFor(broker.addresses[0]?.port ?? 0)).run();
@@ -98,7 +98,7 @@ describe('a load on our broker', () => {
     expect(Math.abs(report.sent - 400 * seconds)).toBeLessThan(20);
   });
 
-  it('goes in two runs, one that publishes and one that subscribes', async () => {
+  it('can be split into a publishing and a subscribing run', async () => {
     await using broker = await startBroker();
     const deps = depsFor(broker.addresses[0]?.port ?? 0);
     const stop = new AbortController();
@@ -121,7 +121,7 @@ describe('a load on our broker', () => {
     expect(seen).toMatchObject({ ...FLAWLESS, sent: 0, received: published.sent });
   });
 
-  it('that is stopped early waits for what is under way', async () => {
+  it('waits for in-flight messages when it is stopped early', async () => {
     await using broker = await startBroker();
     const stop = new AbortController();
     const onProgress: RunDeps['onProgress'] = ({ phase, counters }) => {
@@ -134,12 +134,12 @@ describe('a load on our broker', () => {
     expect(report.received).toBe(report.sent);
   });
 
-  it('leaves no session behind', async () => {
+  it('removes its persistent sessions', async () => {
     await using broker = await startBroker();
     const port = broker.addresses[0]?.port ?? 0;
     const plan = { ...SHORT, session: 'persistent', qos: 1 } as const;
     await new LoadRun(plan, depsFor(port)).run();
-    // A session that stayed would deliver what is published now, to whoever takes up its client id again.
+    // A leftover session would deliver these messages to the next client with its client id.
     await new LoadRun({ ...plan, sides: 'publish', rate: 200, window: 0 }, depsFor(port)).run();
     const report = await new LoadRun(plan, depsFor(port)).run();
     expect(report).toMatchObject(FLAWLESS);
@@ -155,7 +155,7 @@ describe('a load on our broker', () => {
   });
 });
 
-describe('a broker that is wrong', () => {
+describe('a faulty broker', () => {
   const ONE_PAIR = { ...SHORT, publishers: 1, subscribers: 1, window: 0, rate: 1000, drainMs: 100 } satisfies LoadPlan;
 
   async function loadOn(fault: Fault): Promise<LoadReport> {
@@ -163,19 +163,19 @@ describe('a broker that is wrong', () => {
     return await new LoadRun(ONE_PAIR, depsFor(peer.port)).run();
   }
 
-  it('is told to have lost messages', async () => {
+  it('is reported for lost messages', async () => {
     const report = await loadOn((publish, number) => (number % 10 === 3 ? [] : [publish]));
     expect(report.lost).toBe(Math.floor((report.sent + 6) / 10));
     expect(report).toMatchObject({ duplicates: 0, outOfOrder: 0, received: report.sent - report.lost });
   });
 
-  it('is told to have doubled them', async () => {
+  it('is reported for duplicates', async () => {
     const report = await loadOn((publish, number) => (number % 10 === 3 ? [publish, publish] : [publish]));
     expect(report.duplicates).toBe(Math.floor((report.sent + 6) / 10));
     expect(report).toMatchObject({ lost: 0, outOfOrder: 0 });
   });
 
-  it('is told to have mixed them up', async () => {
+  it('is reported for reordering', async () => {
     let held: Buffer | undefined;
     const report = await loadOn((publish, number) => {
       if (number % 10 === 3) {
@@ -188,10 +188,10 @@ describe('a broker that is wrong', () => {
     });
     expect(report.outOfOrder).toBeGreaterThan(5);
     expect(report.duplicates).toBe(0);
-    expect(report.lost).toBeLessThanOrEqual(1); // the very last one may still be held
+    expect(report.lost).toBeLessThanOrEqual(1); // the last message may still be buffered
   });
 
-  it('that hangs up in the middle ends the run with what was seen so far', async () => {
+  it('that disconnects ends the run with partial results', async () => {
     await using peer = await UnfaithfulPeer.listen((publish) => [publish]);
     const deps = depsFor(peer.port);
     const onProgress: RunDeps['onProgress'] = ({ phase, counters }) => {
@@ -203,7 +203,7 @@ describe('a broker that is wrong', () => {
     expect(reportAsTable(report)).toMatch(/ended early/);
   });
 
-  it('that is not there, or that refuses, is named', async () => {
+  it('that is unreachable or refuses connections is named in the error', async () => {
     const port = await (async () => {
       await using peer = await UnfaithfulPeer.listen(() => []);
       return peer.port;
@@ -221,8 +221,8 @@ describe('a broker that is wrong', () => {
   });
 });
 
-describe('what is shown', () => {
-  it('is a line on a terminal, and nothing elsewhere', async () => {
+describe('the output', () => {
+  it('has a progress line only on a terminal', async () => {
     await using broker = await startBroker();
     const written: string[] = [];
     const write = (text: string) => written.push(text);

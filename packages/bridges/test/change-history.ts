@@ -1,8 +1,7 @@
-// Random histories in which the filters, the streams and the name of a bridge change while messages are queued. Of the
-// messages that the edge has acknowledged
+// A randomized test in which the filters, streams and name of a bridge change while messages are queued. Invariants:
 //
-//   - each arrives that the configuration of its time names, and no other one
-//   - in the end no backlog and no queue of a former name is left
+//   - An acknowledged message arrives if and only if the configuration at its publish time matched it.
+//   - At the end, no backlog and no queue of a former name remains.
 
 import { topicMatches } from '@robustmq/mqtt-broker/client';
 import { at } from '@robustmq/stdx/at';
@@ -27,7 +26,7 @@ function changed(config: Required<EdgeConfig>, prng: Prng): Required<EdgeConfig>
   };
 }
 
-/** Resolves with what went wrong; undefined when all held. */
+/** Resolves with the violated invariant, or undefined. */
 export async function runChangeHistory(seed: number): Promise<string | undefined> {
   const prng = createPrng(seed);
   let config: Required<EdgeConfig> = { name: 'cloud', out: someFilters(prng), streams: oneOf(prng, STREAMS) };

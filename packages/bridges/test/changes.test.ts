@@ -31,7 +31,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
   });
 
   it.each([[[]], [STREAM]])(
-    'of a removed route leaves under that route, and grows no more (streams: %j)',
+    'of a removed route is sent under that route, and stops growing (streams: %j)',
     async (streams) => {
       await using edge = await ChangingEdge.start(target, { out: ['-s/a/debug', `s/a/# -> old/\${1}`], streams });
       for (const topic of ['s/a/1', 's/a/debug', 's/a/junk']) await edge.publish(topic, 'queued');
@@ -50,7 +50,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     expect(await edge.drain()).toEqual(['s/a/1 queued']);
   });
 
-  it('of an earlier version leaves under its local names, with a warning, if the upgrade removes its route', async () => {
+  it('of an earlier version is sent under its local names, with a warning, if the upgrade removes its route', async () => {
     await using edge = await ChangingEdge.start(target, { out: [`s/# -> old/\${1}`] });
     await edge.publish('s/a', 'queued');
     await edge.two.records.delete('cloud');
@@ -72,7 +72,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
   });
 });
 
-it('a message for a sink is a dead letter where its route makes no name of its topic', async () => {
+it('a message for a sink is a dead letter if its route produces an invalid topic', async () => {
   await using edge = await ChangingEdge.start('sink', { out: [`s/# -> \${1}`] });
   for (const topic of ['s', 's/a']) await edge.publish(topic, 1);
   expect([await edge.drain(), edge.two.bridge.stats.refused]).toEqual([['a 1'], 1]);
@@ -107,7 +107,7 @@ it('warns of bridges that swap their names', async () => {
   expect(warnings).toEqual([{ bridge: 'a' }, { bridge: 'b' }]);
 });
 
-it('a new queue is prepared although this broker refuses the first connection', async () => {
+it('a new queue is prepared even if the local broker refuses the first connection', async () => {
   await using two = await TwoBrokers.start();
   let attempts = 0;
   const { broker } = two.queueDeps;
@@ -120,7 +120,7 @@ it('a new queue is prepared although this broker refuses the first connection', 
   expect(await broker.insight.bridges.subscriptionsOf('$bridge/cloud')).toMatchObject([{ filter: 's/#' }]);
 });
 
-it('no client reads a range of the log', async () => {
+it('ordinary clients cannot read a range of the log', async () => {
   await using edge = await ChangingEdge.start('broker', { out: ['s/#'], streams: STREAM });
   const client = await edge.two.edge.connect();
   expect(await client.subscribe('$replay/range-0-0-100/#')).toMatchObject({ reasonCodes: [0x83] });

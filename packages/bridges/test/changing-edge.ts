@@ -1,4 +1,4 @@
-// An edge broker that is restarted with other filters, streams and names of its bridge, and its target.
+// An edge broker and its target. The edge can be restarted with different filters, streams and bridge names.
 
 import type { TestClient } from '@robustmq/mqtt-broker/testing';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -58,7 +58,7 @@ export class ChangingEdge implements AsyncDisposable {
     await this.#startBridge(config);
   }
 
-  /** Brings the target online, and waits until all has arrived. */
+  /** Brings the target online, and waits until all messages have arrived. */
   async drain(): Promise<readonly string[]> {
     this.two.isLineUp = true;
     for (let round = 0; round < 8; round++) await this.two.advance(10_000);

@@ -23,7 +23,7 @@ it.each([
   ['a new stream that is empty', [], undefined],
   ['a stream that lost its tail and went on', [10, 50, 60, 70], 1],
   ['a stream that is in use again', [1, 2, 3, 4, 50], 4],
-])('after offset 2 of time 30, %s resumes where it must', async (_, times, offset) => {
+])('after offset 2 of time 30, %s resumes at the correct offset', async (_, times, offset) => {
   const checkpoint = { next: 3, last: { shard: 1, publishedAtMs: 30 } };
   expect(await resumeOffset(checkpoint, { filter: 'a', read: streamOf(times) })).toBe(offset);
 });

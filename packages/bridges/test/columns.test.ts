@@ -27,7 +27,7 @@ it.each([
   expect(valueIn(payload, path)).toBe(value);
 });
 
-it('a payload that is nested too deeply is no row', () => {
+it('a payload that is nested too deeply is rejected', () => {
   expect(() => valueIn(`{"a": ${'['.repeat(100_000)}${']'.repeat(100_000)}}`, 'json.a')).toThrow(RowConversionError);
 });
 

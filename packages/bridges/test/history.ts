@@ -1,11 +1,10 @@
-// Random histories of two brokers with a bridge between them: publishing, breaks of the line, errors and refusals of
-// the other side, kills of either broker, hours offline. Whatever happens, of the messages that the edge has
-// acknowledged
+// A randomized test of two bridged brokers, with connection losses, remote errors and rejections, kills of either
+// broker, and long outages. Invariants for the messages that the edge has acknowledged:
 //
-//   - each arrives, or is a dead letter, and never both
-//   - those that arrive do so in their order, as far as they come for the first time
-//   - none comes again without a break, and after one no more than were under way
-//   - what is retained there in the end is what is retained here
+//   - Each one either arrives or becomes a dead letter, never both.
+//   - First deliveries are in order.
+//   - Duplicates occur only after a connection loss, and only for messages that were in flight.
+//   - At the end, both brokers have the same retained messages.
 
 import type { TestClient } from '@robustmq/mqtt-broker/testing';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
@@ -14,11 +13,11 @@ import { TwoBrokers, taken } from './two-brokers.js';
 const STEPS = 40;
 const WINDOW = 8;
 const DURABLE = { cleanStart: false, properties: { sessionExpiryInterval: 1_000_000 } } as const;
-/** The other side does not allow it. */
+/** A topic that the remote broker rejects. */
 const REFUSED = 'x/refused';
 const KEYS = ['r/a', 'r/b', 'r/c'];
 
-/** Publishes numbers from 1 on, and knows which of them the edge has acknowledged. */
+/** Publishes numbers from 1, and tracks which ones the edge has acknowledged. */
 class Device {
   readonly acknowledged: number[] = [];
   readonly #two: TwoBrokers;
@@ -39,7 +38,7 @@ class Device {
     this.#underWay.set(this.#client.publish({ topicName, payload: String(number), qos: 1, retain }), number);
   }
 
-  /** An empty payload deletes what is retained. */
+  /** Deletes a retained message by publishing an empty payload. */
   async forget(topicName: string): Promise<void> {
     await this.#two.edge.broker.publish({ topicName, payload: '', qos: 1, retain: true });
   }
@@ -61,7 +60,7 @@ async function step(two: TwoBrokers, device: Device, prng: Prng): Promise<'break
     if (prng.chance(0.3)) await device.forget(KEYS[prng.between(0, 2)] ?? '');
     return 'none';
   }
-  // some turns only: packets are on their way then
+  // Run only a few event-loop iterations, so that packets are still in flight.
   for (let turns = prng.between(0, 12); turns > 0; turns--)
     await new Promise<void>((resolve) => two.clock.setImmediate(resolve));
   device.hear();
@@ -82,7 +81,7 @@ async function step(two: TwoBrokers, device: Device, prng: Prng): Promise<'break
   return 'break';
 }
 
-/** Resolves with what went wrong; undefined when all held. */
+/** Resolves with the violated invariant, or undefined. */
 export async function runHistory(seed: number): Promise<string | undefined> {
   const prng = createPrng(seed);
   const authorizer = {
@@ -125,7 +124,7 @@ export async function runHistory(seed: number): Promise<string | undefined> {
   return here === there ? undefined : `retained here: ${here}; there: ${there}`;
 }
 
-/** The messages that wait for a client. */
+/** Returns the messages that are queued for a client. */
 async function allOf(two: TwoBrokers, broker: TwoBrokers['edge'], clientId: string) {
   const client = await broker.connect({ ...DURABLE, clientId });
   const all: ReturnType<typeof taken> = [];

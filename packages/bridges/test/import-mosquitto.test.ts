@@ -8,7 +8,7 @@ const ofTopic = (topic: string) =>
     .filter((line) => line !== '' && !line.includes('QoS 0'));
 
 describe('importing mosquitto.conf', () => {
-  it('translates a whole bridge, and names the lines that have no counterpart', () => {
+  it('converts a whole bridge, and reports unsupported lines', () => {
     const conf = [
       'listener 1884',
       '# up to the cloud',
@@ -39,20 +39,20 @@ keep_alive_seconds = 5
 out = ["sensors/# -> plant7/sensors/\${1}"]
 in = ["plant7/commands/# -> commands/\${1}"]
 notify = true
-# line 3, connection: Plant.7 is named plant_7 here
+# line 3, connection: Plant.7 is renamed to plant_7
 # line 8, remote_password: the password is not copied: set ROBUSTMQ_BRIDGES__PLANT_7__PASSWORD in the environment
-# line 11, start_type: is not supported: a bridge is connected whenever it can be
+# line 11, start_type: is not supported: a bridge always stays connected
 # line 13, bridge_ciphers: is not supported
-# line 14, topic: QoS 2 becomes 1: a message may come twice after a break
+# line 14, topic: QoS 2 becomes 1: a message may be duplicated after a reconnect
 
-# Lines that are not of a bridge. docs/mosquitto.md has their counterparts.
+# Lines that do not belong to a bridge. See docs/mosquitto.md for their equivalents.
 # line 1: listener
 # line 16: allow_anonymous
 `,
     });
   });
 
-  // The table of mosquitto.conf(5).
+  // The examples from mosquitto.conf(5).
   it.each([
     ['pattern', ['out = ["pattern"]']],
     ['pattern both 0 L/ R/', ['out = ["L/pattern -> R/pattern"]', 'in = ["R/pattern -> L/pattern"]']],
@@ -81,7 +81,7 @@ notify = true
     expect(imported('connection a', 'address b:8883', line)).toContain('url = "mqtts://b:8883"');
   });
 
-  it('reads a value before a comment, names each remark once, and knows AWS IoT Core', () => {
+  it('reads a value before a comment, prints each remark once, and detects AWS IoT Core', () => {
     const lines = [
       ...['connection a # up', 'address x-ats.iot.eu-west-1.amazonaws.com:443 # main', 'bridge_capath /etc/ssl/certs/'],
       ...['cleansession false # keep', 'keepalive_interval 30 # s', 'notifications true # on', 'bridge_insecure 0 #'],
@@ -96,7 +96,7 @@ notify = true
     ]);
   });
 
-  it('keeps apart the bridges of several files, and bridges whose names become one', () => {
+  it('separates bridges from several files, and bridges whose names collide', () => {
     const { toml, bridges } = importMosquitto([
       { text: 'connection a/b\naddress x' },
       { name: 'conf.d/two.conf', text: 'address lost\nconnection a-b\naddress y\nbridge_psk 1' },

@@ -22,30 +22,27 @@ beforeEach(() => {
   );
 });
 
-it.each([19, AFTER_APPEND, 3, 6, 29, 59])(
-  'error %d defers only its partition, and no record comes twice',
-  async (code) => {
-    kafka.errors.set('ill', code);
-    const [a, b, c] = [to('ill', 'a'), to('ill', 'b'), to('ill', 'c')];
-    expect(await attempt(sink, [a, to('well', 'x'), b])).toMatchObject({
-      refused: [],
-      deferred: [
-        [0, {}],
-        [2, {}],
-      ],
-    });
-    expect(await attempt(sink, [to('well', 'y')])).toEqual(NOTHING);
-    kafka.errors.clear();
-    expect(await attempt(sink, [c, b])).toEqual(NOTHING);
-    expect(await attempt(sink, [a])).toEqual(NOTHING);
-    expect(Object.fromEntries(kafka.logs)).toEqual({ 'well 0': ['x', 'y'], 'ill 0': ['a', 'b', 'c'] });
-  },
-);
+it.each([19, AFTER_APPEND, 3, 6, 29, 59])('error %d defers only its partition, without duplicates', async (code) => {
+  kafka.errors.set('ill', code);
+  const [a, b, c] = [to('ill', 'a'), to('ill', 'b'), to('ill', 'c')];
+  expect(await attempt(sink, [a, to('well', 'x'), b])).toMatchObject({
+    refused: [],
+    deferred: [
+      [0, {}],
+      [2, {}],
+    ],
+  });
+  expect(await attempt(sink, [to('well', 'y')])).toEqual(NOTHING);
+  kafka.errors.clear();
+  expect(await attempt(sink, [c, b])).toEqual(NOTHING);
+  expect(await attempt(sink, [a])).toEqual(NOTHING);
+  expect(Object.fromEntries(kafka.logs)).toEqual({ 'well 0': ['x', 'y'], 'ill 0': ['a', 'b', 'c'] });
+});
 
-it.each([17, 29])('error %d refuses the messages of a topic that a wildcard has named', async (code) => {
+it.each([17, 29])('error %d rejects the messages of a topic that was derived from a wildcard', async (code) => {
   kafka.errors.set('device', code);
   expect(await attempt(sink, [to('device', 'a'), to('well', 'x')])).toEqual({
-    refused: [[0, expect.stringContaining('the topic device of Kafka')]],
+    refused: [[0, expect.stringContaining('the Kafka topic device')]],
     deferred: [],
   });
   expect(Object.fromEntries(kafka.logs)).toEqual({ 'well 0': ['x'] });
@@ -60,7 +57,7 @@ it('a configured topic that is missing defers only its messages', async () => {
   expect(Object.fromEntries(kafka.logs)).toEqual({ 'well 0': ['x'] });
 });
 
-it('a request stays below the limit of Event Hubs, and a message above it is refused', async () => {
+it('a request stays below the Event Hubs limit, and a larger message is rejected', async () => {
   kafka.requestBytesMax = 1_046_528;
   kafka.topics.set('well', 8);
   const properties = { userProperties: [['note', 'x'.repeat(60_000)]] as const };

@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 
-/** That of Debian, for which Debian has packages. */
+/** Debian's Python, which can import Debian's packages. */
 const PYTHON = '/usr/bin/python3';
 
 export const hasKafkaMock = spawnSync(PYTHON, ['-c', 'import confluent_kafka'], { stdio: 'ignore' }).status === 0;
@@ -11,13 +11,13 @@ export const hasKafkaMock = spawnSync(PYTHON, ['-c', 'import confluent_kafka'], 
 export interface ReadRecord {
   readonly partition: number;
   readonly key: string;
-  /** With one character for each byte. */
+  /** One character per byte. */
   readonly value: string | null;
   readonly time: number;
   readonly headers: readonly (readonly [string, string])[];
 }
 
-/** A cluster of three servers, in a process of its own. */
+/** A mock cluster of three brokers, in a child process. */
 export class KafkaMock {
   readonly #process: ChildProcessByStdio<Writable, Readable, null>;
   readonly #lines: AsyncIterator<string>;
@@ -27,7 +27,7 @@ export class KafkaMock {
     this.#lines = createInterface({ input: this.#process.stdout })[Symbol.asyncIterator]();
   }
 
-  /** The first line that it says: to be called once, before all others. */
+  /** Reads the broker addresses from the first output line. Must be called once, before any other method. */
   async addresses(): Promise<{ host: string; port: number }[]> {
     const servers = await this.#line();
     return servers.split(',').map((server) => {
@@ -46,7 +46,7 @@ export class KafkaMock {
     return (await this.do(`read ${topic} ${count}`)) as readonly ReadRecord[];
   }
 
-  /** Connections stay, and nothing answers until it is resumed. */
+  /** Suspends the cluster. Connections stay open, but get no response. */
   hang(): void {
     this.#process.kill('SIGSTOP');
   }

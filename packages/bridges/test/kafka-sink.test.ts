@@ -12,7 +12,7 @@ import { dialSocket } from '../src/mqtt/dial.js';
 import { hasKafkaMock, KafkaMock } from './kafka-mock.js';
 import { attempt, sinkMessage, write } from './sink-message.js';
 
-/** For waits of many seconds. */
+/** The clock speed-up for long timeouts. */
 const SPEED = 20;
 const fastClock: Clock = {
   now: () => systemClock.now() * SPEED,
@@ -35,7 +35,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     sinks.push(sink);
     return sink;
   };
-  /** The values by key, in their order. */
+  /** Returns the values by key, in order. */
   const valuesOf = async (topic: string, count: number) => {
     const records = await kafka.read(topic, count);
     const values = new Map<string, number[]>();
@@ -91,7 +91,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     ]);
   });
 
-  it('gets all messages of a topic in their order while its servers change', async () => {
+  it('gets all messages of a topic in order during leader changes', async () => {
     await kafka.do('create plant 5');
     const sink = sinkTo();
     const writeAll = async (batch: ReturnType<typeof numbered>) => {
@@ -100,7 +100,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
       if (again.length > 0) await writeAll(again);
     };
     await writeAll(numbered(0, 100));
-    await kafka.do('fail 0 6 7 19'); // of three servers each refuses once
+    await kafka.do('fail 0 6 7 19'); // each of the three brokers fails once
     await writeAll(numbered(100, 100));
     await kafka.do('down 1');
     for (const partition of [0, 1, 2, 3, 4]) await kafka.do(`lead plant ${partition} 2`);
@@ -109,7 +109,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     expect(await valuesOf('plant', 300)).toEqual(expected(300));
   });
 
-  it('gets what it has not answered for in the next session', async () => {
+  it('gets unacknowledged messages again in the next session', async () => {
     await kafka.do('create late 1');
     const sink = sinkTo(['late'], fastClock);
     await sink.check();
@@ -121,7 +121,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     expect((await kafka.read('late', 1)).length).toBeGreaterThan(0);
   });
 
-  it('refuses a message, and none beside it', async () => {
+  it('rejects one message without affecting the others', async () => {
     await kafka.do('create small 1');
     const sink = sinkTo(['small']);
     const batch = numbered(0, 8, { topic: 'small' });
@@ -136,21 +136,21 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     expect((await kafka.read('small', 7)).map(({ value }) => value)).toEqual(['1', '2', '3', '4', '5', '6', '7']);
   });
 
-  it('lets messages wait for a topic that the configuration names, and refuses others', async () => {
+  it('defers messages for a missing configured topic, and rejects those for other missing topics', async () => {
     await kafka.do('create missing 1');
     await kafka.do('break missing 3');
     const batch = [sinkMessage('x', { topic: 'missing' })];
     expect(await write(sinkTo([], fastClock), batch)).toEqual(
-      new Map([[0, expect.stringContaining('the topic missing of Kafka')]]),
+      new Map([[0, expect.stringContaining('the Kafka topic missing')]]),
     );
     await expect(write(sinkTo(['missing'], fastClock), batch)).rejects.toThrow('deferred: the topic missing');
     await expect(sinkTo(['missing'], fastClock).check()).rejects.toThrow(
-      'the topic missing of Kafka is unknown: create it',
+      'the Kafka topic missing is unknown: create it',
     );
   });
 });
 
-describe('a server that a bridge takes for Kafka', () => {
+describe('a scripted Kafka broker', () => {
   const clock = new ManualClock();
   let server: Server;
   let onRequest: (socket: Socket, request: Buffer) => void;
@@ -188,7 +188,7 @@ describe('a server that a bridge takes for Kafka', () => {
     });
   });
 
-  it('gets a request when it has answered the one before', async () => {
+  it('gets the next request only after it has responded', async () => {
     const requests: string[] = [];
     onRequest = (socket, request) => {
       const name = request.subarray(24).toString();
@@ -206,7 +206,7 @@ describe('a server that a bridge takes for Kafka', () => {
     kafka.close('enough');
   });
 
-  it('does not answer in time', async () => {
+  it('times out', async () => {
     const asked = new Promise<void>((resolve) => {
       onRequest = () => resolve();
     });
@@ -224,7 +224,7 @@ describe('a server that a bridge takes for Kafka', () => {
       ['SCRAM-SHA-256', 'PLAIN'],
       ['SCRAM-SHA-512', 'SCRAM-SHA-256', expect.stringMatching(/^n,,n=ann,r=/)],
     ],
-  ])('takes %s, and refuses the login', async (_what, offered, said) => {
+  ])('offers %s, and rejects the credentials', async (_what, offered, said) => {
     const heard: string[] = [];
     const answer = (socket: Socket, ...parts: (number[] | string)[]) => {
       const body = Buffer.concat([Buffer.alloc(4), ...parts.map((part) => Buffer.from(part as string))]);
@@ -232,7 +232,7 @@ describe('a server that a bridge takes for Kafka', () => {
     };
     onRequest = (socket, request) => {
       const isHandshake = request.readUInt16BE(4) === 17;
-      const words = request.subarray(isHandshake ? 24 : 26).toString(); // behind the head, and a length
+      const words = request.subarray(isHandshake ? 24 : 26).toString(); // after the batch header and the record length
       heard.push(words);
       if (isHandshake) answer(socket, [0, offered.includes(words) ? 0 : 33], [0, 0, 0, 0]);
       else answer(socket, [0, 58, 0, 3], 'bad', [0, 0, 0, 0]);
@@ -246,12 +246,12 @@ describe('a server that a bridge takes for Kafka', () => {
   });
 });
 
-it('proves a password as the example of RFC 7677 does', async () => {
+it('computes the SCRAM proof of the example in RFC 7677', async () => {
   const nonce = 'rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0';
   const first = 'n=user,r=rOprNGfwEbeRWgbNEkqO';
   const challenge = `r=${nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`;
   expect(await scramFinalMessage({ first, challenge, password: 'pencil' }, 'sha256')).toEqual({
-    answer: `c=biws,r=${nonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`,
+    finalMessage: `c=biws,r=${nonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`,
     serverProof: '6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=',
   });
 });
@@ -260,7 +260,7 @@ it.each([
   [{ url: ['kafka://a', 'kafkas://b'] }, 'must use the same scheme'],
   [{ out: ['sensors/#'] }, 'write "sensors/# -> NAME"'],
   [{ out: [`sensors/+ -> plant/\${1}`] }, 'is not a valid Kafka topic name'],
-])('settings for Kafka are refused: %j', (settings, why) => {
+])('invalid Kafka settings are rejected: %j', (settings, why) => {
   const right = { url: ['kafka://a', 'kafka://b:9093'], out: ['-debug/#', 'alarms', `sensors/+ -> \${1}`] };
   expect(() => checkSink(right)).not.toThrow();
   expect(() => checkSink({ ...right, ...settings })).toThrow(why);

@@ -4,7 +4,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { prepareQueues } from '../src/index.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
-it('rules for clients do not hold for a bridge, and no client takes its place', async () => {
+it('access rules do not apply to a bridge, and no client can take over its session', async () => {
   const auth = { anonymous: 'nowhere', acl: { default: 'deny' } } as const;
   await using two = await TwoBrokers.start({
     edge: {
@@ -26,7 +26,7 @@ it('rules for clients do not hold for a bridge, and no client takes its place', 
   expect(topics).toEqual(['sensors/1', 'other', 'sensors/2']);
 });
 
-it('messages are kept from the start of the server on, before a bridge has connected', async () => {
+it('messages are queued from startup, before the bridge has connected', async () => {
   await using two = await TwoBrokers.start();
   const configured = { cloud: { url: ['mqtt://cloud'], out: ['x'] } };
   const begun = prepareQueues(

@@ -10,7 +10,7 @@ it.each([
   ['send', { out: ['ring/#'], in: [] }],
   ['fetch', { out: [], in: ['ring/#'] }],
 ])(
-  'in a ring of three that %s, a message stops where it began',
+  'in a ring of three that %s, a message does not loop',
   async (_, topics) => {
     const clock = new ManualClock();
     const auth = { anonymous: 'everywhere' } as const;

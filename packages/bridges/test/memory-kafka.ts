@@ -1,4 +1,4 @@
-// A Kafka server in memory, with the faults that the mock cluster of librdkafka cannot show.
+// An in-memory Kafka broker, for faults that librdkafka's mock cluster cannot produce.
 
 import { Duplex } from 'node:stream';
 import { ByteReader } from '@robustmq/stdx/byte-reader';

@@ -14,7 +14,7 @@ it.each<[string, ScriptedBroker['answer'], number[]]>([
     [5, 4, 5, 4],
   ],
   ['MQTT 5 where the network broke the first attempt', (connection) => (connection === 1 ? undefined : 0), [5, 4, 5]],
-])('speaks %s', async (_, answer, levels) => {
+])('uses %s', async (_, answer, levels) => {
   await using two = await TwoBrokers.start();
   const other = Object.assign(new ScriptedBroker(), { answer });
   await two.startBridge({ out: ['x'] }, { dial: other.dial });
@@ -25,7 +25,7 @@ it.each([
   [0x87, /username or password is wrong/],
   [0x97, /quota exceeded \(0x97\)/],
   [undefined, /before CONNACK in MQTT 5 and 3.1.1: .*TLS/],
-])('says in words why it was not let in: %s', async (code, why) => {
+])('explains a refused connection: %s', async (code, why) => {
   await using two = await TwoBrokers.start();
   await two.startBridge({ out: ['x'] }, { dial: Object.assign(new ScriptedBroker(), { answer: () => code }).dial });
   expect(two.bridge.state).toMatchObject({ why: expect.stringMatching(why) });
@@ -42,7 +42,7 @@ it.each([
   [{}, 'x-amzn-mqtt-ca'],
   [{ username: 'ann' }, 'mqtt'],
   [{ alpn: 'own' }, 'own'],
-])('names a protocol to AWS IoT Core: %j', async (settings, alpn) => {
+])('sends an ALPN protocol to AWS IoT Core: %j', async (settings, alpn) => {
   await using two = await TwoBrokers.start();
   const named: unknown[] = [];
   const dial = (_: string, tls: { readonly alpn?: string | undefined }) => {
@@ -53,7 +53,7 @@ it.each([
   expect(named).toEqual([alpn]);
 });
 
-it('a check leaves no session at the other side', async () => {
+it('a check leaves no session on the remote broker', async () => {
   await using two = await TwoBrokers.start();
   const login = { urls: ['mqtt://cloud'], clientId: 'a', username: undefined, password: undefined, tls: {} };
   const options = { ...login, keepAliveSeconds: 60, notify: true, clusterId: 'edge', preset: PRESETS.none };
@@ -68,6 +68,6 @@ it('a check leaves no session at the other side', async () => {
 it.each([
   ...['postgres://ann:se#cret@db/plant', 'mqtt://ann:12#cret@host', 'mqtt://ann:12/cret@host', 'ann:cret@host'],
   ...['kafka://ann:?cret@host', 'https://ann:12#cret@host', 'mqtts://ann:cret@host'],
-])('refuses the password in %s without printing it', (url) => {
+])('rejects the password in %s without printing it', (url) => {
   expect(() => isBrokerUrl(url)).toThrow(/^(?!.*cret).*contains a password/);
 });

@@ -5,8 +5,8 @@ import { TwoBrokers, taken, texts } from './two-brokers.js';
 
 const COMMANDS = [`plant7/commands/# -> commands/\${1}`];
 
-describe('what comes in', () => {
-  it('is acknowledged to the other side when this broker keeps it', async () => {
+describe('an inbound message', () => {
+  it('is acknowledged to the remote broker after the local broker has stored it', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: COMMANDS });
     const device = await two.edge.connect({
@@ -29,7 +29,7 @@ describe('what comes in', () => {
     expect(texts(again)).toEqual(['1']);
   });
 
-  it('is redelivered when this broker cannot store it at first', async () => {
+  it('is redelivered if the local broker cannot store it at first', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: ['orders/#'] });
     const persistent = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 600 } };
@@ -47,7 +47,7 @@ describe('what comes in', () => {
     expect(texts(reconnected)).toEqual(['one']);
   });
 
-  it('waits at the other side while the line is down', async () => {
+  it('is queued on the remote broker while the connection is down', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: COMMANDS });
     const device = await two.edge.connect();
@@ -62,7 +62,7 @@ describe('what comes in', () => {
     expect(texts(device)).toEqual(all);
   });
 
-  it('does not go back where it came from, also after a restart', async () => {
+  it('is not sent back to its source, even after a restart', async () => {
     await using two = await TwoBrokers.start();
     const settings = { out: ['both/#'], in: ['both/#'] };
     await two.startBridge(settings);
@@ -84,7 +84,7 @@ describe('what comes in', () => {
     ]);
   });
 
-  it('arrives after a change of its filter, or is a dead letter where its route is gone', async () => {
+  it('arrives after a filter change, or is a dead letter if its route was removed', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: ['a/1/#', 'b/#'] });
     await two.bridge.close();
@@ -97,7 +97,7 @@ describe('what comes in', () => {
     expect([two.bridge.stats.received, texts(device)]).toEqual([2000, ['b']]);
   });
 
-  it('comes by a shared subscription', async () => {
+  it('arrives through a shared subscription', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: [`$share/plant/orders/# -> jobs/\${1}`] });
     const device = await two.edge.connect();
@@ -118,7 +118,7 @@ describe('what comes in', () => {
     ['a topic alias', { properties: { topicAlias: 999 } }, /alias/],
     ['a topic that its route makes no name of', { topicName: 'in' }, /invalid topic name/],
     ['no room among the retained messages', { retain: true }, /quota exceeded/],
-  ])('goes on after a message with %s', async (_, odd, why) => {
+  ])('arrives after a message with %s', async (_, odd, why) => {
     await using two = await TwoBrokers.start({
       edge: { limits: { packetBytesMax: 3000 }, engine: { retainedMessagesMax: 1 } },
     });
@@ -134,7 +134,7 @@ describe('what comes in', () => {
     expect([two.bridge.stats.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(why)]);
   });
 
-  it('for a removed filter is a dead letter, also if it arrives after a reconnect', async () => {
+  it('for a removed filter is a dead letter, even if it arrives after a reconnect', async () => {
     await using two = await TwoBrokers.start();
     const other = new ScriptedBroker();
     const local = await two.edge.connect();
@@ -146,7 +146,7 @@ describe('what comes in', () => {
     expect(taken(local).map(({ topicName }) => topicName)).toEqual(['$refused/cloud/a/1']);
   });
 
-  it('ends for a filter that left the configuration', async () => {
+  it('is no longer received after its filter is removed', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ in: ['a/#', 'b/#'] });
     await two.bridge.close();

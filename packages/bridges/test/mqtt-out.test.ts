@@ -3,8 +3,8 @@ import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import { ScriptedBroker } from './scripted-broker.js';
 import { TwoBrokers, taken, texts } from './two-brokers.js';
 
-describe('what goes out', () => {
-  it('arrives under its other name, with its properties, and says nothing of when it was published', async () => {
+describe('an outbound message', () => {
+  it('arrives renamed, with its properties and without a publish time', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();
     await reader.subscribe('#', { qos: 1 });
@@ -27,7 +27,7 @@ describe('what goes out', () => {
     expect([b?.topicName, b?.qos]).toEqual(['plant7/b', 0]);
   });
 
-  it('says when it was published first where the other side is to know', async () => {
+  it('carries its original publish time if published_at is set', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();
     await reader.subscribe('#', { qos: 1 });
@@ -45,7 +45,7 @@ describe('what goes out', () => {
     ]);
   });
 
-  it('waits also before the other side was ever reached', async () => {
+  it('is queued even before the first connection', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();
     await reader.subscribe('#', { qos: 1 });
@@ -57,7 +57,7 @@ describe('what goes out', () => {
     expect(texts(reader)).toEqual(['early']);
   });
 
-  it('waits at QoS 0 as well where a stream keeps the topic', async () => {
+  it('is queued at QoS 0 if its topic is in a stream', async () => {
     const streams = ['edge keep=1d sensors/#'];
     await using two = await TwoBrokers.start({ edge: { engine: { streams } } });
     const reader = await two.cloud.connect();
@@ -73,7 +73,7 @@ describe('what goes out', () => {
     expect(texts(reader)).toEqual(['sensors/a', 'sensors/b']);
   });
 
-  it('waits while the line is down, also over a kill of the broker, and keeps its order', async () => {
+  it('is queued in order while the connection is down, even if the broker is killed', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();
     await reader.subscribe('#', { qos: 1 });
@@ -91,11 +91,11 @@ describe('what goes out', () => {
     two.isLineUp = true;
     await two.advance(60_000);
     expect(texts(reader)).toEqual(all);
-    expect(two.logged).toContainEqual(expect.stringMatching(/^a bridge is not connected: .*; next try in \d+ s/));
+    expect(two.logged).toContainEqual(expect.stringMatching(/^a bridge is not connected: .*; retrying in \d+ s/));
     expect(two.logged.at(-1)).toMatch(/^a bridge is connected again, after 6\d\d s/);
   });
 
-  it('is kept here as a dead letter where the other side refuses it, and holds up nothing', async () => {
+  it('becomes a dead letter if the remote broker rejects it, without blocking others', async () => {
     const authorizer = {
       mayPublish: (_: unknown, topicName: string) => (topicName === 'x/secret' ? 'deny' : 'allow') as 'deny' | 'allow',
       maySubscribe: () => 'allow' as const,
@@ -117,13 +117,13 @@ describe('what goes out', () => {
     expect(two.bridge.stats).toMatchObject({ sent: 1, refused: 2 });
   });
 
-  it('is not refused because of the errors of an earlier message with the same packet id', async () => {
+  it('is not rejected because of the errors of an earlier message with the same packet id', async () => {
     await using two = await TwoBrokers.start();
     const other = new ScriptedBroker();
     let errorsLeft = 0;
     other.puback = () => (errorsLeft-- > 0 ? ReasonCode.unspecifiedError : ReasonCode.success);
     const { stats } = await two.startBridge({ out: ['x'] }, { dial: other.dial });
-    // Packet ids repeat after 16 messages, and the fifth error refuses a message.
+    // Packet ids repeat after 16 messages, and the fifth error rejects a message.
     for (let count = 1; count <= 20; count++) {
       errorsLeft = count === 1 ? 4 : 1;
       await two.edge.broker.publish({ topicName: 'x', payload: '', qos: 1 });
@@ -132,7 +132,7 @@ describe('what goes out', () => {
     expect(stats).toMatchObject({ sent: 20, refused: 0 });
   });
 
-  it('keeps to the limits of a cloud service', async () => {
+  it('respects the limits of a cloud service', async () => {
     await using two = await TwoBrokers.start();
     const there = await two.cloud.connect();
     await there.subscribe('#', { qos: 1 });
@@ -144,13 +144,13 @@ describe('what goes out', () => {
     await two.advance(1000);
     for (let n = 0; n < 150; n++) await two.edge.broker.publish({ topicName: 'x', payload: '', qos: 1 });
     await two.idle();
-    expect(taken(there)).toHaveLength(100); // in a second
+    expect(taken(there)).toHaveLength(100); // per second
     await two.advance(1000);
     expect(taken(there)).toHaveLength(50);
     await expect(two.startBridge({ out: ['#'], preset: 'azure-event-grid' })).rejects.toThrow(/requires a username/);
   });
 
-  it('gives way for a minute to another client that has its client id again and again', async () => {
+  it('is delayed for a minute if another client repeatedly takes over the client id', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ out: ['x'] });
     for (let time = 0; time < 3; time++) {
@@ -164,7 +164,7 @@ describe('what goes out', () => {
     });
   });
 
-  it('waits where the other side refuses everything: it is the configuration', async () => {
+  it('stays queued if the remote broker rejects everything', async () => {
     let verdict: 'deny' | 'allow' = 'deny';
     const authorizer = { mayPublish: () => verdict, maySubscribe: () => 'allow' as const };
     await using two = await TwoBrokers.start({ cloud: { hooks: { authorizer } } });
@@ -180,7 +180,7 @@ describe('what goes out', () => {
     expect(texts(there)).toEqual(all.slice(20));
   });
 
-  it('is held where the other side is this server itself', async () => {
+  it('stays queued if the URL points to this server', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ out: ['x'], path: false }, { clusterId: await two.cloud.broker.clusterId() });
     expect(two.bridge.state).toMatchObject({
@@ -189,7 +189,7 @@ describe('what goes out', () => {
     });
   });
 
-  it('is said once to have lost its connection, also where each new one ends as soon as a message is sent', async () => {
+  it('causes one log line for the outage, even if every reconnect fails on the first message', async () => {
     await using two = await TwoBrokers.start();
     const dial = async () => {
       const line = two.cloud.openStream();
@@ -208,7 +208,7 @@ describe('what goes out', () => {
     [9, 50],
     [20, 50],
     [9, 1],
-  ])('is no dead letter after %i connections that broke when one of %i messages was sent', async (breaks, count) => {
+  ])('is not a dead letter after %i connections that broke when one of %i messages was sent', async (breaks, count) => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect({ keepAlive: 0 });
     await reader.subscribe('#');
@@ -227,7 +227,7 @@ describe('what goes out', () => {
     expect(String(two.cloud.broker.insight.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
   });
 
-  it('is a dead letter where its route makes no name of its topic', async () => {
+  it('is a dead letter if its route produces an invalid topic', async () => {
     await using two = await TwoBrokers.start();
     await two.startBridge({ out: [`bar/# -> \${1}`] });
     await two.edge.broker.publish({ topicName: 'bar', payload: 'x', qos: 1 });
@@ -235,7 +235,7 @@ describe('what goes out', () => {
     expect([two.bridge.stats.refused, two.logged.at(-1)]).toEqual([1, expect.stringMatching(/invalid topic name/)]);
   });
 
-  it('does not wait behind messages for which the other side closes the connection', async () => {
+  it('is not blocked by poison messages', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();
     await reader.subscribe('#', { qos: 1 });
@@ -256,7 +256,7 @@ describe('what goes out', () => {
     await two.idle();
     while (two.bridge.state.kind !== 'held') await two.advance(60_000);
     expect(two.bridge.state).toMatchObject({ why: expect.stringMatching(/on every message$/) });
-    expect(texts(refused)).toEqual([]); // it says nothing of the messages
+    expect(texts(refused)).toEqual([]); // unrelated to the messages
     isBroken = false;
     for (let minute = 0; minute < 40; minute++) await two.advance(60_000);
     expect(texts(reader)).toEqual(all.filter((payload) => !payload.startsWith('bad')));

@@ -11,7 +11,7 @@ const statesAt = ({ broker }: TestBroker) =>
 it.each(['stays up', 'restarts'])('retained state converges after an outage, while this broker %s', async (how) => {
   await using two = await TwoBrokers.start();
   await two.startBridge(BOTH);
-  // each side later changes what the other one has set
+  // Each side later overwrites the other side's value.
   await Promise.all([
     retain(two.cloud, 's/here', 'ON'),
     retain(two.edge, 's/there', 'ON'),
@@ -40,7 +40,7 @@ it.each(['stays up', 'restarts'])('retained state converges after an outage, whi
   ]);
 });
 
-it('retained messages are sent again only where the other side has lost its session', async () => {
+it('retained messages are resent only if the remote session was lost', async () => {
   await using two = await TwoBrokers.start();
   const reader = await two.cloud.connect({ keepAlive: 0 });
   await reader.subscribe('s/#');

@@ -1,14 +1,14 @@
 import { expect, it } from '@jest/globals';
 import { TwoBrokers } from './two-brokers.js';
 
-it('the other side shows whether the bridge is connected', async () => {
+it('the connection state is published on the remote broker', async () => {
   await using two = await TwoBrokers.start();
   const reader = await two.cloud.connect();
   await reader.subscribe('$SYS/broker/connection/plant7/state');
   const states = () => reader.take().flatMap((packet) => (packet.type === 'publish' ? [String(packet.payload)] : []));
   const bridge = await two.startBridge({ out: ['#'], client_id: 'plant7', notify: true });
   expect(states()).toEqual(['1']);
-  await two.advance(6_000); // a will of the connection before would have come by now
+  await two.advance(6_000); // the previous connection's will would have arrived by now
   expect(states()).toEqual(['1']);
   two.isLineUp = false;
   two.cut();

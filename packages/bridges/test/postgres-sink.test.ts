@@ -15,7 +15,7 @@ import { attempt, sinkMessage, write } from './sink-message.js';
 import { TwoBrokers } from './two-brokers.js';
 
 const columns = { time: `\${time}`, device: `\${1}`, celsius: `\${json.room.celsius}` };
-/** Messages of a stream, numbered from `first` on. */
+/** Returns stream messages with offsets starting at `first`. */
 const numbered = (first: number, count: number, payloadOf = (n: number) => `{"room": {"celsius": ${n}}}`) =>
   Array.from({ length: count }, (_, at) => sinkMessage(payloadOf(first + at), { offset: first + at }));
 
@@ -44,7 +44,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     await server?.stop();
   });
 
-  it('makes a row of each message', async () => {
+  it('inserts a row for each message', async () => {
     const all = { ...columns, note: `at \${1} by \${topic}: \${json}` };
     await server.ask('ALTER TABLE readings ADD raw jsonb, ADD bytes bytea');
     const sink = sinkTo({ table: 'public.readings', columns: { ...all, raw: `\${json}`, bytes: `\${bytes}` } });
@@ -65,7 +65,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     ]);
   });
 
-  it('lets some of a thousand messages be refused', async () => {
+  it('rejects only the invalid messages among a thousand', async () => {
     const batch = [
       ...numbered(0, 999),
       sinkMessage('{"room": {"celsius": "hot"}}', { offset: 999 }),
@@ -79,7 +79,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
       [1001, 'the payload is not valid JSON'],
     ]);
     const sink = sinkTo();
-    // the bridge cannot keep them
+    // The bridge cannot store the dead letters.
     const storeRejected = () => Promise.reject(new BridgeError('REFUSED', 'all is refused'));
     const work = { signal: new AbortController().signal, storeRejected };
     await expect(sink.write(batch, work)).rejects.toMatchObject({ code: 'REFUSED' });
@@ -91,7 +91,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await sinkTo({ reader: 'another log' }).resumeOffset('sensors/#')).toBeUndefined();
   });
 
-  it('keeps messages beside streams out where a unique key does', async () => {
+  it('deduplicates non-stream messages with a unique key', async () => {
     const sink = sinkTo();
     const batch = [sinkMessage('{}'), sinkMessage('{}')];
     await write(sink, batch);
@@ -101,7 +101,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await rows()).toEqual([{ rows: 1 }]);
   });
 
-  it('counts each message once when COMMIT arrives and its answer does not', async () => {
+  it('writes each message once if the response to COMMIT is lost', async () => {
     using way = await SilentWay.to(server.port);
     const sink = sinkTo({ url: server.url.replace(String(server.port), String(way.port)) });
     await write(sink, numbered(0, 10));
@@ -109,7 +109,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const stop = new AbortController();
     const written = write(sink, numbered(10, 10), stop.signal);
     written.catch(() => {});
-    while (!isDeepStrictEqual(await rows(), [{ rows: 20 }])) {} // COMMIT is on its way
+    while (!isDeepStrictEqual(await rows(), [{ rows: 20 }])) {} // COMMIT is in flight
     stop.abort();
     await expect(written).rejects.toMatchObject({ code: 'UNREACHED' });
     way.lastWord = undefined;
@@ -123,7 +123,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
   it.each([
     ['another shard', { shard: 2 }],
     ['a later time', { publishedAtMs: Date.UTC(2026, 0, 3) }],
-  ])('takes messages whose offsets it has, if they have %s', async (_, differing) => {
+  ])('accepts messages with committed offsets if they have %s', async (_, differing) => {
     await write(sinkTo(), numbered(0, 10));
     await write(
       sinkTo(),
@@ -132,7 +132,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect([await rows(), await sinkTo().resumeOffset('sensors/#')]).toEqual([[{ rows: 14 }], 4]);
   });
 
-  it('knows the backlog of a former stream when it comes again', async () => {
+  it('recognizes a redelivered backlog of a former stream', async () => {
     await write(sinkTo(), [...numbered(0, 5), sinkMessage('{}', { offset: 0, shard: 2 })]);
     await write(sinkTo(), numbered(3, 2));
     expect(await rows()).toEqual([{ rows: 6 }]);
@@ -188,7 +188,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await rows()).toEqual([{ rows: 5 }]);
   });
 
-  it('takes no batch after its checkpoint has disappeared, and resumes at its first row', async () => {
+  it('accepts no batch after its checkpoint has disappeared, and resumes at its first row', async () => {
     const sink = sinkTo();
     await write(sink, numbered(5, 10));
     await server.ask('TRUNCATE readings, robustmq_places');
@@ -233,7 +233,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
        ALTER TABLE readings ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON readings USING (celsius <> 7)`,
       'row-level security',
     ],
-  ])('refuses only the row that a trigger or a policy rejects: %#', async (setup, why) => {
+  ])('rejects only the row that a trigger or a policy rejects: %#', async (setup, why) => {
     await server.ask(setup);
     const sink = sinkTo(setup.includes('tenant') ? { url: server.url.replace('postgres@', 'tenant@') } : {});
     expect(await write(sink, numbered(0, 8))).toEqual(new Map([[7, expect.stringContaining(why)]]));
@@ -258,7 +258,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(await rows()).toEqual([{ rows: 8 }]);
   });
 
-  it('is looked at without a change there', async () => {
+  it('is checked without being modified', async () => {
     expect(await sinkTo().check()).toEqual([expect.stringMatching(/^connected to the database/)]);
     await expect(sinkTo({ table: 'nowhere' }).check()).rejects.toThrow('relation "nowhere" does not exist');
     await server.ask(`DROP ROLE IF EXISTS writer; CREATE ROLE writer LOGIN; REVOKE CREATE ON SCHEMA public FROM public;
@@ -267,7 +267,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     const advice = await byWriter.check().catch(String);
     expect(advice).toMatch(/ask an administrator to run CREATE TABLE/);
     await expect(write(byWriter, numbered(0, 1))).rejects.toThrow(/ask an administrator to run CREATE TABLE/);
-    await server.ask(String(advice).replace(/^.* type /, ''));
+    await server.ask(String(advice).replace(/^.* to run /, ''));
     expect(await byWriter.check()).toHaveLength(1);
     await write(byWriter, numbered(0, 1));
     await server.ask('DROP OWNED BY writer; DROP ROLE writer; DROP TABLE robustmq_places');
@@ -277,12 +277,12 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     expect(tables).toEqual({ made: 0 });
   });
 
-  it('says what is wrong with the configuration, and refuses no message for it', async () => {
+  it('reports a configuration error without rejecting messages', async () => {
     const writeTo = (more: object) => write(sinkTo(more), numbered(0, 2));
     await expect(writeTo({ table: 'nowhere' })).rejects.toThrow('relation "nowhere" does not exist');
     await expect(writeTo({ columns: { speed: `\${json}` } })).rejects.toThrow('column "speed"');
     await expect(writeTo({ url: 'postgres://127.0.0.1:1/x' })).rejects.toThrow('ECONNREFUSED');
-    expect(() => sinkTo({ columns: { a: `\${jsn.a}` } })).toThrow(/the column a cannot be filled: \$\{jsn.a\}/);
+    expect(() => sinkTo({ columns: { a: `\${jsn.a}` } })).toThrow(/the column a has an invalid template: \$\{jsn.a\}/);
   });
 });
 
@@ -297,7 +297,7 @@ it.each([
   ['&ssl=true&sslrootcert=/elsewhere', {}],
   ['&sslmode=no-verify', { rejectUnauthorized: false }],
   ['&sslmode=verify-ca&uselibpqcompat=true', { checkServerIdentity: expect.any(Function) }],
-])('the setting ca counts beside the TLS parameters "%s"', async (query, more) => {
+])('the ca setting is merged with the TLS parameters "%s"', async (query, more) => {
   expect(await connectionOptions(`postgres://db/plant?options=x${query}`, { ca })).toEqual({
     connectionString: 'postgres://db/plant?options=x',
     ssl: { ca: expect.anything(), ...more },

@@ -60,7 +60,7 @@ describe('dead letters of a sink', () => {
     expect(texts(local)).toEqual([]);
   });
 
-  it('are dead letters again if they are refused again, and do not hold the bridge', async () => {
+  it('become dead letters again if they are rejected again, without pausing the bridge', async () => {
     const { two, target, publish } = await start();
     await using _ = two;
     for (let n = 0; n < 30; n++) for (const payload of ['bad', 'good']) await publish(payload);
@@ -98,7 +98,7 @@ describe('dead letters of a sink', () => {
     expect(await two.records.get('cloud')).toBeUndefined();
   });
 
-  it('arrive with what is queued when a held bridge is retried', async () => {
+  it('arrive with the queued messages when a paused bridge is retried', async () => {
     const { two, target, publish } = await start();
     await using _ = two;
     const all = Array.from({ length: 25 }, (_, n) => String(n));

@@ -6,7 +6,7 @@ import { Routes } from '../src/contract/topic-routes.js';
 const topicOf = (lines: string[], topic: string) => Routes.of(lines).find(topic)?.topic;
 
 describe('routes', () => {
-  it('pass a topic on as it is, or under another name', () => {
+  it('forward a topic unchanged or renamed', () => {
     expect(topicOf(['sensors/#'], 'sensors/a/b')).toBe('sensors/a/b');
     expect(topicOf([`+/temp -> plant7/\${1}/t`], 'kitchen/temp')).toBe('plant7/kitchen/t');
     expect(topicOf([`sensors/# -> plant7/\${1}`], 'sensors/a/b')).toBe('plant7/a/b');
@@ -14,7 +14,7 @@ describe('routes', () => {
     expect(topicOf(['sensors/#'], 'other')).toBeUndefined();
   });
 
-  it('are decided by the first line that fits', () => {
+  it('use the first matching entry', () => {
     const lines = ['-sensors/debug/#', 'sensors/a -> first', 'sensors/#'];
     expect(['sensors/debug/x', 'sensors/a', 'sensors/b'].map((topic) => topicOf(lines, topic))).toEqual([
       undefined,
@@ -24,12 +24,12 @@ describe('routes', () => {
     expect(topicOf(['sensors/#', '-sensors/debug/#'], 'sensors/debug/x')).toBe('sensors/debug/x');
   });
 
-  it('say what the wildcards stand for', () => {
+  it('return the values of the wildcards', () => {
     expect(Routes.of(['+/climate/#']).find('hall/climate')?.wildcards).toEqual(['hall', undefined]);
     expect(Routes.of(['+/climate/#']).find('hall/climate/a/b')?.wildcards).toEqual(['hall', 'a/b']);
   });
 
-  it('subscribe once to what several of them match', () => {
+  it('subscribe once for overlapping filters', () => {
     expect(Routes.of(['-x/debug', 'x/a -> y', `x/# -> z/\${1}`, 'x/#', 'other/+']).filters).toEqual(['x/#', 'other/+']);
   });
 
@@ -53,7 +53,7 @@ describe('routes', () => {
       .array(fc.constantFrom('a', '/', ' ', '"', "'", '-', '\u2013', '\u00a0', ' -> ', '\\', ...more), { minLength: 1 })
       .map((parts) => parts.join(''));
 
-  it('name any topic in quotes, without a warning', () => {
+  it('accept any quoted topic without a warning', () => {
     fc.assert(
       fc.property(text(), text(), (from, to) => {
         const warnings: string[] = [];
@@ -86,7 +86,7 @@ describe('routes', () => {
     ['-a -> b', /an exclusion cannot be renamed/],
     ['-$share/g/a', /without \$share/],
     ['', /the filter is empty/],
-  ])('refuse %j', (line, why) => {
+  ])('reject %j', (line, why) => {
     expect(() => Routes.of([line])).toThrow(why);
   });
 });

@@ -1,13 +1,13 @@
-// A broker that grants everything, and sends what a test gives it, legal or not.
+// A broker that accepts everything and sends scripted packets, which may be invalid.
 
 import { type Duplex, duplexPair } from 'node:stream';
 import { encodePublish, PacketType, type PublishPacket } from '@robustmq/mqtt-broker/client';
 
 export class ScriptedBroker {
-  /** Each CONNECT as it came. */
+  /** The raw CONNECT packets. */
   readonly connects: Buffer[] = [];
   readonly acknowledged: number[] = [];
-  /** The code of CONNACK, by the number of the connection from 1 on and its protocol level; undefined closes it. */
+  /** Returns the CONNACK code for a connection number (from 1) and protocol level. Undefined closes the connection. */
   answer: (connection: number, level: number) => number | undefined = () => 0;
   /** The reason code of the PUBACK for each PUBLISH; undefined sends none. */
   puback: () => number | undefined = () => undefined;
@@ -17,13 +17,13 @@ export class ScriptedBroker {
     const [here, there] = duplexPair();
     this.#stream = here;
     here.on('data', (chunk: Buffer) => {
-      // all that a bridge sends here is short
+      // The bridge sends only short packets in these tests.
       for (let at = 0; at < chunk.length; at += 2 + chunk.readUInt8(at + 1)) this.#read(here, chunk.subarray(at));
     });
     return there;
   };
 
-  /** The protocol levels of the connections so far, without the sign of a bridge. */
+  /** The protocol level of each connection so far, without the bridge flag. */
   get levels(): number[] {
     return this.connects.map((packet) => packet.readUInt8(8) & 0x7f);
   }

@@ -1,6 +1,6 @@
 import type { Sink, SinkMessage } from '../src/index.js';
 
-/** A message as a bridge hands it to a sink. */
+/** Creates a message for a sink. */
 export const sinkMessage = (payload: string | Buffer, more = {}) => ({
   id: 'history-7',
   filter: 'sensors/#',
@@ -15,7 +15,7 @@ export const sinkMessage = (payload: string | Buffer, more = {}) => ({
   ...more,
 });
 
-/** One write, with what the target refuses and defers. */
+/** Writes one batch, and returns the rejected and deferred messages. */
 export async function attempt(
   sink: Sink,
   batch: readonly SinkMessage[],
@@ -26,7 +26,7 @@ export async function attempt(
   return { refused, deferred: [...(deferred ?? [])] };
 }
 
-/** Returns what the target refuses, which a bridge would keep. Throws if it defers a message. */
+/** Writes one batch and returns the rejected messages. Throws if a message is deferred. */
 export async function write(sink: Sink, batch: readonly SinkMessage[], signal?: AbortSignal) {
   const { refused, deferred } = await attempt(sink, batch, signal);
   if (deferred[0] !== undefined) throw new Error(`deferred: ${deferred[0][1].why}`);

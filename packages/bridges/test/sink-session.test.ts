@@ -7,7 +7,7 @@ import { TwoBrokers, texts } from './two-brokers.js';
 
 const text = ({ payload }: { payload: Buffer }) => String(payload);
 
-/** Keeps what it is sent, in memory. */
+/** Stores messages in memory. */
 class MemorySink implements Sink {
   batchMax = 3;
   readonly batches: string[][] = [];
@@ -33,7 +33,7 @@ const refuse =
       new Map(batch.flatMap((one, at): [number, string][] => (payloads.includes(text(one)) ? [[at, 'too hot']] : []))),
     );
 
-describe('messages for a target that is no broker', () => {
+describe('messages for a sink', () => {
   const start = async (
     sink: Sink,
     { out = ['alarms/#'], streams = [] }: { out?: string[]; streams?: string[] } = {},
@@ -48,7 +48,7 @@ describe('messages for a target that is no broker', () => {
     return { two, publish };
   };
 
-  it('come in batches and in order, and again after an error', async () => {
+  it('arrive in batches and in order, and are resent after an error', async () => {
     const sink = new MemorySink();
     const { two, publish } = await start(sink);
     await using _ = two;
@@ -70,7 +70,7 @@ describe('messages for a target that is no broker', () => {
     expect((await two.edge.broker.insight.client('$bridge/cloud'))?.waiting).toBe(0);
   });
 
-  it('have ids of their own, also where they are equal, and keep them over a kill', async () => {
+  it('have unique ids, even if they are identical, and keep them after a kill', async () => {
     const sink = new MemorySink();
     const { two, publish } = await start(sink);
     await using _ = two;
@@ -85,7 +85,7 @@ describe('messages for a target that is no broker', () => {
     expect(new Set(sink.ids).size).toBe(3);
   });
 
-  it('are dead letters where the target refuses them', async () => {
+  it('are dead letters if the target rejects them', async () => {
     const sink = new MemorySink();
     sink.answer = refuse(['hot']);
     const { two, publish } = await start(sink);
@@ -108,7 +108,7 @@ describe('messages for a target that is no broker', () => {
     expect(two.logged.at(-1)).toBe('a message was rejected: too hot');
   });
 
-  it('are redelivered when this broker cannot store their dead letter at first', async () => {
+  it('are redelivered if the local broker cannot store their dead letter at first', async () => {
     const sink = new MemorySink();
     const { two, publish } = await start(sink);
     await using _ = two;
@@ -130,7 +130,7 @@ describe('messages for a target that is no broker', () => {
     expect(texts(reconnected)).toContain('hot');
   });
 
-  it('keep flowing when the target refuses a part of each large batch', async () => {
+  it('keep flowing when the target rejects part of each large batch', async () => {
     const sink = Object.assign(new MemorySink(), { batchMax: 60 });
     const all = Array.from({ length: 120 }, (_, number) => String(number));
     sink.answer = refuse(all.filter((_, number) => number % 2 === 0));
@@ -141,7 +141,7 @@ describe('messages for a target that is no broker', () => {
     expect(two.bridge.stats).toMatchObject({ sent: 60, refused: 60 });
   });
 
-  it('wait when the target refuses all of them', async () => {
+  it('stay queued when the target rejects all of them', async () => {
     const sink = new MemorySink();
     const { two, publish } = await start(sink);
     await using _ = two;
@@ -159,7 +159,7 @@ describe('messages for a target that is no broker', () => {
     expect(sink.batches.flat().slice(refused)).toEqual(all.slice(refused));
   });
 
-  /** A target that takes messages one by one, and defers those for which `fails` holds. */
+  /** A target that accepts messages individually, and defers those for which `fails` returns true. */
   const concurrent = async (fails: (payload: string) => boolean) => {
     const accepted: string[] = [];
     const gate = { open: Promise.resolve(), inFlight: 0 };
@@ -211,7 +211,7 @@ describe('messages for a target that is no broker', () => {
     ]);
   });
 
-  it('pass a deferred topic, which is reported and loses nothing', async () => {
+  it('overtake a deferred topic, which is reported and loses nothing', async () => {
     let isDown = true;
     const { two, accepted, publish, pass } = await concurrent((payload) => isDown && payload.startsWith('a'));
     await using _ = two;
@@ -229,7 +229,7 @@ describe('messages for a target that is no broker', () => {
     expect([two.bridge.state.kind, two.bridge.stats.refused]).toEqual(['connected', 0]);
   });
 
-  it('pass more deferred messages than a client may have in flight', async () => {
+  it('overtake more deferred messages than a client may have in flight', async () => {
     const { two, accepted, publish } = await concurrent((payload) => payload.startsWith('a'));
     await using _ = two;
     for (let round = 0; round < 11; round++) await publish(...Array.from({ length: 100 }, () => 'a'));
@@ -246,7 +246,7 @@ describe('messages for a target that is no broker', () => {
     expect(two.bridge.stats).toMatchObject({ sent: 3, refused: 1 });
   });
 
-  it('have their numbers in a stream, and come once where filters overlap', async () => {
+  it('have offsets in a stream, and arrive once if filters overlap', async () => {
     const sink = new MemorySink();
     const { two, publish } = await start(sink, { out: ['alarms/+', '+/a'], streams: ['all #'] });
     await using _ = two;
@@ -265,7 +265,7 @@ describe('messages for a target that is no broker', () => {
     ]);
   });
 
-  it('come from where the target is, whatever the session has had', async () => {
+  it("resume at the target's checkpoint, regardless of the session's cursor", async () => {
     const sink = Object.assign(new MemorySink(), { resumeOffset: async (): Promise<number | undefined> => undefined });
     const { two, publish } = await start(sink, { streams: ['alarms alarms/#'] });
     await using _ = two;
@@ -276,7 +276,7 @@ describe('messages for a target that is no broker', () => {
     expect(sink.batches.flat()).toEqual(['0', '1', '2', '3', '2', '3']);
   });
 
-  it('wait for a target that was never reached', async () => {
+  it('are queued for a target that was never reached', async () => {
     const sink = Object.assign(new MemorySink(), {
       resumeOffset: (): Promise<number | undefined> => Promise.reject(new BridgeError('UNREACHED', 'no route to host')),
     });
@@ -300,7 +300,7 @@ describe('messages for a target that is no broker', () => {
   });
 });
 
-it.each(['http', 'kafka'])('a bridge closes while it connects to a silent %s target', async (scheme) => {
+it.each(['http', 'kafka'])('a bridge closes while it connects to an unresponsive %s target', async (scheme) => {
   await using two = await TwoBrokers.start();
   const target = createServer().listen(0, '127.0.0.1');
   await once(target, 'listening');

@@ -15,7 +15,7 @@ import {
   startBridges,
 } from '../src/index.js';
 
-/** Takes what has come, and acknowledges it. */
+/** Returns the received messages and acknowledges them. */
 export function taken(client: TestClient) {
   return client.take().flatMap((packet) => {
     if (packet.type !== 'publish') return [];
@@ -29,7 +29,7 @@ export const texts = (client: TestClient) => taken(client).map(({ payload }) => 
 export class MemoryRecords implements QueueRecords {
   readonly #records = new Map<string, string>();
   readonly #retained = new Map<string, RetainedRecord>();
-  /** By the name of a removed bridge, the one that delivers its queue. */
+  /** Maps the name of a removed bridge to the bridge that delivers its queue. */
   readonly assigned = new Map<string, string>();
 
   async get(name: string): Promise<QueueRecord | undefined> {
@@ -90,7 +90,7 @@ export class TwoBrokers implements AsyncDisposable {
     return bridge;
   }
 
-  /** Of the edge broker that runs at the time of each call. */
+  /** Dependencies that always refer to the currently running edge broker. */
   get queueDeps(): Pick<StartBridgesDeps, 'broker' | 'clock' | 'records'> {
     const { edge, clock, records } = this;
     const broker: StartBridgesDeps['broker'] = {
@@ -137,7 +137,7 @@ export class TwoBrokers implements AsyncDisposable {
   }
 
   #dial(): Duplex {
-    if (!this.isLineUp) throw new TypeError('the line is down');
+    if (!this.isLineUp) throw new TypeError('the network is down');
     const line = this.cloud.openStream();
     this.#lines.add(line);
     line.once('close', () => this.#lines.delete(line));

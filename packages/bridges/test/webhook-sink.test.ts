@@ -11,10 +11,10 @@ interface Heard {
   readonly body: Buffer;
 }
 
-describe('a web server as a target', () => {
+describe('a webhook target', () => {
   const clock = new ManualClock({ wallTimeMs: Date.UTC(2026, 0, 2) });
   const heard: Heard[] = [];
-  /** The status, headers and body of an answer; undefined for none. */
+  /** Returns the status, headers and body of the response, or undefined for no response. */
   let answer: (heard: Heard) => [number, Record<string, string>?, string?] | undefined;
   let server: Server;
   let url: string;
@@ -47,7 +47,7 @@ describe('a web server as a target', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it('gets the payload as it is, and what else is known in headers', async () => {
+  it('gets the raw payload, with the metadata in headers', async () => {
     const sink = createSink({ headers: { 'x-key': 'abc' } });
     expect(await write(sink, [sinkMessage('{"a": 1}', { topic: 'küche/ alarm' })])).toEqual(new Map());
     await write(sink, [sinkMessage('it burns', { properties: { contentType: 'text/x-alarm' } })]);
@@ -80,7 +80,7 @@ describe('a web server as a target', () => {
     );
   });
 
-  it('refuses one message of a batch, and keeps the others', async () => {
+  it('rejects one message of a batch, and accepts the others', async () => {
     const batch = Array.from({ length: 100 }, (_, n) => sinkMessage('{}', { id: String(n) }));
     const kept: string[] = [];
     answer = (one) => {
@@ -101,7 +101,7 @@ describe('a web server as a target', () => {
     [500, { 'retry-after': 'soon' }, undefined, /status 500/],
     [401, {}, undefined, /check the credentials/],
     [302, { location: '/new' }, undefined, /redirects to another URL/],
-  ])('is asked again after status %d with %j', async (status, headers, afterMs, why) => {
+  ])('is retried after status %d with %j', async (status, headers, afterMs, why) => {
     answer = () => [status, headers, 'slowly'];
     const writing = write(createSink(), [sinkMessage('x')]);
     await expect(writing).rejects.toMatchObject({ code: 'UNREACHED', message: expect.stringMatching(why), afterMs });
@@ -122,7 +122,7 @@ describe('a web server as a target', () => {
     expect((await attempt(createSink({ batch: 8 }), batch)).deferred.map(([index]) => index)).toEqual([5, 6, 7]);
   });
 
-  it('refuses a message with status 409, unless an earlier request may be in progress', async () => {
+  it('rejects a message with status 409, unless an earlier request may be in progress', async () => {
     const sink = createSink();
     const order = [sinkMessage('order')];
     answer = () => [504];
@@ -135,7 +135,7 @@ describe('a web server as a target', () => {
     expect(await write(sink, order)).toEqual(new Map([[0, 'status 409']]));
   });
 
-  it('gets large payloads of a batch whole, though they are encoded in portions', async () => {
+  it('gets large payloads intact, although they are encoded in chunks', async () => {
     const text = '\0ä"€'.repeat(30_000);
     const bytes = Buffer.alloc(200_001, 0xfe);
     const sink = new WebhookSink({ url, batch: 3, concurrency: 1, headers: {} }, systemClock);
@@ -151,7 +151,7 @@ describe('a web server as a target', () => {
     ]);
   });
 
-  it('is asked again when it does not answer in time, and can tell the repetition', async () => {
+  it('is retried after a timeout, with the same idempotency key', async () => {
     answer = () => undefined;
     const sink = createSink();
     const asked = new Promise((resolve) => server.once('request', resolve));
@@ -166,7 +166,7 @@ describe('a web server as a target', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('hears a message once more at once when it has ended the idle connection', async () => {
+  it('is retried immediately if it has closed the idle connection', async () => {
     const sink = createSink();
     await write(sink, [sinkMessage('first')]);
     server.closeIdleConnections();
@@ -174,10 +174,10 @@ describe('a web server as a target', () => {
     expect(heard.map(({ body }) => String(body))).toEqual(['first', 'second']);
   });
 
-  it('is looked at without a message', async () => {
+  it('is checked without sending a message', async () => {
     expect(await createSink().check()).toEqual(['the service is reachable']);
     for (const status of [405, 501]) {
-      answer = () => [status]; // it knows POST only
+      answer = () => [status]; // the service supports only POST
       expect(await createSink().check()).toEqual([expect.stringContaining(`to HEAD with status ${status}`)]);
     }
     answer = () => [401];
@@ -185,7 +185,7 @@ describe('a web server as a target', () => {
     expect(heard.map(({ body }) => body.length)).toEqual([0, 0, 0, 0]);
   });
 
-  it('is left alone when the bridge ends', async () => {
+  it('has its request aborted when the bridge stops', async () => {
     answer = () => undefined;
     const stop = new AbortController();
     const asked = new Promise((resolve) => server.once('request', resolve));
@@ -197,7 +197,7 @@ describe('a web server as a target', () => {
   });
 });
 
-it('a payload is JSON exactly if JSON.parse takes it', () => {
+it('a payload is JSON if and only if JSON.parse accepts it', () => {
   const parts = [
     '{',
     '}',

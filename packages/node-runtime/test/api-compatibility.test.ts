@@ -1,4 +1,4 @@
-// Programs that were written when the types had fewer members go on compiling: `pnpm typecheck` reads this file.
+// Code written against earlier versions of the types must still compile. `pnpm typecheck` checks this file.
 
 import { ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
@@ -17,7 +17,7 @@ import type { RpcTls } from '@robustmq/node-runtime/tls';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
 
-it('The HTTP server answers with metrics of the program’s own making', async () => {
+it('The HTTP server accepts a custom metrics implementation', async () => {
   const metrics: PrometheusMetrics = { ...nullMetrics, contentType: 'text/plain', expose: async () => 'own_total 1\n' };
   const bind = { host: '127.0.0.1', port: 0 };
   await using server = await startHttpServer(
@@ -28,7 +28,7 @@ it('The HTTP server answers with metrics of the program’s own making', async (
   expect(await answer.text()).toBe('own_total 1\n');
 });
 
-it('A main program is called with a context of its test, and passes on its own logger', () => {
+it('A main function accepts a custom context and logger', () => {
   const stopping = new AbortController();
   const log: RuntimeLogger = { ...nullLogger, level: 'info', child: () => log, flush: () => {} };
   const adopted: unknown[] = [];
@@ -43,7 +43,7 @@ it('A main program is called with a context of its test, and passes on its own l
   expect(adopted).toEqual([log]);
 });
 
-it('A node answers without the questions of the dashboard', async () => {
+it('A node service works without the dashboard handler', async () => {
   const options = { bind: { host: '127.0.0.1', port: 0 }, services: [], closeDeadlineMs: 0 };
   const answers: NodeAnswers = {
     broker: () => Promise.reject(new Error('it has no broker')),
@@ -59,7 +59,7 @@ it('A node answers without the questions of the dashboard', async () => {
   });
 });
 
-it('A part of a program changes the level of its log', () => {
+it('A component changes the level of its logger', () => {
   const log = createLogger({
     log: { level: 'info', format: 'json' },
     destination: { isTerminal: false, write: () => {}, flush: () => {} },
@@ -68,7 +68,7 @@ it('A part of a program changes the level of its log', () => {
   expect(log.level).toBe('debug');
 });
 
-it('Credentials may be made without their files', () => {
+it('Credentials can be created without their files', () => {
   const tls: RpcTls = { server: ServerCredentials.createInsecure(), client: ChannelCredentials.createInsecure() };
   expect(Object.keys(tls)).toEqual(['server', 'client']);
 });

@@ -23,7 +23,7 @@ username = "plant7"
 out = ["-sensors/debug/#", "sensors/#"]
 `;
 
-describe('tables whose names the operator chooses', () => {
+describe('bridge settings', () => {
   it('are read from the file, the environment and flags', () => {
     const variables = { ROBUSTMQ_BRIDGES__CLOUD__PASSWORD: 'quiet', ROBUSTMQ_BRIDGES__OTHER__URL: 'mqtt://a,mqtt://b' };
     const { config } = load({
@@ -66,7 +66,7 @@ describe('tables whose names the operator chooses', () => {
     ['[bridges.cloud]\nout = ["b"]', /^bridges.cloud.url is required/],
     ['[bridges.cloud]\nurl = 5\nout = ["b"]', /a.toml:2: bridges.cloud.url must be a list, not 5/],
     ['[bridges]\ncloud = 5', /bridges.cloud is a table of settings/],
-  ])('say what is wrong in %j', (toml, why) => {
+  ])('report the error in %j', (toml, why) => {
     expect(() => load({ toml })).toThrow(why);
   });
 });

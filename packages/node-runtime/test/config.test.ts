@@ -23,7 +23,7 @@ function toml(text: string): string {
   return file;
 }
 
-/** Loads with an environment of its own, so that the one the tests run in does not matter. */
+/** Loads with an isolated environment, independent of the test process. */
 function load(sources: Omit<ConfigSources, 'environment'> & { readonly variables?: Record<string, string> } = {}) {
   const { variables = {}, ...rest } = sources;
   return loadConfig({ hostName: 'this-host', ...rest, environment: readEnvironment(variables) });
@@ -44,7 +44,7 @@ const SECRET = 'correct horse battery staple';
 const ETCD = ['meta.backend=etcd', 'meta.etcd.endpoints=127.0.0.1:2379'];
 
 describe('defaults', () => {
-  it('make a node that is alone, keeps a journal and listens where clients look', () => {
+  it('configure a single node with a journal on the standard ports', () => {
     const { config } = load();
     expect(config).toMatchObject({
       cluster_name: 'robustmq',
@@ -68,7 +68,7 @@ describe('defaults', () => {
   });
 });
 
-describe('a file as people save it', () => {
+describe('the file encoding', () => {
   const text = 'cluster_name = "file"\r\n[mqtt.acl]\r\nrules = ["allow all user=Jürgen a/#"]\r\n';
   const withBytes = (bytes: Buffer) => {
     const file = toml('');
@@ -84,7 +84,7 @@ describe('a file as people save it', () => {
     }
   });
 
-  it('is refused in another encoding, with the line and what to do', () => {
+  it('is rejected in another encoding, with the line and a remedy', () => {
     const file = withBytes(Buffer.from(text, 'latin1'));
     const { code, message } = refusal({ file });
     expect(code).toBe('CONFIG_UNREADABLE');
@@ -93,7 +93,7 @@ describe('a file as people save it', () => {
 });
 
 describe('text from the environment and from flags', () => {
-  it('is read whole, or taken as it is', () => {
+  it('is parsed completely, or used literally', () => {
     const secretOf = (text: string) => load({ set: [`grpc.secret=${text}`] }).config.grpc.secret;
     expect(secretOf('"a secret of many words"')).toBe('a secret of many words');
     expect(secretOf('"a secret of many"#"words"')).toBe('"a secret of many"#"words"');
@@ -101,7 +101,7 @@ describe('text from the environment and from flags', () => {
     expect(message).toMatch(/mqtt.acl.rules must be a list/);
   });
 
-  it('of any form is a value or a refusal with its place', () => {
+  it('of any form yields a value or an error with its source', () => {
     const keys = [
       'grpc.secret',
       'mqtt.acl.rules',
@@ -130,7 +130,7 @@ describe('text from the environment and from flags', () => {
 });
 
 describe('sources', () => {
-  it('count in this order: file, environment, flag, program', () => {
+  it('apply in this order: file, environment, flag, application', () => {
     const file = toml(
       'node_id = 2\ncluster_name = "file"\n[log]\nlevel = "warn"\nformat = "json"\n[meta]\nelection_ms = 700\n',
     );
@@ -162,7 +162,7 @@ describe('sources', () => {
     );
   });
 
-  it('take text in the quotes of the file, in a flag and in the environment', () => {
+  it('accept TOML-quoted text in flags and environment variables', () => {
     const variables = { ROBUSTMQ_CLUSTER_NAME: '"quoted"' };
     const { config } = load({ variables, set: ['grpc.bind="127.0.0.1:7"', 'data_path="a'] });
     expect(config).toMatchObject({ cluster_name: 'quoted', grpc: { bind: { host: '127.0.0.1', port: 7 } } });
@@ -179,7 +179,7 @@ describe('sources', () => {
     expect(peersOf({ variables: { ROBUSTMQ_META__PEERS__1: '[::1]:5' } })).toEqual({ 1: '[::1]:5' });
   });
 
-  it('take engine for journal, lists with commas or brackets, and off for a listener', () => {
+  it('accept engine for journal, lists with commas or brackets, and off for a listener', () => {
     const set = ['roles=meta, engine,journal', 'mqtt.listeners.ws.bind=off', 'http.bind=off'];
     const { config } = load({ set });
     expect(config.roles).toEqual(['meta', 'journal']);
@@ -188,11 +188,11 @@ describe('sources', () => {
     expect(load({ set: ['roles=["meta","broker"]'] }).config.roles).toEqual(['meta', 'broker']);
   });
 
-  it('pass over the variables of the launcher and of others', () => {
+  it('ignore launcher variables and unrelated variables', () => {
     const variables = {
       ROBUSTMQ_NODE: '/n',
       ROBUSTMQ_NODE_OPTIONS: '--x',
-      ROBUSTMQ_SERVICE_HOST: '10.0.0.1', // of a service in Kubernetes
+      ROBUSTMQ_SERVICE_HOST: '10.0.0.1', // a Kubernetes service variable
       ROBUSTMQ_SERVICE_PORT_MQTT: '1883',
       ROBUSTMQ_HEADLESS_PORT: 'tcp://10.0.0.1:1883',
       ROBUSTMQ_PORT_1883_TCP_ADDR: '10.0.0.1',
@@ -205,7 +205,7 @@ describe('sources', () => {
     expect(() => load({ variables })).not.toThrow();
   });
 
-  it('work out the host others reach this node by', () => {
+  it('derive the advertised host', () => {
     const set = ['grpc.bind=0.0.0.0:1228', `grpc.secret=${SECRET}`];
     expect(load({ set }).config.advertise_host).toBe('this-host');
     expect(load({ set: [...set, 'meta.peers.1=10.0.0.1:1228'] }).config.advertise_host).toBe('10.0.0.1');
@@ -213,7 +213,7 @@ describe('sources', () => {
     expect(load({ set: ['grpc.bind=10.0.0.7:1', `grpc.secret=${SECRET}`] }).config.advertise_host).toBe('10.0.0.7');
   });
 
-  it('say when it is the name of this machine that other machines have to know', () => {
+  it('report when the host name of this machine is advertised', () => {
     const alone = ['grpc.bind=0.0.0.0:1228', `grpc.secret=${SECRET}`];
     const broker = [...alone, 'node_id=4', 'roles=broker', 'meta.peers.1=10.0.0.1:1228'];
     const assumed = [
@@ -226,7 +226,7 @@ describe('sources', () => {
     expect(assumed).toEqual([undefined, undefined, 'this-host', undefined, undefined]);
   });
 
-  it('keeps records on three nodes where there are three, unless another number is given', () => {
+  it('default to three replicas with three nodes', () => {
     const factor = (set: string[]) => load({ set }).config.journal.replication_factor;
     const three = [1, 2, 3].map((id) => `meta.peers.${id}=127.0.0.1:${id}`);
     expect([factor([]), factor(three.slice(0, 2)), factor(three)]).toEqual([1, 1, 3]);
@@ -241,7 +241,7 @@ describe('storages', () => {
     [['storage.type=memory', 'storage.rules=journal a/#'], ['journal']],
     [['mqtt.topics.streams=a store=level a/#,b store=memory b/#,c c/#'], ['level']],
     [[], []],
-  ])('%j are used beside storage.type', (set, others) => {
+  ])('%j are used in addition to storage.type', (set, others) => {
     const place = ['storage.redis.url=redis://a'];
     expect([...otherStorages(load({ set: [...set, ...place] }).config)]).toEqual(others);
   });
@@ -250,7 +250,7 @@ describe('storages', () => {
     ['storage.type=journal', undefined],
     ['storage.type=postgres', /^a failover of postgres may lose/],
     ['storage.rules=redis a/#,postgres b/#', /^a failover of postgres, redis may lose/],
-  ])('%s: one broker at a time, unless a setting says many, because %s', (setting, because) => {
+  ])('%s: one active broker by default, because %s', (setting, because) => {
     const set = [setting, 'storage.redis.url=redis://a', 'storage.postgres.url=postgres://a'];
     const { oneBrokerBecause } = load({ set });
     if (because === undefined) expect(oneBrokerBecause).toBeUndefined();
@@ -295,7 +295,7 @@ describe('mistakes', () => {
       'grpc.secret is required because mqtt.cluster.bind (0.0.0.0) is reachable from other machines',
     ],
     [{ set: ['storage.rules=radis a/#'] }, 'storage.rules.0 must be "<storage> <topic filter>"'],
-    [{ set: ['storage.rules=s3 a/#'] }, 'storage.s3.bucket is required because a storage rule or a stream names s3'],
+    [{ set: ['storage.rules=s3 a/#'] }, 'storage.s3.bucket is required because a storage rule or a stream uses s3'],
     [{ set: ['mqtt.topics.streams=a store=postgres a/#'] }, 'storage.postgres.url is required'],
     [{ set: ['quantum.flux=1'] }, 'unknown setting quantum.flux; `config print` lists all settings'],
     [{ set: ['__proto__.polluted=1'] }, 'unknown setting __proto__.polluted'],
@@ -335,7 +335,7 @@ describe('mistakes', () => {
     [{ set: ['meta.backend=etcd'] }, 'meta.etcd.endpoints is required because meta.backend is etcd'],
     [{ set: [...ETCD, 'meta.peers.1=a:1'] }, 'meta.peers does not apply when meta.backend is etcd'],
     [{ set: [...ETCD, 'meta.groups=metadata,mqtt'] }, 'meta.groups does not apply when meta.backend is etcd'],
-    [{ set: ['meta.groups=mqtt'] }, 'meta.groups must name metadata'],
+    [{ set: ['meta.groups=mqtt'] }, 'meta.groups must include metadata'],
     [{ set: ['meta.groups=metadata,messages'] }, 'meta.groups.1 must be one of'],
     [{ set: [...ETCD, 'meta.join=true'] }, 'meta.join does not apply when meta.backend is etcd'],
     [{ set: [...ETCD, 'meta.etcd.username=u'] }, 'meta.etcd.password is required'],
@@ -385,7 +385,7 @@ describe('mistakes', () => {
     ],
     ['[grpc', '6', 'a table header must be [name] on its own line, not [grpc'],
     ['node_id = 01', '11', 'illegal leading zero in node_id = 01'],
-  ])('that are not TOML are told what to write: %s', (line, column, advice) => {
+  ])('in TOML syntax come with a correction: %s', (line, column, advice) => {
     const file = toml(`${line}\n`);
     expect(refusal({ file }).message).toContain(`${file}:1:${column}: not TOML: ${advice}`);
   });
@@ -397,28 +397,27 @@ describe('mistakes', () => {
     ],
     ['[log]\nlevel = "info"\nlevel = "warn"\n', 'log.level is already defined in line 2'],
     ['log.level = "info"\n[log]\nformat = "json"\n', 'log.level is already defined in line 1'],
-  ])('written twice are told where first: %j', (text, advice) => {
+  ])('with duplicate keys point to the first definition: %j', (text, advice) => {
     expect(refusal({ file: toml(text) }).message).toContain(advice);
   });
 
-  it('that are secrets are not in the message', () => {
+  it('in secrets do not appear in the message', () => {
     const error = refusal({ file: toml('[grpc]\nsecret = hidden-word\n') });
     expect(error.message).toMatch(/:2:10: not TOML: text needs quotes: write secret = …$/);
   });
 
-  it('with a unit are told as plain numbers', () => {
+  it('with a unit suggest the plain number', () => {
     const error = refusal({ set: ['journal.segment_bytes=10MB'] });
     expect(error.message).toContain('must be a number, not "10MB": write 10485760 (bytes)');
   });
 
-  it('give a node whose metadata is in an etcd all roles but meta', () => {
+  it('default to all roles except meta with etcd', () => {
     const { config } = load({ set: ETCD });
     expect(config.roles).toEqual(['broker', 'journal']);
     expect(config.meta.etcd).toMatchObject({ endpoints: ['127.0.0.1:2379'], namespace: 'robustmq/' });
   });
 
-  // [attack 46]
-  it('fail closed: an address others can reach needs a secret', () => {
+  it('fail closed: a non-loopback address requires a secret', () => {
     expect(refusal({ set: ['grpc.bind=0.0.0.0:1228'] }).message).toMatch(
       /^grpc.secret is required because grpc.bind \(0.0.0.0\)/,
     );
@@ -427,12 +426,11 @@ describe('mistakes', () => {
     expect(load({ set: ['grpc.bind=10.0.0.7:1', ...tls] }).config.grpc.tls.ca).toBe('/ca.pem');
     expect(refusal({ set: ['grpc.bind=10.0.0.7:1', ...tls.slice(0, 2)] }).message).toContain('grpc.tls.ca is required');
     expect(refusal({ set: ['meta.join=true', 'meta.bootstrap=true'] }).message).toContain(
-      'meta.bootstrap is set beside',
+      'meta.bootstrap conflicts with',
     );
     expect(() => load({ set: ['grpc.bind=localhost:1228'] })).not.toThrow();
   });
 
-  // [attack 53]
   it('never show a secret', () => {
     const error = refusal({ set: ['grpc.secret=hunter2'] });
     expect(error.message).toContain('must have at least 16 characters');
@@ -440,8 +438,7 @@ describe('mistakes', () => {
     expect(printConfig(load({ set: [`grpc.secret=${SECRET}`] }))).not.toContain(SECRET);
   });
 
-  // [attack 53]
-  it('never show the hash of a password, nor let in what is none', () => {
+  it('never show a password hash, and reject invalid hashes', () => {
     const hash = 'scrypt$16384$8$1$c2FsdA$a2V5';
     const loaded = load({ file: toml(`[mqtt.auth]\nanonymous = "nowhere"\nusers = { "Ann.Lee" = "${hash}" }\n`) });
     expect(loaded.config.mqtt.auth.users).toEqual({ 'Ann.Lee': hash });
@@ -452,7 +449,7 @@ describe('mistakes', () => {
     expect(load({ set: ['mqtt.auth.anonymous=nowhere'] }).config.mqtt.auth.anonymous).toBe('nowhere');
   });
 
-  it('are told all at once, with file and line', () => {
+  it('are reported together, with file and line', () => {
     const file = toml(
       '# a comment\nnode_id = "x"\n\n[mqtt.limits]\nmax_inflight = 0\n\n[ mqtt . "listeners" . tcp ]\nbind = "?"\n',
     );
@@ -466,14 +463,14 @@ describe('mistakes', () => {
     );
   });
 
-  it('are found at their line beside strings over many lines and inline tables', () => {
+  it('have the correct line after multi-line strings and inline tables', () => {
     const file = toml('note = """\nnode_id = 5\n"""\n[meta]\npeers = { "x" = "a:1" }\n');
     expect(refusal({ file }).message).toContain(`${file}:1: unknown setting note`);
     const other = toml('cluster_name = "a"\n[meta]\npeers = { "x" = "a:1" }\n');
     expect(refusal({ file: other }).message).toContain(`${other}:3: meta.peers.x must be node ids`);
   });
 
-  it('name line and column where a file is not TOML', () => {
+  it('include line and column for invalid TOML', () => {
     const file = toml('node_id = 1\n[grpc\nbind = 3\n');
     const error = refusal({ file });
     expect(error.code).toBe('CONFIG_UNREADABLE');
@@ -481,7 +478,7 @@ describe('mistakes', () => {
     expect(error.message.split('\n')).toHaveLength(1);
   });
 
-  it('name a file that is not there, and a --set without a value', () => {
+  it('name a missing file, and a --set without a value', () => {
     expect(refusal({ file: join(directory, 'absent.toml') })).toMatchObject({
       code: 'CONFIG_UNREADABLE',
       message: expect.stringContaining('no such file'),
@@ -496,7 +493,7 @@ describe('printing', () => {
   it('writes TOML that loads to the same settings, each with its origin', () => {
     const set = ['meta.peers.1=127.0.0.1:1228', 'meta.peers.2=b:2', 'mqtt.listeners.ws.bind=off', 'roles=meta,engine'];
     const first = load({ set, variables: { ROBUSTMQ_NODE_ID: '2' } });
-    // worked out at each start, and not for the machines that the file is copied to
+    // This default is computed at startup, and must not be copied to other machines.
     expect(printConfig(load())).toMatch(/^# advertise_host = /m);
     expect(printConfig(load())).toMatch(/^# replication_factor = 1 /m);
     const printed = printConfig(first);
@@ -507,11 +504,11 @@ describe('printing', () => {
     expect(printed).toContain('\nbind = "127.0.0.1:1228"  # default\n');
     expect(printed).toContain('# secret is not set\n');
     const asFile = printConfig(first, 'comments');
-    expect(asFile).toContain('\n# bind = "127.0.0.1:1228"  # default\n'); // a later version may have a better one
+    expect(asFile).toContain('\n# bind = "127.0.0.1:1228"  # default\n'); // a later version may change the default
     for (const text of [printed, asFile]) expect(load({ file: toml(text) }).config).toEqual(first.config);
   });
 
-  it('the committed reference is the one of this schema (node scripts/reference.mjs writes it)', () => {
+  it('the committed reference matches the schema (node scripts/reference.mjs generates it)', () => {
     const committed = readFileSync(join(import.meta.dirname, '../../../docs/reference/configuration.md'), 'utf8');
     expect(committed).toBe(configurationReference());
   });
@@ -535,7 +532,7 @@ describe('the reference', () => {
 });
 
 describe('addresses', () => {
-  it('read what they write', () => {
+  it('survive a round trip', () => {
     const host = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6());
     fc.assert(
       fc.property(host, fc.integer({ min: 0, max: 65_535 }), (name, port) => {
@@ -545,13 +542,13 @@ describe('addresses', () => {
   });
 
   it.each(['', ':1', 'a', 'a:', 'a:b', 'a:65536', 'a:-1', 'http://a:1', '::1:80', '[a]:1 ', 'a b:1'])(
-    'refuse %j',
+    'reject %j',
     (text) => {
       expect(parseAddress(text)).toBeUndefined();
     },
   );
 
-  it('tell what only this machine reaches', () => {
+  it('are recognized as loopback', () => {
     expect(['127.0.0.1', '127.1.2.3', '::1', '::ffff:127.0.0.1', 'localhost'].every(isLoopback)).toBe(true);
     expect(['0.0.0.0', '::', '10.0.0.1', '127.evil.example', '128.0.0.1', 'localhost.example'].some(isLoopback)).toBe(
       false,
@@ -559,15 +556,15 @@ describe('addresses', () => {
   });
 });
 
-describe('guesses', () => {
-  it('count edits, a swap of neighbours as one', () => {
+describe('suggestions', () => {
+  it('use an edit distance in which a transposition counts as one', () => {
     expect(editDistance('bind', 'bind')).toBe(0);
     expect(editDistance('bnid', 'bind')).toBe(1);
     expect(editDistance('', 'bind')).toBe(4);
     expect(editDistance('kitten', 'sitting')).toBe(3);
   });
 
-  it('are the same distance both ways, and none is made for what is far from everything', () => {
+  it('are symmetric, and absent if no key is close', () => {
     const word = fc.string({ maxLength: 12 });
     fc.assert(fc.property(word, word, (a, b) => expect(editDistance(a, b)).toBe(editDistance(b, a))));
     expect(nearestKey('zzzzzzzz', ['grpc.bind', 'node_id'])).toBeUndefined();

@@ -23,7 +23,7 @@ function fresh(change: Partial<DataDirectoryOptions> = {}): DataDirectoryOptions
   return { path: join(root, `${count++}`, 'data'), clusterName: 'c', nodeId: 1, ...change };
 }
 
-/** Another process that opens the directory and stays. */
+/** Starts another process that opens the directory and keeps it locked. */
 async function startHolder(options: DataDirectoryOptions) {
   const bundle = join(root, 'holder.mjs');
   const contents = `
@@ -48,7 +48,7 @@ async function startHolder(options: DataDirectoryOptions) {
 }
 
 describe('openDataDirectory', () => {
-  it('makes the directory, keeps its identity, and gives it back when closed', async () => {
+  it('creates the directory, persists its identity, and unlocks it on close', async () => {
     const options = fresh();
     const first = await openDataDirectory(options, { disk });
     expect(first.state).toBe('new');
@@ -68,7 +68,7 @@ describe('openDataDirectory', () => {
     expect(await readdir(options.path)).toEqual(['identity.json']);
   });
 
-  it('is not taken along when the metadata moves: it would not know what lies there', async () => {
+  it('rejects a change of the metadata backend', async () => {
     const [ours, etcds] = [fresh(), fresh({ metadata: 'etcd' })];
     for (const options of [ours, etcds]) await (await openDataDirectory(options, { disk })).close();
     await (await openDataDirectory({ ...ours, metadata: 'embedded' }, { disk })).close();
@@ -84,7 +84,7 @@ describe('openDataDirectory', () => {
     }
   });
 
-  it('refuses a directory that is held, says by whom, and leaves it to its holder', async () => {
+  it('rejects a locked directory, names the holder, and changes nothing', async () => {
     const options = fresh();
     const held = await openDataDirectory(options, { disk });
     await expect(openDataDirectory(options, { disk })).rejects.toMatchObject({
@@ -113,7 +113,7 @@ describe('openDataDirectory', () => {
     await taken.close();
   });
 
-  it('opens what a process left that was killed before it wrote anything', async () => {
+  it('opens the directory of a process that was killed before its first write', async () => {
     const options = fresh();
     await (await openDataDirectory(options, { disk })).close();
     const holder = await startHolder(options);
@@ -129,7 +129,7 @@ describe('openDataDirectory', () => {
   it.each([
     ['another cluster', { clusterName: 'd' }, 'belongs to cluster_name "c", not "d"'],
     ['another node', { nodeId: 2 }, 'belongs to node_id 1, not 2'],
-  ])('refuses the directory of %s and releases it again', async (_who, change, text) => {
+  ])('rejects the directory of %s and releases the lock', async (_who, change, text) => {
     const options = fresh();
     await (await openDataDirectory(options, { disk })).close();
     await expect(openDataDirectory({ ...options, ...change }, { disk })).rejects.toMatchObject({
@@ -139,20 +139,20 @@ describe('openDataDirectory', () => {
     await (await openDataDirectory(options, { disk })).close();
   });
 
-  it('refuses another format version, newer or older, whatever else the identity holds', async () => {
+  it('rejects a newer or older format version, regardless of the other fields', async () => {
     const options = fresh();
     await mkdir(options.path, { recursive: true });
     await writeFile(join(options.path, 'identity.json'), '{"format":2,"shape":"new"}');
     await expect(openDataDirectory(options, { disk })).rejects.toMatchObject({
       code: 'DATA_PATH_MISMATCH',
-      message: expect.stringMatching(/format version 2, and this program reads 1\. Start the newer version/),
+      message: expect.stringMatching(/format version 2, and this program reads 1\. Run the newer version/),
     });
     await writeFile(join(options.path, 'identity.json'), '{"format":0}');
     await expect(openDataDirectory(options, { disk })).rejects.toThrow(/Run the version that wrote it/);
   });
 
   it.each(['', '{', 'null', '[]', '{"format":1,"id":"x"}', '\u0000\u0000\u0000'])(
-    'refuses a damaged identity %j',
+    'rejects a damaged identity %j',
     async (text) => {
       const options = fresh();
       await mkdir(options.path, { recursive: true });
@@ -162,20 +162,20 @@ describe('openDataDirectory', () => {
     },
   );
 
-  it('writes nothing where files of others are, and does not mind what mounts leave', async () => {
+  it('writes nothing to a directory with foreign files, but ignores file system entries', async () => {
     const options = fresh();
     await mkdir(join(options.path, 'lost+found'), { recursive: true });
     await writeFile(join(options.path, 'thesis.tex'), '');
     await expect(openDataDirectory(options, { disk })).rejects.toMatchObject({
       code: 'DATA_PATH_UNUSABLE',
-      message: expect.stringContaining('it holds thesis.tex'),
+      message: expect.stringContaining('it contains thesis.tex'),
     });
     expect(await readdir(options.path)).toEqual(['lost+found', 'thesis.tex']);
     await rm(join(options.path, 'thesis.tex'));
     await (await openDataDirectory(options, { disk })).close();
   });
 
-  it('says what to do when the path is a file, or may not be written', async () => {
+  it('gives advice if the path is a file or is not writable', async () => {
     const options = fresh();
     await mkdir(join(options.path, '..'), { recursive: true });
     await writeFile(options.path, 'a file');
@@ -194,8 +194,8 @@ describe('openDataDirectory', () => {
   });
 });
 
-describe('a crash while the directory is made', () => {
-  it('at any operation leaves one that the next start opens', async () => {
+describe('a crash while the directory is created', () => {
+  it('at any operation leaves a directory that the next startup opens', async () => {
     const options = { path: '/data', clusterName: 'c', nodeId: 1 };
     const whole = new SimDisk(createPrng('whole'));
     await (await openDataDirectory(options, { disk: whole })).close();

@@ -25,7 +25,7 @@ async function start(status: () => object = () => ({ nodeId: 1 })) {
 }
 
 describe('/health/ready', () => {
-  it('is 503 with each reason until every check is true, and again when stopping', async () => {
+  it('is 503 with reasons until every check passes, and again during shutdown', async () => {
     const { health, get } = await start();
     const first = await get('/health/ready');
     expect(first.status).toBe(503);
@@ -52,7 +52,7 @@ describe('/health/ready', () => {
     expect((await get('/health/live')).status).toBe(200);
   });
 
-  it('is 503 where a node stands by, which does its part all the same', async () => {
+  it('is 503 on a healthy standby node', async () => {
     const { health, get } = await start();
     health.bind('quorum', () => ({ ok: true }));
     health.standBy('node 2 is the broker');
@@ -67,11 +67,11 @@ describe('/health/ready', () => {
     health.bind('quorum', () => ({ ok: false, reason: 'no leader' }));
     expect((await get('/health/node')).status).toBe(503);
     health.bind('quorum', () => ({ ok: true }));
-    health.standBy(undefined); // its turn: what is still to be started is missing now
+    health.standBy(undefined); // once active, unstarted components count as missing
     expect((await get('/health/node')).status).toBe(503);
   });
 
-  it('only tells of what is missing on every node', async () => {
+  it('reports a dependency that all nodes lack as degraded', async () => {
     const { health, get } = await start();
     let others = 'go without it as well';
     health.bind('storage', () => ({ ok: true }));
@@ -87,7 +87,7 @@ describe('/health/ready', () => {
     expect((await get('/health/ready')).status).toBe(503);
     expect([await health.fails(['quorum']), await health.fails(['storage', 'not bound'])]).toEqual([true, false]);
     others = 'go without it as well';
-    expect(await health.fails(['quorum'])).toBe(true); // for the others it fails all the same
+    expect(await health.fails(['quorum'])).toBe(true); // fails() ignores the exemption
     health.bind('storage', () => ({ ok: false, reason: 'the disk is full' }));
     expect((await get('/health/ready')).status).toBe(503);
     const forget = health.mark();
@@ -97,7 +97,7 @@ describe('/health/ready', () => {
     expect((await get('/health/ready')).status).toBe(503);
   });
 
-  it('takes a check that throws or does not answer for an untrue one', async () => {
+  it('treats a check that throws or times out as failed', async () => {
     const clock = new ManualClock();
     const health = new Health({ checks: ['throws', 'hangs', 'rejects'], clock });
     health.bind('throws', () => {
@@ -128,7 +128,7 @@ describe('the HTTP server', () => {
     expect((await get('/health/ready')).status).toBe(503);
   });
 
-  it('answers status, HEAD, unknown paths and other methods', async () => {
+  it('handles status, HEAD, unknown paths and other methods', async () => {
     const { get } = await start();
     expect(await (await get('/status?verbose')).json()).toEqual({ nodeId: 1 });
     const head = await get('/health/live', { method: 'HEAD' });
@@ -139,7 +139,7 @@ describe('the HTTP server', () => {
     expect([post.status, post.headers.get('allow')]).toEqual([405, 'GET, HEAD']);
   });
 
-  it('answers who names the host in the target of the request, as some proxies do', async () => {
+  it('accepts an absolute request target, as some proxies send', async () => {
     const { server } = await start();
     const asked = request({ port: server.address.port, path: 'http://node1.example.net:8080/status' }).end();
     const [answer] = await once(asked, 'response');
@@ -147,7 +147,7 @@ describe('the HTTP server', () => {
     answer.resume();
   });
 
-  it('answers 500 when what it asks fails, and goes on', async () => {
+  it('returns 500 if a handler fails, and keeps serving', async () => {
     const { get } = await start(() => {
       throw new TypeError('no status');
     });
@@ -155,7 +155,7 @@ describe('the HTTP server', () => {
     expect((await get('/health/live')).status).toBe(200);
   });
 
-  it('makes one answer for all who ask meanwhile, and none for who is gone', async () => {
+  it('coalesces concurrent requests, and skips disconnected clients', async () => {
     let made = 0;
     let finish = () => {};
     const { server, get } = await start(() => {
@@ -170,7 +170,7 @@ describe('the HTTP server', () => {
       return socket;
     };
     const many = await Promise.all([1, 1, 1, 1, 50].map(ask));
-    for (let i = 0; i < 2; i++) await get('/health/live'); // behind them, so the server has read theirs
+    for (let i = 0; i < 2; i++) await get('/health/live'); // sent last, so the server has read the others
     many.pop()?.destroy();
     for (let i = 0; i < 2; i++) await get('/health/live');
     const answers = many.map(
@@ -183,7 +183,7 @@ describe('the HTTP server', () => {
     for (const socket of many) socket.destroy();
   });
 
-  it('makes no more answers for many connections than for one, also when each is there at once', async () => {
+  it('coalesces requests from many connections, even if the handler is synchronous', async () => {
     let made = 0;
     const { server } = await start(() => ({ made: ++made }));
     const sockets = Array.from({ length: 20 }, () => connect(server.address.port, '127.0.0.1').setEncoding('utf8'));
@@ -197,10 +197,10 @@ describe('the HTTP server', () => {
       }
     });
     await Promise.all(answered);
-    expect(made).toBeLessThan(200); // of 400 questions
+    expect(made).toBeLessThan(200); // out of 400 requests
   });
 
-  it('answers requests of one connection in order, one after the other', async () => {
+  it('handles the requests of one connection in order', async () => {
     let atOnce = 0;
     let made = 0;
     const { server } = await start(async () => {
@@ -219,7 +219,7 @@ describe('the HTTP server', () => {
     expect(text.match(/\{"made":\d+\}/g)).toEqual(Array.from({ length: 20 }, (_, i) => `{"made":${i + 1}}`));
   });
 
-  it('lets a probe in beside any number of half requests, and closes those after a while', async () => {
+  it('accepts a probe despite any number of incomplete requests, which time out', async () => {
     const { server, get } = await start();
     const { port } = server.address;
     const half = await Promise.all(
@@ -234,7 +234,7 @@ describe('the HTTP server', () => {
     await Promise.all(half.map((socket) => socket.closed || once(socket, 'close')));
   }, 20_000);
 
-  it('refuses what is sent to it without reading on', async () => {
+  it('rejects a request with a body without reading it', async () => {
     const { server } = await start();
     const socket = connect(server.address.port, '127.0.0.1').on('error', () => {});
     socket.write('POST /status HTTP/1.1\r\nHost: a\r\nContent-Length: 3000000000\r\n\r\n');
@@ -243,7 +243,7 @@ describe('the HTTP server', () => {
     await once(socket, 'close');
   });
 
-  it('closes a connection on which too many wait', async () => {
+  it('closes a connection with too many pipelined requests', async () => {
     const { server } = await start();
     const socket = connect(server.address.port, '127.0.0.1')
       .resume()
@@ -268,7 +268,7 @@ describe('the HTTP server', () => {
 });
 
 describe('/metrics', () => {
-  it('reads what the code counts at every scrape, beside the metrics of the process', async () => {
+  it('reads the callbacks at every scrape, and includes the process metrics', async () => {
     const { metrics, get } = await start();
     let published = 1;
     metrics.counter({ name: 'robustmq_published_total', help: 'Messages published.' }, () => published);
@@ -299,36 +299,36 @@ describe('/metrics', () => {
       'robustmq_append_seconds_sum{node="1"} 2.6',
       'robustmq_append_seconds_count{node="1"} 3',
     ]);
-    // The first reading begins to measure. What prom-client measures contains its 10 ms.
+    // The first scrape starts sampling. Delays include prom-client's resolution of 10 ms.
     const p99 = /^nodejs_eventloop_lag_p99_seconds\{.*\} (.*)$/m;
     expect(lines.join('\n')).toMatch(/^nodejs_eventloop_lag_p99_seconds\{node="1"\} 0$/m);
     let measured = 0;
     while (measured === 0) {
-      await pause(50); // each reading begins anew, and Node needs two of its 10 ms for a first value
+      await pause(50); // each scrape resets the histogram, and a first sample takes 20 ms
       measured = Number(p99.exec(await (await get('/metrics')).text())?.[1]);
     }
     expect(measured).toBeGreaterThan(0.005);
     expect(lines.some((line) => line.startsWith('process_resident_memory_bytes'))).toBe(true);
   });
 
-  it('takes a name again when the part that had it has ended', async () => {
+  it('allows a name to be reused after its component has stopped', async () => {
     const metrics = createMetrics();
     metrics.gauge({ name: 'stays', help: '.' }, () => 1);
     const first = metrics.part();
     first.gauge({ name: 'comes_again', help: '.' }, () => 2);
     first.histogram({ name: 'comes_again_seconds', help: '.', buckets: [1] });
     first.end();
-    first.gauge({ name: 'comes_late', help: '.' }, () => 2); // of a start that was given up
+    first.gauge({ name: 'comes_late', help: '.' }, () => 2); // from an abandoned startup
     expect(await metrics.expose()).not.toContain('comes_');
     const second = metrics.part();
     second.gauge({ name: 'comes_again', help: '.' }, () => 3);
     second.gauge({ name: 'comes_late', help: '.' }, () => 3);
     second.histogram({ name: 'comes_again_seconds', help: '.', buckets: [1] });
-    first.end(); // what it has given back is not its own any more
+    first.end(); // must not unregister the new owner's metric
     expect((await metrics.expose()).split('\n')).toEqual(expect.arrayContaining(['stays 1', 'comes_again 3']));
   });
 
-  it('refuses one name twice', () => {
+  it('rejects a duplicate name', () => {
     const metrics = createMetrics();
     metrics.counter({ name: 'twice_total', help: '.' }, () => 0);
     expect(() => metrics.gauge({ name: 'twice_total', help: '.' }, () => 0)).toThrow('already been registered');

@@ -19,7 +19,7 @@ async function start() {
   );
   const { port } = server.address;
   const ca = await readFile(files.ca);
-  /** What /status answers over TLS, and whose certificate the server shows. */
+  /** Returns the /status response over TLS, and the name in the server's certificate. */
   const askEncrypted = async () => {
     const request = get({ host: '127.0.0.1', port, path: '/status', ca, agent: false });
     const [response] = await once(request, 'response');
@@ -31,7 +31,7 @@ async function start() {
   return { authority, server, port, askEncrypted };
 }
 
-it('one port takes plain HTTP and TLS, and shows a renewed certificate', async () => {
+it('one port serves HTTP and HTTPS, and presents a renewed certificate', async () => {
   const { authority, server, port, askEncrypted } = await start();
   await using _ = server;
   expect(await askEncrypted()).toEqual([{ node: 1 }, 'first']);
@@ -41,12 +41,12 @@ it('one port takes plain HTTP and TLS, and shows a renewed certificate', async (
   expect(await askEncrypted()).toEqual([{ node: 1 }, 'second']);
 });
 
-it('closes a connection that ends without a byte, or sends neither', async () => {
+it('closes a connection that sends nothing, or neither protocol', async () => {
   const { server, port, askEncrypted } = await start();
   await using _ = server;
   for (const bytes of ['', '\x16\x03\x01\0\x04none', '\0\0']) {
     const socket = connect(port, '127.0.0.1');
-    socket.on('error', () => {}); // reset or ended: both are an end
+    socket.on('error', () => {}); // either a reset or a normal close
     socket.end(bytes, 'latin1');
     socket.resume();
     await once(socket, 'close');

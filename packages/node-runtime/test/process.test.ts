@@ -12,7 +12,7 @@ import { type Main, runMain } from '../src/run-main.js';
 import type { StopSignal } from '../src/shutdown-signals.js';
 import { StartSteps } from '../src/start-steps.js';
 
-/** A process that is watched and does not end. */
+/** A fake process that records calls instead of exiting. */
 class WatchedHost implements ProcessHost {
   readonly variables: NodeJS.ProcessEnv;
   readonly errors: string[] = [];
@@ -73,7 +73,7 @@ function run(main: Main, variables?: NodeJS.ProcessEnv) {
 const portInUse = () => new RuntimeError('PORT_IN_USE', 'cannot listen on 127.0.0.1:1: the port is in use. Stop it');
 
 describe('runMain', () => {
-  it('ends with 0, or with the code that main hands back, and prints nothing', async () => {
+  it('exits with 0 or the code that main returns, and prints nothing', async () => {
     const quiet = run(async () => {});
     await quiet.ended;
     expect([quiet.host.exits, quiet.host.errors, quiet.host.alive]).toEqual([[0], [], 0]);
@@ -112,7 +112,7 @@ describe('runMain', () => {
       1,
       ['robust-server: read EIO'],
     ],
-  ])('%s ends it', async (_what, error, code, lines) => {
+  ])('exits on %s', async (_what, error, code, lines) => {
     const { host, ended } = run(() => Promise.reject(error));
     await ended;
     expect(host.exits).toEqual([code]);
@@ -132,7 +132,7 @@ describe('runMain', () => {
     );
   });
 
-  it('explains a missing native part, wherever it comes up', async () => {
+  it('explains a missing native module anywhere in the cause chain', async () => {
     const dlopen = Object.assign(new TypeError('invalid ELF header'), { code: 'ERR_DLOPEN_FAILED' });
     const { host, ended } = run(() =>
       Promise.reject(new RuntimeError('START_FAILED', 'the metadata did not start', { cause: dlopen })),
@@ -150,7 +150,7 @@ describe('runMain', () => {
     expect(debug.host.errors[0]).toContain('process.test');
   });
 
-  it.each(['SIGTERM', 'SIGINT'] as const)('stops in order on %s and ends with 0', async (signal) => {
+  it.each(['SIGTERM', 'SIGINT'] as const)('shuts down gracefully on %s and exits with 0', async (signal) => {
     const closed: string[] = [];
     const { host, ended } = run(async (context) => {
       const reason = await context.shutdownRequested();
@@ -162,12 +162,12 @@ describe('runMain', () => {
     expect(host.exits).toEqual([0]);
   });
 
-  it('ends at once on a second signal, but not on the echo of the first', async () => {
+  it('exits immediately on a second signal, but not on a duplicate of the first', async () => {
     const { host, clock, ended } = run((context) =>
       context.shutdownRequested().then(() => new Promise<undefined>(() => {})),
     );
     host.signal('SIGINT');
-    host.signal('SIGINT'); // the launcher passes on what the terminal sent already
+    host.signal('SIGINT'); // the launcher forwards the terminal's signal
     clock.advance(300);
     host.signal('SIGINT');
     expect(host.exits).toEqual([]);
@@ -179,7 +179,7 @@ describe('runMain', () => {
     void ended;
   });
 
-  it('cuts a stop that hangs, and says what hung', async () => {
+  it('aborts a stalled shutdown, and names the component', async () => {
     const { host, clock } = run(async (context) => {
       context.adopt({ shutdownDeadlineMs: 5000, activity: () => 'closing the journal' });
       await context.shutdownRequested();
@@ -195,7 +195,7 @@ describe('runMain', () => {
     );
   });
 
-  it('stops in order when a part fails for good, and ends with the code of the failure', async () => {
+  it('shuts down gracefully after a fatal component failure, and exits with its code', async () => {
     const order: string[] = [];
     const { host, ended } = run(async (context) => {
       context.fail(new RuntimeError('NODE_ID_TAKEN', 'node 1 is registered by another process'));
@@ -207,7 +207,7 @@ describe('runMain', () => {
     expect([host.exits, host.errors]).toEqual([[69], ['robust-server: node 1 is registered by another process\n']]);
   });
 
-  it('ends with 70 on a failure that nobody handled, after the log is written', async () => {
+  it('exits with 70 on an unhandled error, after flushing the log', async () => {
     const written: string[] = [];
     const destination = {
       isTerminal: false,
@@ -230,7 +230,7 @@ describe('runMain', () => {
     expect(written[1]).toBe('flushed');
   });
 
-  it.each(['SIGINT', 'SIGTERM'] as const)('a start cut short by %s ends with its code', async (signal) => {
+  it.each(['SIGINT', 'SIGTERM'] as const)('a startup interrupted by %s exits with its code', async (signal) => {
     const { host, clock, ended } = run(async (context) => {
       const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock(), signal: context.stopSignal });
       await steps.step({ number: 2, name: 'meta' }, {}, () => new Promise(() => {}));
@@ -243,7 +243,7 @@ describe('runMain', () => {
   });
 });
 
-/** Lets the time pass until the step of meta is given up, and not a millisecond less. */
+/** Advances the clock exactly to the deadline of the meta step. */
 async function givenUpAfter(
   ms: number,
   { steps, clock, outcome }: { steps: StartSteps; clock: ManualClock; outcome: Promise<unknown> },
@@ -267,7 +267,7 @@ describe('StartSteps', () => {
     },
   });
 
-  it('closes what it opened backwards, once, whatever fails on the way', async () => {
+  it('closes steps once in reverse order, despite failures', async () => {
     const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock() });
     await steps.step({ number: 1, name: 'one' }, {}, () => part('one'));
     await steps.step({ number: 2, name: 'two' }, {}, async () =>
@@ -291,7 +291,7 @@ describe('StartSteps', () => {
     expect(order).toEqual(['-three', '-two', '-one']);
   });
 
-  it('closes what came behind a mark, which may then be opened again, and all else only when that is done', async () => {
+  it('closes the steps after a mark, which can then be rerun, before it closes earlier steps', async () => {
     const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock() });
     await steps.step({ number: 1, name: 'one' }, {}, () => part('one'));
     const closeLater = steps.mark();
@@ -311,7 +311,7 @@ describe('StartSteps', () => {
     expect(order).toEqual(['-two', '-two again', '-one']);
   });
 
-  it('gives a step up at its deadline with what it waited for, and closes what comes late', async () => {
+  it('abandons a step at its deadline, reports what it waited for, and closes a late result', async () => {
     const clock = new ManualClock();
     const steps = new StartSteps({ deadlineMs: 60_000, clock });
     let finish: (value: unknown) => void = () => {};
@@ -342,7 +342,7 @@ describe('StartSteps', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('gives a step up only when it comes no further for the deadline, and says now and then how far it is', async () => {
+  it('abandons a step only after a deadline without progress, and logs progress periodically', async () => {
     const clock = new ManualClock();
     const said: string[] = [];
     const log = { ...nullLogger, warn: (_fields: object | string, text?: string) => said.push(text ?? '') };
@@ -353,7 +353,9 @@ describe('StartSteps', () => {
       await clock.advanceAndSettle(999);
       steps.progress(`${MB} MB so far`);
     }
-    expect(said).toEqual([2, 13, 24, 35, 46, 57, 68, 79, 90].map((MB) => `step 2 (meta) goes on: ${MB} MB so far`));
+    expect(said).toEqual(
+      [2, 13, 24, 35, 46, 57, 68, 79, 90].map((MB) => `step 2 (meta) is still running: ${MB} MB so far`),
+    );
     const checks = { metadata: { ok: false, reason: 'not started yet' } };
     const waitsFor = 'starting meta; 100 MB so far';
     expect(await health.report()).toEqual({ status: 'not ready', waitsFor, checks });
@@ -365,7 +367,7 @@ describe('StartSteps', () => {
     expect([steps.inWords, steps.waitingFor, clock.pendingTimers]).toEqual([undefined, undefined, 0]);
   });
 
-  it('gives a step up when what it stands on ends, and closes what comes late', async () => {
+  it('abandons a step when its signal aborts, and closes a late result', async () => {
     const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock() });
     const lost = new AbortController();
     let finish: (value: unknown) => void = () => {};
@@ -384,7 +386,7 @@ describe('StartSteps', () => {
     );
   });
 
-  it('waits at the end for a step that was given up, which may hold files, but not for ever', async () => {
+  it('waits a limited time for an abandoned step, which may hold files', async () => {
     const clock = new ManualClock();
     const stop = new AbortController();
     const steps = new StartSteps({ deadlineMs: 1000, clock, signal: stop.signal });
@@ -406,7 +408,7 @@ describe('StartSteps', () => {
     expect(order).toEqual(['-late']);
   });
 
-  it('logs each step with its duration, and what is skipped', async () => {
+  it('logs each step with its duration, and skipped steps', async () => {
     const clock = new ManualClock();
     const lines: string[] = [];
     const destination = { isTerminal: false, write: (line: string) => lines.push(line), flush: () => {} };
@@ -425,7 +427,7 @@ describe('StartSteps', () => {
 describe('createLogger', () => {
   const NASTY = 'a\nb\r\u001b[31mred\u0007\u009b2J\u2028\u007f"quoted" \\n \u202egnp.exe\u2066\u061c end';
 
-  /** The characters of a line that a terminal would obey. */
+  /** Returns the unescaped control characters in a line. */
   const rawControls = (line = '') =>
     [...line].filter((character) => /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/u.test(character));
 
@@ -450,7 +452,7 @@ describe('createLogger', () => {
     return { log, written };
   }
 
-  it('writes one JSON object a line to what is no terminal, with nothing raw in it', () => {
+  it('writes one escaped JSON object per line if the output is not a terminal', () => {
     const { log, written } = lines({ isTerminal: false });
     log.child({ client: NASTY }).warn({ topic: NASTY }, NASTY);
     log.debug('not at this level');
@@ -465,7 +467,7 @@ describe('createLogger', () => {
     });
   });
 
-  it('writes no name twice, and keeps what a line says of another node', () => {
+  it('writes no duplicate keys, and preserves fields about another node', () => {
     const { log, written } = lines({ isTerminal: false });
     log.info({ node: 1, term: 3 }, 'this one');
     log.info({ node: 2 }, 'another one');
@@ -473,7 +475,7 @@ describe('createLogger', () => {
     expect(JSON.parse(written[1] ?? '')).toMatchObject({ node: 1, otherNode: 2 });
   });
 
-  it('shows lines as they are to a person, and to nobody else', () => {
+  it('shows unformatted lines only on a terminal', () => {
     const { log, written } = lines({ isTerminal: true });
     log.show?.(['ready', `  ${NASTY.slice(0, 1)}`]);
     expect(written).toEqual(['ready\n  a\n']);
@@ -481,13 +483,13 @@ describe('createLogger', () => {
     expect(lines({ isTerminal: true, format: 'json' }).log.show).toBeUndefined();
   });
 
-  it('writes one line a message to a terminal, and no client moves its cursor', () => {
+  it('writes one line per message to a terminal, with control characters escaped', () => {
     const { log, written } = lines({ isTerminal: true, noColor: true });
     log.child({ client: NASTY }).warn({ topic: NASTY, list: [NASTY] }, NASTY);
     log.error({ err: new TypeError(NASTY) }, 'failed');
     expect(written).toHaveLength(2);
     expect(rawControls(written[0])).toEqual(['\n']);
-    // An error takes more lines, ours, each indented: none can pass for a line of its own.
+    // An error spans several lines. They are indented, so that none can be mistaken for a log line.
     const [first, ...more] = (written[1] ?? '').trimEnd().split('\n');
     expect(first).toContain('ERROR');
     expect(more.every((line) => line.startsWith('    ') && rawControls(line).length === 0)).toBe(true);
@@ -496,7 +498,7 @@ describe('createLogger', () => {
     expect(written[1]).toContain('TypeError');
   });
 
-  it('writes the beginning of a long text, and its length', () => {
+  it('truncates a long string and logs its length', () => {
     const { log, written } = lines({ isTerminal: false });
     const long = 'k'.repeat(60_000);
     log.warn({ clientId: long, list: [long], err: new TypeError(long), error: long }, `of ${long}`);
@@ -505,7 +507,7 @@ describe('createLogger', () => {
     expect(JSON.parse(written[0] ?? '').clientId).toBe(`${'k'.repeat(1000)}… (60000 characters)`);
   });
 
-  it('colours only a terminal that wants colours', () => {
+  it('uses colors only on a terminal that allows them', () => {
     const coloured = lines({ isTerminal: true });
     const plain = lines({ isTerminal: true, noColor: true });
     const piped = lines({ isTerminal: false, format: 'pretty' });
@@ -522,7 +524,7 @@ describe('createLogger', () => {
 });
 
 describe('checkFileDescriptors', () => {
-  it('takes what fits, lowers a default, and refuses what was asked for by name', () => {
+  it('accepts a sufficient limit, lowers a default, and rejects an explicit value', () => {
     expect(checkFileDescriptors({ maxConnections: 1000, isExplicit: true, limit: 4096 })).toEqual({
       kind: 'enough',
       maxConnections: 1000,
@@ -540,7 +542,7 @@ describe('checkFileDescriptors', () => {
     );
   });
 
-  it('counts what all listener processes may open, because each has a limit of its own', () => {
+  it('adds up the limits of all listener processes', () => {
     const need = { isExplicit: true, listenerProcesses: 3, limit: 4096 };
     expect(checkFileDescriptors({ ...need, maxConnections: 9000 })).toEqual({ kind: 'enough', maxConnections: 9000 });
     expect(() => checkFileDescriptors({ ...need, maxConnections: 10_000 })).toThrow('10000 connections need 4231');
@@ -548,7 +550,7 @@ describe('checkFileDescriptors', () => {
     expect(lowered).toMatchObject({ kind: 'lowered', maxConnections: 9676 });
   });
 
-  it('asks the system', () => {
+  it('reads the limit from the system', () => {
     expect(checkFileDescriptors({ maxConnections: 1, isExplicit: false }).maxConnections).toBe(1);
   });
 });

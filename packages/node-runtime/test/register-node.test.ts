@@ -33,7 +33,7 @@ function scene() {
   return { clock, meta, replaced, notes, register };
 }
 
-/** What a promise has come to by now. */
+/** Tracks the current state of a promise. */
 function watch<T>(promise: Promise<T>) {
   const seen: { value?: T; error?: unknown } = {};
   promise.then(
@@ -48,7 +48,7 @@ function watch<T>(promise: Promise<T>) {
 }
 
 describe('a registration', () => {
-  it('shows the node to all, keeps it there by heartbeats, and takes it away when closed', async () => {
+  it('lists the node, renews it with heartbeats, and removes it on close', async () => {
     const { clock, meta, register } = scene();
     const registration = await register();
     await (await register({ nodeId: 2, dataDirectoryId: 'directory-2' })).update({ addresses: { grpc: 'b:1' } });
@@ -65,7 +65,7 @@ describe('a registration', () => {
     expect(registration.check()).toEqual({ ok: false, reason: 'closed' });
   });
 
-  it('is closed once, and closed only when the cluster has forgotten the node', async () => {
+  it('closes once, and only after the node is deregistered', async () => {
     const { clock, meta } = scene();
     let left = 0;
     let mayLeave = () => {};
@@ -84,16 +84,16 @@ describe('a registration', () => {
     await first;
   });
 
-  it('vanishes with a process that died', async () => {
+  it('expires when the process dies', async () => {
     const { clock, meta, register } = scene();
     const dead = meta.connect();
     await register({}, { meta: dead });
-    await dead.close(); // its heartbeats reach nobody any more
+    await dead.close(); // its heartbeats are lost from now on
     await clock.advanceAndSettle(TTL_MS + 1000);
     expect(await listNodes(meta)).toEqual([]);
   });
 
-  it('is not claimed while the metadata cannot be asked, and is again when it can', async () => {
+  it('is unhealthy while the metadata service is unreachable, and recovers', async () => {
     const { clock, meta, register } = scene();
     const registration = await register();
     meta.setReachability('unreachable');
@@ -107,21 +107,21 @@ describe('a registration', () => {
     meta.setReachability('reachable');
     await clock.advanceAndSettle(TTL_MS / 3);
     expect(registration.check()).toEqual({ ok: true });
-    expect(await listNodes(meta)).toHaveLength(1); // under a new lease, the old one ran out
+    expect(await listNodes(meta)).toHaveLength(1); // with a new lease, because the old one expired
     await clock.advanceAndSettle(3 * TTL_MS);
     expect(await listNodes(meta)).toHaveLength(1);
   });
 });
 
 describe('a change while the lease is lost and renewed', () => {
-  it.each(['get', 'transact'] as const)('is known to all, also in the middle of a %s', async (call) => {
+  it.each(['get', 'transact'] as const)('is published, even in the middle of a %s', async (call) => {
     const { clock, meta, register } = scene();
     const registration = await register();
     const change = () => registration.update({ addresses: { grpc: 'b:1' } });
     const loseLease = () => meta.revokeLease(registration.lease);
     let changed: Promise<void> | undefined;
     if (call === 'get') {
-      // It was asked for before the heartbeat that registers again, and answered after it.
+      // The read starts before the re-registration and completes after it.
       const get = meta.get.bind(meta);
       meta.get = async (...asked) => {
         meta.get = get;
@@ -132,7 +132,7 @@ describe('a change while the lease is lost and renewed', () => {
       changed = change();
     } else {
       await loseLease();
-      // The heartbeat has written the record, and has not heard of it yet.
+      // The re-registration has written the record, but has not received the response yet.
       const transact = meta.transact.bind(meta);
       meta.transact = async (...asked) => {
         meta.transact = transact;
@@ -150,7 +150,7 @@ describe('a change while the lease is lost and renewed', () => {
 });
 
 describe('two processes with one node id', () => {
-  it('the second is refused while the first lives', async () => {
+  it('the second is rejected while the first is running', async () => {
     const { clock, meta, notes, register } = scene();
     const first = await register();
     const second = watch(register({ dataDirectoryId: 'another', addresses: { grpc: '10.0.0.9:1228' } }));
@@ -168,7 +168,7 @@ describe('two processes with one node id', () => {
     expect(first.check()).toEqual({ ok: true });
   });
 
-  it('the second is let in when the registration of the first runs out, however old that is', async () => {
+  it('the second is accepted when the registration of the first expires, however old it is', async () => {
     const { clock, meta, register } = scene();
     const dead = meta.connect();
     await register({ dataDirectoryId: undefined }, { meta: dead });
@@ -181,18 +181,18 @@ describe('two processes with one node id', () => {
     expect((await listNodes(meta))[0]?.incarnation).toBe(second.value?.record.incarnation);
   });
 
-  it('a restart on the same data directory need not wait for its own past', async () => {
+  it('a restart on the same data directory does not wait for the old lease', async () => {
     const { clock, meta, register } = scene();
     const dead = meta.connect();
     await register({}, { meta: dead });
     await dead.close();
     const next = await register();
     expect((await listNodes(meta))[0]?.incarnation).toBe(next.record.incarnation);
-    await clock.advanceAndSettle(3 * TTL_MS); // the lease of the past ends and takes nothing along
+    await clock.advanceAndSettle(3 * TTL_MS); // the old lease expires without deleting the record
     expect(await listNodes(meta)).toHaveLength(1);
   });
 
-  it('the first learns that it was replaced after it could not keep its lease', async () => {
+  it('the first detects that it was replaced after its lease expired', async () => {
     const { clock, meta, replaced, register } = scene();
     const first = await register({ dataDirectoryId: undefined });
     await meta.revokeLease(first.lease);
@@ -205,7 +205,7 @@ describe('two processes with one node id', () => {
     expect(await listNodes(meta)).toHaveLength(1);
   });
 
-  it('a record that cannot be read belongs to somebody, too', async () => {
+  it('an unreadable record also blocks the node id', async () => {
     const { clock, meta, register } = scene();
     await meta.put('nodes/1', Buffer.from('not JSON'));
     const refused = watch(register());
@@ -215,8 +215,8 @@ describe('two processes with one node id', () => {
   });
 });
 
-describe('waiting for the metadata', () => {
-  it('goes on until it can be reached', async () => {
+describe('waiting for the metadata service', () => {
+  it('continues until it is reachable', async () => {
     const { clock, meta, notes, register } = scene();
     meta.setReachability('unreachable');
     const waiting = watch(register());
@@ -228,7 +228,7 @@ describe('waiting for the metadata', () => {
     expect(waiting.value?.check()).toEqual({ ok: true });
   });
 
-  it('ends with the reason of the signal', async () => {
+  it('rejects with the reason of the signal', async () => {
     const { clock, meta, register } = scene();
     meta.setReachability('unreachable');
     const abort = new AbortController();
@@ -237,6 +237,7 @@ describe('waiting for the metadata', () => {
     abort.abort(new RuntimeError('INTERRUPTED', 'enough'));
     await clock.advanceAndSettle(0);
     expect(waiting.error).toMatchObject({ code: 'INTERRUPTED' });
-    expect(await Promise.resolve(clock.pendingTimers)).toBeLessThanOrEqual(1); // the lease clock of the memory meta
+    // the lease timer of the in-memory metadata
+    expect(await Promise.resolve(clock.pendingTimers)).toBeLessThanOrEqual(1);
   });
 });

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { expect, it } from '@jest/globals';
 import { NodeCalls } from '../src/rpc-nodes.js';
 
-it('a node that cannot be reached is told of in words for people', async () => {
+it('an unreachable node yields a readable error', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo; // it listens on TCP

@@ -20,7 +20,7 @@ import { Health } from '../src/health.js';
 import { PeerLiveness } from '../src/peer-liveness.js';
 import { type RpcServer, type RpcServerOptions, startRpcServer } from '../src/rpc-server.js';
 
-// A service with one method of each kind, its messages plain text.
+// A service with one method of each kind, using plain text messages.
 const text = {
   requestSerialize: (value: string) => Buffer.from(value),
   requestDeserialize: (bytes: Buffer) => bytes.toString(),
@@ -91,7 +91,7 @@ function bearer(secret: string | undefined): Metadata {
 
 type Outcome = { readonly code: status; readonly details: string } | { readonly received: readonly string[] };
 
-/** Calls each of the four methods once; what came back, or the status it ended with. */
+/** Calls each of the four methods once, and returns the responses or error statuses. */
 function callAll(client: Client, metadata: Metadata): Promise<readonly Outcome[]> {
   const { requestSerialize: encode, responseDeserialize: decode } = text;
   const options: CallOptions = {};
@@ -130,7 +130,7 @@ function outcomeOf(error: unknown): Outcome {
 const ANSWERS = [{ received: ['echo hi'] }, { received: ['a+b'] }, { received: ['r', 'r'] }, { received: ['A'] }];
 
 describe('a service', () => {
-  it('answers UNAVAILABLE with what the node is doing until it is mounted, in all four kinds of call', async () => {
+  it('returns UNAVAILABLE with the current activity until it is mounted, for all four call types', async () => {
     const { rpc } = await start();
     const client = clientOf(rpc);
     const starting = { code: status.UNAVAILABLE, details: 'starting meta' };
@@ -146,7 +146,7 @@ describe('a service', () => {
 });
 
 describe('the shared secret', () => {
-  it('opens the door; without it, or with another, no service is reached', async () => {
+  it('is required to reach any service', async () => {
     const { rpc, warnings } = await start({ secret: SECRET });
     rpc.mount(definition, implementation);
     const client = clientOf(rpc);
@@ -161,10 +161,10 @@ describe('the shared secret', () => {
       }
     }
     const said = { caller: expect.stringContaining('127.0.0.1'), reason: expect.stringContaining('grpc.secret') };
-    expect(warnings).toEqual([said, said]); // of 20 calls
+    expect(warnings).toEqual([said, said]); // out of 20 calls
   });
 
-  it('is taken as a token, too, and not asked for by methods that ask themselves', async () => {
+  it('is also accepted as a token, and not required for open methods', async () => {
     const { rpc } = await start({ secret: SECRET, openMethods: [echo.unary.path] });
     rpc.mount(definition, implementation);
     const client = clientOf(rpc);
@@ -176,14 +176,14 @@ describe('the shared secret', () => {
     for (const outcome of others) expect(outcome).toMatchObject({ code: status.UNAUTHENTICATED });
   });
 
-  it('is not asked of probes of the health service', async () => {
+  it('is not required for the health service', async () => {
     const { rpc } = await start({ secret: SECRET });
     expect(await checkHealth(rpc)).toBe(ServingStatus.NOT_SERVING);
   });
 });
 
 describe('grpc.health.v1', () => {
-  it('says SERVING when every check is true, and nothing of single services', async () => {
+  it('returns SERVING if every check passes, and does not report individual services', async () => {
     const { rpc, health } = await start();
     expect(await checkHealth(rpc)).toBe(ServingStatus.NOT_SERVING);
     health.bind('all', () => ({ ok: true }));
@@ -191,7 +191,7 @@ describe('grpc.health.v1', () => {
     await expect(checkHealth(rpc, 'test.Echo')).rejects.toMatchObject({ code: status.NOT_FOUND });
   });
 
-  it('tells a watcher the state now, and the end when the server closes', async () => {
+  it('sends a watcher the current state, and NOT_SERVING when the server closes', async () => {
     const { rpc } = await start();
     const states: ServingStatus[] = [];
     const stream = healthClient(rpc).watch({ service: '' });
@@ -205,8 +205,8 @@ describe('grpc.health.v1', () => {
   });
 });
 
-describe('grpc.health.v1 of one name', () => {
-  it('keeps a watch of a service it does not know open, and says so once', async () => {
+describe('grpc.health.v1 with a service name', () => {
+  it('keeps a watch on an unknown service open, and reports it once', async () => {
     const { rpc } = await start();
     const stream = healthClient(rpc).watch({ service: 'test.Other' });
     const states: ServingStatus[] = [];
@@ -217,11 +217,11 @@ describe('grpc.health.v1 of one name', () => {
     const first = new Promise<void>((resolve) => stream.once('data', () => resolve()));
     stream.on('data', (response: { status: ServingStatus }) => states.push(response.status));
     await first;
-    await checkHealth(rpc); // a whole call later
+    await checkHealth(rpc); // after a full round trip
     expect({ states, ended }).toEqual({ states: [ServingStatus.SERVICE_UNKNOWN], ended: false });
   });
 
-  it('says that a process lives to who asks for it by its id, and only while it is this one', async () => {
+  it('confirms that a process is alive only for its own id', async () => {
     const { rpc } = await start({ processId: 'this one' });
     const peers = new PeerLiveness({ credentials: undefined, clock: systemClock });
     open.push(peers);
@@ -230,12 +230,13 @@ describe('grpc.health.v1 of one name', () => {
     expect(await peers.ask({ grpc, process: 'this one' })).toBe('answers');
     await rpc.close();
     let state = 'answers';
-    while (state !== 'gone') state = await peers.ask({ grpc, process: 'this one' }); // a closing connection tells nothing yet
+    // a closing connection is inconclusive
+    while (state !== 'gone') state = await peers.ask({ grpc, process: 'this one' });
     expect(state).toBe('gone');
-    expect(await peers.ask({ grpc, process: 'another' })).toBe('silent'); // a firewall may refuse in its place
+    expect(await peers.ask({ grpc, process: 'another' })).toBe('silent'); // a firewall may be refusing the connection
   });
 
-  it('says that a process is gone when another one answers where it did', async () => {
+  it('reports a process as gone if another one responds at its address', async () => {
     const peers = new PeerLiveness({ credentials: undefined, clock: systemClock });
     open.push(peers);
     const { rpc: before } = await start({ processId: 'the one before' });
@@ -244,12 +245,12 @@ describe('grpc.health.v1 of one name', () => {
     await before.close();
     await start({ processId: 'this one', bind: before.address });
     let state = 'silent';
-    while (state === 'silent') state = await peers.ask(ofBefore); // the connection that has ended tells nothing yet
+    while (state === 'silent') state = await peers.ask(ofBefore); // the closed connection is inconclusive
     expect(state).toBe('gone');
   });
 });
 
-it('tells a process that has a copy of its data directory, and says so; it does not take itself for one', async () => {
+it('detects and logs a process with a copy of its data directory, excluding itself', async () => {
   const { rpc, warnings } = await start({ processId: 'this one', directoryId: 'a' });
   const peers = new PeerLiveness({ credentials: undefined, clock: systemClock });
   open.push(peers);
@@ -260,7 +261,7 @@ it('tells a process that has a copy of its data directory, and says so; it does 
   expect(warnings).toEqual([{ caller: expect.stringContaining('127.0.0.1') }]);
 });
 
-it('says of a process that starts when both cannot be in one cluster', async () => {
+it('logs a starting process whose cluster name or node id conflicts', async () => {
   const node = { clusterName: 'ours', nodeId: 3 };
   const { rpc, said } = await start({ processId: 'this one', node });
   const peers = new PeerLiveness({ credentials: undefined, clock: systemClock });
@@ -290,7 +291,7 @@ describe('listening', () => {
     });
   });
 
-  it('on an address of another machine says so', async () => {
+  it('on an address of another machine explains the error', async () => {
     await expect(start({ bind: { host: '192.0.2.1', port: 0 } })).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
   });
 

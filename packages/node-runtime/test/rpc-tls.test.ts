@@ -1,4 +1,4 @@
-// Certificates between nodes: a metadata cluster over mTLS, and callers that have none, or another authority's.
+// Mutual TLS between nodes: a metadata cluster, and callers with no certificate or one from another CA.
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -54,7 +54,7 @@ function connect(options: ConnectMetaOptions): MetaClient {
 }
 
 describe('a cluster with certificates on every port', () => {
-  it('forms, serves who shows one of its authority, and refuses everybody else with a word about certificates', async () => {
+  it('forms, accepts certificates from its CA, and rejects other callers with a certificate error', async () => {
     const [authority, stranger] = [await newAuthority('the cluster'), await newAuthority('another')];
     const tls = await Promise.all([1, 2, 3].map((node) => tlsOf(authority, `node ${node}`)));
     const listening = await Promise.all(tls.map(listen));
@@ -78,18 +78,18 @@ describe('a cluster with certificates on every port', () => {
     await known.put('k', Buffer.from('v'));
     expect(await known.get('k')).toMatchObject({ value: Buffer.from('v') });
 
-    // Another endpoint may be better off, so the client goes on; it says what it found.
+    // The client keeps retrying, because another endpoint may work. Its error includes the cause.
     const refused = { code: 'UNAVAILABLE', message: expect.stringContaining('grpc.tls') };
     await expect(connect({ endpoints }).get('k')).rejects.toMatchObject(refused);
     const foreign = await tlsOf(stranger, 'somebody');
     await expect(connect({ endpoints, credentials: foreign.client }).get('k')).rejects.toMatchObject(refused);
-    // It trusts the cluster, and shows nothing of itself.
+    // This client trusts the cluster's CA but presents no certificate.
     const { ca } = await authority.issue('nobody');
     const withoutOwn = credentials.createSsl(await readFile(ca));
     await expect(connect({ endpoints, credentials: withoutOwn }).get('k')).rejects.toMatchObject(refused);
   }, 60_000);
 
-  it('takes no word from a server that is not of it', async () => {
+  it('rejects a server with a certificate from another CA', async () => {
     const [authority, stranger] = [await newAuthority('the cluster'), await newAuthority('another')];
     const { address } = await listen(await tlsOf(stranger, 'an impostor'));
     const client = connect({
@@ -103,14 +103,14 @@ describe('a cluster with certificates on every port', () => {
   }, 60_000);
 });
 
-describe('TLS to an address', () => {
-  it('names no host to the server, and wants a certificate for that address', async () => {
+describe('TLS to an IP address', () => {
+  it('sends no SNI, and requires a certificate for that address', async () => {
     const authority = await newAuthority('the cluster');
     const files = await authority.issue('a node');
     const [cert, key, ca] = await Promise.all([files.cert, files.key, files.ca].map((path) => readFile(path)));
     const names: unknown[] = [];
     const server = createServer({ cert, key, ca, requestCert: true, ALPNProtocols: ['h2'] }, (socket) => {
-      names.push((socket as { servername?: unknown }).servername); // of a server's side
+      names.push((socket as { servername?: unknown }).servername); // a server-side socket
       socket.destroy();
     });
     await new Promise<void>((resolve) => server.listen(0, resolve));
@@ -126,7 +126,7 @@ describe('TLS to an address', () => {
 });
 
 describe('files for TLS between nodes', () => {
-  it('are named when they cannot be read, or do not belong together', async () => {
+  it('are named in the error if they are unreadable or do not match', async () => {
     const [one, two] = [await (await newAuthority('one')).issue('one'), await (await newAuthority('two')).issue('two')];
     expect(await loadRpcTls({})).toBeUndefined();
     await expect(loadRpcTls({ ...one, key: '/nowhere.pem' })).rejects.toMatchObject({
@@ -143,7 +143,7 @@ describe('files for TLS between nodes', () => {
   });
 });
 
-it('who reads that a certificate between nodes ends learns that the node reads it when it starts', async () => {
+it('the expiry warning for a node certificate says that it is read at startup', async () => {
   const { files } = await tlsOf(await newAuthority('the cluster'), 'node 1');
   const said: unknown[] = [];
   const logger = { ...nullLogger, error: (...line: readonly unknown[]) => said.push(line.at(-1)) };

@@ -1,4 +1,4 @@
-// runMain in a process of its own: real signals, a real exit.
+// Tests runMain in a child process, with real signals and a real exit.
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -81,7 +81,7 @@ class Program {
     while (!this.out.includes(text)) await once(this.#child.stdout, 'data');
   }
 
-  /** Closes the output as when the reader of the log is gone. */
+  /** Closes the output, as if the log reader had exited. */
   closeOutput(): void {
     this.#child.stdout.destroy();
   }
@@ -96,21 +96,21 @@ class Program {
 }
 
 describe('a process under runMain', () => {
-  it('waits for timers that keep nothing alive, then ends with 0', async () => {
+  it('stays alive for unreferenced timers, then exits with 0', async () => {
     const program = new Program('once');
     expect(await program.exited()).toBe(0);
     expect(program.out).toContain('"msg":"up"');
     expect(program.err).toBe('');
   });
 
-  it('ends when all that it has printed was read', async () => {
+  it('exits after all its output has been read', async () => {
     const program = new Program('print');
     expect(await program.exited()).toBe(0);
     expect(program.out.split('\n')).toHaveLength(20_001);
     expect(program.out).toMatch(/line 19999 of a list\n$/);
   });
 
-  it('ends in order when its reader has seen enough', async () => {
+  it('exits normally if its reader closes early', async () => {
     const program = new Program('print');
     await program.says('line 0');
     program.closeOutput();
@@ -118,7 +118,7 @@ describe('a process under runMain', () => {
     expect(program.err).toBe('');
   });
 
-  it('stops in order on SIGTERM: the last lines of the log are written', async () => {
+  it('shuts down gracefully on SIGTERM and flushes the log', async () => {
     const program = new Program('serve');
     await program.says('"msg":"up"');
     program.kill('SIGTERM');
@@ -127,7 +127,7 @@ describe('a process under runMain', () => {
     expect(program.err).toBe('');
   });
 
-  it('is cut at the deadline when closing hangs', async () => {
+  it('exits at the deadline if closing hangs', async () => {
     const program = new Program('hang');
     await program.says('"msg":"up"');
     program.kill('SIGINT');
@@ -137,14 +137,14 @@ describe('a process under runMain', () => {
     );
   });
 
-  it('ends at once with 70 on a rejection that nobody handled', async () => {
+  it('exits immediately with 70 on an unhandled rejection', async () => {
     const program = new Program('fault');
     expect(await program.exited()).toBe(70);
     expect(program.err).toContain('test-program: exiting after an unhandled error: surprise');
     expect(program.out).not.toContain('"msg":"up"');
   });
 
-  it('ends with a fault although nobody reads the line about it', async () => {
+  it('exits on a fatal error even if its output is not read', async () => {
     const program = new Program('late fault');
     await program.says('"msg":"up"');
     program.closeOutput();
@@ -152,7 +152,7 @@ describe('a process under runMain', () => {
     expect(await program.exited()).toBe(70);
   });
 
-  it('outlives the reader of its log', async () => {
+  it('survives the exit of its log reader', async () => {
     const program = new Program('serve');
     await program.says('"msg":"up"');
     program.closeOutput();

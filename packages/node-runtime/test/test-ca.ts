@@ -1,4 +1,4 @@
-// An authority and its certificates for tests, made on the spot.
+// A certificate authority for tests, which generates certificates on demand.
 
 import 'reflect-metadata'; // before @peculiar/x509, which needs it
 import { webcrypto } from 'node:crypto';
@@ -15,7 +15,7 @@ import {
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const HOUR_MS = 3_600_000;
-cryptoProvider.set(webcrypto as never); // typed for browsers, which we do not have the types of
+cryptoProvider.set(webcrypto as never); // typed for browsers, and the DOM types are not loaded
 
 export interface CertificateFiles {
   readonly cert: string;
@@ -24,7 +24,7 @@ export interface CertificateFiles {
 }
 
 export interface TestAuthority {
-  /** The paths of PEM files: a certificate for 127.0.0.1 with its key, and the authority. */
+  /** Issues a certificate for 127.0.0.1. Returns the paths of the certificate, its key and the CA certificate. */
   issue(commonName: string): Promise<CertificateFiles>;
 }
 

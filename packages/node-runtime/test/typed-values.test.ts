@@ -1,4 +1,4 @@
-// Values as people type them and as tools pass them on: understood, refused or warned of, and no password is printed.
+// Mistyped or mangled setting values must be understood, rejected or warned about, without printing a password.
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
@@ -28,7 +28,7 @@ function refusal(...given: Parameters<typeof load>): string {
   }
 }
 
-describe('The line end of a variable', () => {
+describe('A trailing newline in a variable', () => {
   it('is removed, unless it is quoted', () => {
     const { config, warnings } = load('[bridges.a]\nurl = "mqtt://a"\nout = "a"', {
       ROBUSTMQ_DATA_PATH: `${directory}/new\r`,
@@ -42,7 +42,7 @@ describe('The line end of a variable', () => {
     expect(warnings).toEqual([expect.stringMatching(/password begins or ends with a quote, a space/)]);
   });
 
-  it('stays, with a warning, where data is stored under it', () => {
+  it('is preserved, with a warning, if it is part of storage keys', () => {
     const used = join(directory, 'used\r');
     mkdirSync(used);
     const { config, warnings } = load('', { ROBUSTMQ_DATA_PATH: used, ROBUSTMQ_STORAGE__REDIS__PREFIX: 'a:\r' });
@@ -64,7 +64,7 @@ it.each([
   ['bridges.a.password', "'hunter2'", /a quote/],
   ['bridges.a.username', '\u201chunter2\u201d', /a quote/],
   ['grpc.secret', `hunter2\u2013${'x'.repeat(32)}`, /gRPC cannot send/],
-])('%s = %s is taken literally, with a warning that does not quote it', (setting, value, why) => {
+])('%s = %s is used literally, with a warning that does not quote it', (setting, value, why) => {
   const variable = `ROBUSTMQ_${setting.replaceAll('.', '__').toUpperCase()}`;
   const { warnings } = load('[bridges.a]\nurl = "mqtt://a"\nout = ["a"]', { [variable]: value });
   expect(warnings).toEqual([expect.stringMatching(why)]);
@@ -76,7 +76,7 @@ it('A password with spaces, quotes or a dollar sign inside gets no warning', () 
   expect(load(toml).warnings).toEqual([]);
 });
 
-it('A point between thousands gets a warning', () => {
+it('A point as a thousands separator gets a warning', () => {
   expect(load('[mqtt.limits]\nmax_connections = 10.000').warnings).toEqual([
     expect.stringMatching(/:2: mqtt.limits.max_connections = 10.000 means 10. Write 10000/),
   ]);

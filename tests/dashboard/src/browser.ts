@@ -1,4 +1,4 @@
-// The browser of this machine, and what each of its pages is watched for.
+// Launches the local browser, and checks its pages for errors and accessibility violations.
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { delimiter, join } from 'node:path';
@@ -6,7 +6,7 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
 
-/** The first Chromium on the PATH. */
+/** Returns the first Chromium on the PATH. */
 export function browserPath(): string | undefined {
   const folders = (process.env['PATH'] ?? '').split(delimiter);
   return folders.flatMap((folder) => NAMES.map((name) => join(folder, name))).find(isProgram);
@@ -30,7 +30,7 @@ export interface Look {
 
 export interface WatchedPage {
   readonly page: Page;
-  /** Errors of scripts, refused styles, and requests to another host. */
+  /** Script errors, blocked styles, and requests to another host. */
   readonly faults: readonly string[];
 }
 
@@ -55,12 +55,12 @@ export async function open(browser: Browser, url: string, { width, theme }: Look
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
-/** What keeps people from using the page: the serious findings of axe-core, a line each. */
+/** Returns the serious accessibility violations that axe-core finds, one per line. */
 export async function barriers(page: Page): Promise<string[]> {
-  // The policy of the page refuses scripts in its text, but not what the browser's own tools bring.
+  // The Content Security Policy blocks inline scripts, but not those evaluated through the debugging protocol.
   await page.evaluate(AXE);
   return page.evaluate(async () => {
-    const { axe } = globalThis as unknown as { axe: { run(): Promise<{ violations: Violation[] }> } }; // brought just now
+    const { axe } = globalThis as unknown as { axe: { run(): Promise<{ violations: Violation[] }> } }; // injected above
     const { violations } = await axe.run();
     return violations
       .filter(({ impact }) => impact === 'serious' || impact === 'critical')

@@ -1,4 +1,4 @@
-// A server with the pages of the dashboard, and answers from a scene in place of a broker's.
+// Serves the dashboard with a mock API, whose responses come from a scene (scenes.ts).
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -69,7 +69,7 @@ function sendPage(path: string, response: ServerResponse): void {
   response.end(readFileSync(join(PAGES, name)));
 }
 
-/** Each answer is checked with the schema of its route, so that the scenes stay what a server could answer. */
+/** Each response is validated against the schema of its route, so that the scenes stay realistic. */
 function answer(scene: Scene, { pathname, searchParams }: URL, response: ServerResponse): void {
   const send = <Body>(schema: ZodType<Body>, body: Body | undefined): void => {
     const code = body === undefined ? 404 : 200;
@@ -142,7 +142,7 @@ function clientsFor({ clients }: Scene, params: URLSearchParams): api.Clients {
   return { items, total: all.length, missing: [], ...(next !== undefined && { next }) };
 }
 
-/** Sends each part that is asked for once: what a page does with it is tried, not how numbers move. */
+/** Sends each requested part once. The tests check rendering, not changing values. */
 function live(scene: Scene, params: URLSearchParams, request: IncomingMessage, response: ServerResponse): void {
   response.writeHead(200, { 'content-type': 'text/event-stream' });
   const name = params.get('name') ?? '';
@@ -169,7 +169,7 @@ function live(scene: Scene, params: URLSearchParams, request: IncomingMessage, r
     const data = api.LiveEvents[part].parse(parts[part]);
     response.write(`event: ${part}\ndata: ${JSON.stringify(data)}\n\n`);
   }
-  // A page that hears nothing says that its numbers are old.
+  // Without updates, the page would report that its data is stale.
   const timer = setInterval(() => response.write(`event: overview\ndata: ${JSON.stringify(scene.overview)}\n\n`), 2000);
   request.on('close', () => {
     clearInterval(timer);
@@ -177,7 +177,7 @@ function live(scene: Scene, params: URLSearchParams, request: IncomingMessage, r
   });
 }
 
-/** A branch or a topic stands alone in the middle of its picture. */
+/** Returns the flow for a filter, with the selected branch or topic alone in the middle. */
 function flowFor({ flow }: Scene, filter: string): api.Flow {
   if (filter === '#') return flow;
   const path = filter.replace(/\/#$/, '');

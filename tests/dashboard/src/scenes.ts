@@ -1,5 +1,5 @@
-// What a server could answer: scenes that take long to make with real servers, such as 100,000 clients, a silent node,
-// or names that nobody would choose.
+// Mock API data for situations that are slow to set up with real servers, such as 100,000 clients, an unreachable node,
+// or unusual names.
 import type {
   ApiEvent,
   Bans,
@@ -25,7 +25,7 @@ import type {
 export interface Scene {
   readonly overview: Overview;
   readonly clients: readonly ClientRow[];
-  /** Topics without their branches. */
+  /** Leaf topics only. */
   readonly topics: readonly TopicRow[];
   readonly events: readonly ApiEvent[];
   readonly flow: Flow;
@@ -134,7 +134,7 @@ const topicsOf = (topics: readonly (readonly [string, string])[], nowMs: number)
     isRetained: index % 2 === 0,
   }));
 
-/** The first level and the levels below open branches, as the server sends them. */
+/** Returns the first level and the children of expanded branches, as the server would. */
 export function openRows({ topics }: Scene, open: readonly string[]): TopicRow[] {
   const rows = new Map<string, TopicRow>();
   for (const topic of topics) {
@@ -161,7 +161,7 @@ export function topicOf(scene: Scene, name: string): Topic {
   return { name, rate: row.rate, last, retained: last, ...nobodyIsMissing };
 }
 
-// What happened
+// Events
 
 const eventsOf = (nowMs: number): ApiEvent[] =>
   (
@@ -196,7 +196,7 @@ export const WHY: Why = {
 
 // History and traces
 
-/** A day and a night. */
+/** Returns a history with a daily cycle. */
 export function historyBetween(sinceMs: number, nowMs: number): TopicHistory {
   const points = Array.from({ length: 200 }, (_, index) => {
     const value = 20 + 4 * Math.sin(index / 32);

@@ -38,7 +38,7 @@ const VIEWS = [
 
 inBrowser('each page', () => {
   const looks = [360, 768, 1280].flatMap((width) => (['light', 'dark'] as const).map((theme) => ({ width, theme })));
-  test.each(looks)('can be used by everybody at $width pixels, $theme', async (look) => {
+  test.each(looks)('is accessible at $width pixels, $theme', async (look) => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, look);
     const found: Record<string, string[]> = {};
@@ -61,7 +61,7 @@ inBrowser('each page', () => {
 inBrowser('the dashboard', () => {
   const desk = { width: 1280, theme: 'light' } as const;
 
-  test('shows names as text, whatever is in them', async () => {
+  test('renders names as text, whatever they contain', async () => {
     server.show('odd-names');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/clients`);
@@ -74,7 +74,7 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
-  test('finds one of 100,000 clients, and draws only the rows in sight', async () => {
+  test('finds one of 100,000 clients, and renders only the visible rows', async () => {
     server.show('crowd');
     const { page } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/clients`);
@@ -89,7 +89,7 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
-  test('says first what is wrong, and what to do', async () => {
+  test('shows problems and their remedies first', async () => {
     server.show('silent-node');
     const { page } = await open(browser, server.url, desk);
     await page.goto(server.url);
@@ -100,7 +100,7 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
-  test('says whom a rule would stop before it is added or removed', async () => {
+  test('previews the affected clients before a rule is added or removed', async () => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/access?of=rules`);
@@ -119,14 +119,14 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
-  test('can be used with keys alone: search, tree, publish', async () => {
+  test('can be used with the keyboard alone: search, tree, publish', async () => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);
     await page.goto(server.url);
     await page.getByText('Publishers and subscribers').first().waitFor();
     await page.keyboard.press('g');
     await page.keyboard.press('t');
-    await page.getByRole('treeitem', { name: 'valve' }).waitFor(); // small branches open by themselves
+    await page.getByRole('treeitem', { name: 'valve' }).waitFor(); // small branches expand automatically
     await page.getByRole('treeitem', { name: 'garden' }).press('ArrowLeft');
     await page.getByRole('treeitem', { name: 'north' }).waitFor({ state: 'detached' });
     await page.keyboard.press('ArrowRight');
@@ -140,7 +140,7 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
-  test('keeps a chart until somebody removes it, also with keys alone', async () => {
+  test('pins a chart until it is removed, using the keyboard', async () => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/topics?name=garden/north/temperature`);
@@ -191,7 +191,7 @@ inBrowser('a page that is not live', () => {
     await page.context().close();
   });
 
-  test('says why the server refuses its stream, and drops an old error when it is live again', async () => {
+  test('shows why the server rejects its stream, and clears an old error after reconnecting', async () => {
     const page = await opened('#/topics?name=garden/north/valve');
     await page.route(LIVE, (route) => route.fulfill(refusal(429, 'TOO_MANY', '32 pages are live on this node.')));
     await page.route('**/api/v1/publish', (route) => route.abort());
@@ -207,7 +207,7 @@ inBrowser('a page that is not live', () => {
     await page.context().close();
   });
 
-  test('notices a server that has gone silent, and claims nothing about the flow meanwhile', async () => {
+  test('detects an unresponsive server, and shows no flow status meanwhile', async () => {
     const page = await opened('#/nodes');
     await page.route(LIVE, () => undefined);
     await Promise.all([page.waitForRequest(LIVE), page.getByRole('link', { name: 'Overview', exact: true }).click()]);
@@ -221,7 +221,7 @@ inBrowser('a page that is not live', () => {
 inBrowser('the pages', () => {
   const desk = { width: 1280, theme: 'light' } as const;
 
-  test('set a password without a role, and change no user through the form for new ones', async () => {
+  test('set a password without changing the role, and never overwrite a user when adding one', async () => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);
     const sent: unknown[] = [];
@@ -244,7 +244,7 @@ inBrowser('the pages', () => {
     await page.context().close();
   });
 
-  test('have search and order in the address, and show the sorted column beside an open client', async () => {
+  test('keep search and sort order in the URL, and show the sort column next to an open client', async () => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/clients`);
@@ -258,7 +258,7 @@ inBrowser('the pages', () => {
     await page.context().close();
   });
 
-  test('draw the peaks of a chart, and publish the garden at QoS 1', async () => {
+  test('draw the peaks of a chart, and publish the demo at QoS 1', async () => {
     server.show('nobody');
     const { page } = await open(browser, server.url, desk);
     await page.goto(server.url);
@@ -276,7 +276,7 @@ inBrowser('the pages', () => {
     await page.context().close();
   });
 
-  test('show a name with a direction mark and a long number as they are, within the screen of a phone', async () => {
+  test('show a name with a bidirectional mark and a long number correctly on a phone', async () => {
     server.show('odd-names');
     const { page } = await open(browser, server.url, { width: 360, theme: 'dark' });
     await page.goto(`${server.url}/#/topics?name=invoice%E2%80%AEfdp.exe`);

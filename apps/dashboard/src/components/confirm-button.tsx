@@ -28,11 +28,11 @@ export function Confirm({
   isDestructive = false,
   isPlain = false,
 }: ConfirmProps): JSX.Element {
-  const [state, setState] = useState<'closed' | 'asked' | 'busy'>('closed');
+  const [state, setState] = useState<'closed' | 'open' | 'busy'>('closed');
   const [result, setResult] = useResult<{ text: string; isError: boolean }>();
   const cancel = useRef<HTMLButtonElement>(null);
   useEffect(() => {
-    if (state === 'asked')
+    if (state === 'open')
       (cancel.current?.form?.querySelector<HTMLElement>('input, select') ?? cancel.current)?.focus();
   }, [state]);
   const run = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
@@ -45,7 +45,7 @@ export function Confirm({
   if (state === 'closed') {
     return (
       <>
-        <button type="button" class={isPlain ? 'plain' : ''} onClick={() => setState('asked')}>
+        <button type="button" class={isPlain ? 'plain' : ''} onClick={() => setState('open')}>
           {label}
         </button>
         {result && (

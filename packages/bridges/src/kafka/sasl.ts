@@ -43,8 +43,8 @@ async function authenticateWithScram(
   const nonce = randomBytes(18).toString('base64');
   const first = `n=${name.replaceAll('=', '=3D').replaceAll(',', '=2C')},r=${nonce}`;
   const challenge = await exchange(connection, `n,,${first}`);
-  const { answer, serverProof } = await scramFinalMessage({ first, challenge, password }, hash);
-  if (fieldsOf(await exchange(connection, answer)).v !== serverProof)
+  const { finalMessage, serverProof } = await scramFinalMessage({ first, challenge, password }, hash);
+  if (fieldsOf(await exchange(connection, finalMessage)).v !== serverProof)
     throw refused('the SCRAM server signature is invalid: the server is not the expected Kafka broker');
 }
 
@@ -52,20 +52,20 @@ async function authenticateWithScram(
 export async function scramFinalMessage(
   { first, challenge, password }: { readonly first: string; readonly challenge: string; readonly password: string },
   hash: ScramHash,
-): Promise<{ readonly answer: string; readonly serverProof: string }> {
+): Promise<{ readonly finalMessage: string; readonly serverProof: string }> {
   const { r = '', s = '', i = '' } = fieldsOf(challenge);
   const iterations = Number(i);
   if (!r.startsWith(fieldsOf(first).r ?? ' ') || !(iterations > 0 && iterations <= ITERATIONS_MAX))
     throw refused('Kafka sent an invalid SCRAM challenge');
   const salted = await derive(password, Buffer.from(s, 'base64'), iterations, hash === 'sha512' ? 64 : 32, hash);
   const sign = (key: Buffer, text: string): Buffer => createHmac(hash, key).update(text).digest();
-  const answer = `c=biws,r=${r}`;
-  const all = `${first},${challenge},${answer}`;
+  const finalMessage = `c=biws,r=${r}`;
+  const all = `${first},${challenge},${finalMessage}`;
   const key = sign(salted, 'Client Key');
   const signature = sign(createHash(hash).update(key).digest(), all);
   const proof = Buffer.from(key.map((byte, at) => byte ^ (signature[at] ?? 0)));
   return {
-    answer: `${answer},p=${proof.toString('base64')}`,
+    finalMessage: `${finalMessage},p=${proof.toString('base64')}`,
     serverProof: sign(sign(salted, 'Server Key'), all).toString('base64'),
   };
 }

@@ -159,7 +159,8 @@ export class WebhookSink implements Sink {
     try {
       return await send(AbortSignal.any([signal, timeout.signal]));
     } catch (cause) {
-      if (timeout.signal.aborted) return new NoResponse('X', { wasIdle: false });
+      if (timeout.signal.aborted)
+        return new NoResponse(`no response within ${REQUEST_TIMEOUT_MS / 1000} s`, { wasIdle: false });
       if (cause instanceof NoResponse) return cause;
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', errorMessage(cause), { cause });
     } finally {
