@@ -143,7 +143,7 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     expect(await write(sinkTo([], fastClock), batch)).toEqual(
       new Map([[0, expect.stringContaining('the Kafka topic missing')]]),
     );
-    await expect(write(sinkTo(['missing'], fastClock), batch)).rejects.toThrow('deferred: the topic missing');
+    await expect(write(sinkTo(['missing'], fastClock), batch)).rejects.toThrow('deferred: the Kafka topic missing');
     await expect(sinkTo(['missing'], fastClock).check()).rejects.toThrow(
       'the Kafka topic missing is unknown: create it',
     );
