@@ -103,7 +103,7 @@ export class EtcdServer {
       const made = await readFile(join(fixtures, 'cert.pem')).catch(() => Buffer.alloc(0));
       if (made.length > 0 && this.#process?.exitCode === null) return made;
       if (this.#process?.exitCode !== null)
-        throw new MetaError('FAILED', 'etcd ended before it had made its certificate.');
+        throw new MetaError('FAILED', 'etcd exited before it generated its certificate.');
       await new Promise((resolve) => systemClock.setImmediate(() => resolve(undefined)));
     }
   }

@@ -1,32 +1,32 @@
-// Is there an order of the operations that explains everything the clients saw? The search of Wing and Gong with
-// Lowe's cache ("Testing for linearizability", 2017), each partition by itself (Herlihy and Wing: locality).
+// A linearizability checker: Wing and Gong's search with Lowe's cache ("Testing for linearizability", 2017). Each
+// partition is checked separately (Herlihy and Wing's locality).
 //
-// The history of a partition is a doubly linked list of calls and returns in the order of time. The search takes a call
-// that may come next (every call before the first return may), asks the model, lifts the operation out of the list, and
-// goes on at the front. At a return whose operation was not taken it went wrong somewhere, and takes back its last
-// step.
+// A partition's history is a doubly linked list of calls and returns in time order. The search picks a call that
+// precedes the first return, applies it to the model, removes the operation from the list, and restarts at the front.
+// If it reaches the return of an operation that it has not applied, it backtracks.
 //
-// An operation is taken only while its call stands before every return that is left: that is the order of time.
+// Picking only calls that precede all remaining returns preserves the real-time order.
 
 import { assert } from '@robustmq/stdx/assert';
 
-/** One operation as its client saw it. `output` is undefined when the outcome is unknown. */
+/** An operation as its client observed it. `output` is undefined if the outcome is unknown. */
 export interface ObservedOperation<Input, Output> {
   readonly client: string;
-  /** Partitions share no state: operations of one are never ordered against those of another. */
+  /** Partitions share no state, so they are checked independently. */
   readonly partition: string;
   readonly input: Input;
   readonly output: Output | undefined;
   readonly invokedAt: number;
-  /** The time of the return; Infinity when the outcome is unknown. */
+  /** Infinity if the outcome is unknown. */
   readonly returnedAt: number;
 }
 
-/** A model of what the operations of one partition do, one at a time. */
+/** The sequential specification of one partition. */
 export interface SequentialModel<State, Input, Output> {
   readonly initial: State;
   /**
-   * Returns the state after an operation, or undefined when it cannot have had this output here. Undefined outputs fit.
+   * Returns the next state, or undefined if this output is impossible in the given state. An undefined output always
+   * matches.
    */
   step(state: State, input: Input, output: Output | undefined): State | undefined;
   equal(a: State, b: State): boolean;
@@ -35,7 +35,7 @@ export interface SequentialModel<State, Input, Output> {
 }
 
 export interface LinearizabilityOptions {
-  /** How often the model may be called for one partition. Default 5,000,000: some seconds. */
+  /** The maximum number of model steps per partition. Default 5,000,000, which takes a few seconds. */
   readonly stepsMax?: number;
 }
 
@@ -44,7 +44,7 @@ export type LinearizabilityVerdict<Input, Output> =
   | {
       readonly verdict: 'violated';
       readonly partition: string;
-      /** The longest order that was found, and the operation for which no place is left in it. */
+      /** The longest valid order found, and the operation that does not fit after it. */
       readonly order: readonly ObservedOperation<Input, Output>[];
       readonly stuckAt: ObservedOperation<Input, Output>;
     }
@@ -52,7 +52,9 @@ export type LinearizabilityVerdict<Input, Output> =
 
 const STEPS_MAX = 5_000_000;
 
-/** Judges a history: violated as soon as one partition is; unknown when none is and the search of one was given up. */
+/**
+ * Checks a history. The verdict is `violated` if any partition is, otherwise `unknown` if a search hit its step limit.
+ */
 export function checkLinearizability<State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   history: readonly ObservedOperation<Input, Output>[],
@@ -82,15 +84,15 @@ function partitionsOf<Input, Output>(history: readonly ObservedOperation<Input, 
 /** A call or a return in the list. The head is neither. */
 interface ListEntry {
   readonly kind: 'head' | 'call' | 'return';
-  /** The place of the operation in the partition. */
+  /** The operation's index in the partition. */
   readonly id: number;
-  /** The return of a call, unless the outcome is unknown. */
+  /** A call's return, unless its outcome is unknown. */
   match: ListEntry | undefined;
   before: ListEntry | undefined;
   next: ListEntry | undefined;
 }
 
-/** A step that was taken, with the state before it. */
+/** An applied step, with the state before it. */
 interface Taken<State> {
   readonly entry: ListEntry;
   readonly state: State;
@@ -110,7 +112,7 @@ class Search<State, Input, Output> {
   readonly #cache = new Map<number, Reached<State>[]>();
   readonly #stack: Taken<State>[] = [];
   #state: State;
-  /** How many operations with a return are not taken yet: at 0 the history is explained. */
+  /** The number of returned operations not yet applied. At 0, the history is linearizable. */
   #owed: number;
   #longest: readonly number[] = [];
   #stuckAt = 0;
@@ -167,8 +169,8 @@ class Search<State, Input, Output> {
   }
 
   /**
-   * Tells whether the search has not been at this pair (operations taken, state) yet: what follows depends on nothing
-   * else. Leaves the operation marked as taken when it has not.
+   * Returns whether this pair of applied operations and state is new to the search, and if so marks the operation as
+   * applied. The rest of the search depends on nothing else.
    */
   #isNew(id: number, state: State): boolean {
     this.#bits.flip(id);
@@ -210,7 +212,7 @@ class Search<State, Input, Output> {
   }
 }
 
-/** The operations that are taken, and a hash of that which costs one exclusive-or for each change. */
+/** The set of applied operations, with an incremental XOR hash. */
 class TakenBits {
   readonly #words: Uint32Array;
   #hash = 0;
@@ -238,7 +240,7 @@ class TakenBits {
   }
 }
 
-/** Returns numbers far apart for neighbouring ids (the finaliser of MurmurHash3). */
+/** Spreads adjacent ids with the MurmurHash3 finalizer. */
 function spread(id: number): number {
   let hash = id + 1;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
@@ -255,7 +257,7 @@ function linkedList(operations: readonly ObservedOperation<unknown, unknown>[]):
   for (const [id, operation] of operations.entries()) {
     const call = entryOf('call', id);
     timed.push({ at: operation.invokedAt, entry: call });
-    // Without a return an operation may be taken at any point after its call, or never.
+    // An operation without a return may take effect at any time after its call, or never.
     if (!isReturned(operation)) continue;
     assert(operation.returnedAt >= operation.invokedAt, 'nothing returns before it was called');
     call.match = entryOf('return', id);
@@ -277,7 +279,7 @@ function entryOf(kind: ListEntry['kind'], id: number): ListEntry {
   return { kind, id, match: undefined, before: undefined, next: undefined };
 }
 
-/** Takes a call and its return out. Both keep their neighbours, so that they can be put back in the opposite order. */
+/** Unlinks a call and its return. Both keep their pointers, so that they can be relinked in reverse order. */
 function lift(call: ListEntry): void {
   unlink(call);
   if (call.match) unlink(call.match);

@@ -1,5 +1,4 @@
-// A log store whose disk is an object: what a crash loses, how long a sync takes and when it fails is the test's to
-// say.
+// An in-memory log store. Tests control its fsync latency, failures and crashes.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -13,7 +12,7 @@ interface GroupLog {
   hardState: HardState;
 }
 
-/** The disk, which survives a crash and is given to the store of the next life. */
+/** The simulated disk, which survives a crash and is passed to the next store instance. */
 export class MemoryLogDisk {
   readonly groups = new Map<GroupId, GroupLog>();
   syncs = 0;
@@ -34,7 +33,9 @@ export class MemoryLogStore implements LogStore {
   readonly #disk: MemoryLogDisk;
   readonly #clock: Clock;
   syncMs: number;
-  /** `hangs` keeps writes and answers none; `fails` answers all with an error; `crashed` does nothing more. */
+  /**
+   * `hangs` queues writes without completing them, `fails` completes them with an error, and `crashed` does nothing.
+   */
   health: 'works' | 'hangs' | 'fails' | 'crashed' = 'works';
   #pending: PendingWrite[] = [];
   #sync: 'idle' | 'running' = 'idle';
@@ -67,7 +68,7 @@ export class MemoryLogStore implements LogStore {
     return 0;
   }
 
-  /** Writes what waited, after the disk hung. */
+  /** Resumes the queued writes after a hang. */
   resume(): void {
     this.health = 'works';
     this.#startSync();
@@ -89,7 +90,7 @@ export class MemoryLogStore implements LogStore {
         this.#pending = [...group, ...this.#pending];
         return;
       }
-      const error = this.health === 'fails' ? new Error('sync failed') : undefined; // as a disk would
+      const error = this.health === 'fails' ? new Error('sync failed') : undefined; // a plain error, as from a disk
       if (!error) this.#store(group);
       for (const write of group) write.onDurable(error);
       this.#startSync();

@@ -1,4 +1,4 @@
-// Nodes with the real driver, in one thread on one clock: only log, state and network are simulated.
+// A test cluster that runs the real driver in one thread on a manual clock, with a simulated log, state and network.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -32,7 +32,7 @@ const LIMITS: GroupLimits = {
   compaction: { entriesMax: 100, bytesMax: MiB, entriesKept: 20 },
 };
 
-/** All commands in order; a command's result is what it is preceded by. */
+/** A state machine that lists all commands. A command's result names its predecessor. */
 export class ListStateMachine implements StateMachine<string> {
   commands: readonly string[] = [];
   applied: AppliedState = { index: 0, term: 0, membership: undefined };
@@ -82,7 +82,7 @@ export class ListStateMachine implements StateMachine<string> {
 
   async close(): Promise<void> {}
 
-  /** Returns what a crash leaves, for the next life. */
+  /** Returns the state that survives a crash. */
   survivor(): ListStateMachine {
     const next = new ListStateMachine();
     next.commands = this.#flushed.commands;
@@ -114,7 +114,7 @@ export class ClusterNode {
     this.#states = new Map(cluster.groups.map((name) => [name, new ListStateMachine()]));
   }
 
-  /** The state of the first group, as `group` is that. */
+  /** The first group's state machine. */
   get state(): ListStateMachine {
     return this.#states.get('metadata') as ListStateMachine; // every node has it
   }
@@ -189,7 +189,7 @@ export class ClusterNode {
     await this.#running?.raft.close();
   }
 
-  /** Ends the node as a loss of power does: nothing after this moment reaches disk or network. */
+  /** Simulates a power loss: nothing further reaches the disk or network. */
   async kill(): Promise<void> {
     const { raft, log, alignment } = this.#running ?? {};
     alignment?.close();
@@ -241,11 +241,11 @@ export class RaftCluster {
   }
 
   async pass(ms: number): Promise<void> {
-    // In small steps: a turn of the event loop takes no time on a clock that stands still.
+    // Advance in small steps, because event-loop iterations take no time on a manual clock.
     for (let passed = 0; passed < ms; passed++) await this.clock.advanceAndSettle(1);
   }
 
-  /** Lets time pass until it is true, but not without limit. */
+  /** Advances the clock until the condition holds, up to a limit. */
   async until(what: string, holds: () => boolean, limitMs = 20_000): Promise<void> {
     for (let passed = 0; !holds(); passed += TICK_MS) {
       assert(passed < limitMs, `within ${limitMs} ms: ${what}`);
@@ -253,7 +253,7 @@ export class RaftCluster {
     }
   }
 
-  /** Resolves with the leader, once there is one among those given. */
+  /** Resolves with the leader among the given nodes, once there is one. */
   async leader(among: readonly ClusterNode[] = this.nodes): Promise<ClusterNode> {
     const leads = (node: ClusterNode) => node.isRunning && node.group.status().role === 'leader';
     await this.until('there is a leader', () => among.some(leads));
@@ -262,13 +262,13 @@ export class RaftCluster {
     return newest;
   }
 
-  /** Lets time pass until the call is settled. */
+  /** Advances the clock until the call is settled. */
   async settled<T>(call: Promise<T>): Promise<T> {
     let done = false;
     const watched = call.finally(() => {
       done = true;
     });
-    watched.catch(() => {}); // the caller gets it from the returned promise
+    watched.catch(() => {}); // the returned promise reports the rejection
     await this.until('the call is settled', () => done);
     return watched;
   }

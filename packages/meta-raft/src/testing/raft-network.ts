@@ -1,5 +1,5 @@
-// A group of simulated nodes and the wires between them, for tests that read as conversations: tell some nodes what
-// happens to them, settle, and look at what was said.
+// Simulated Raft cores and their network, for scripted tests: apply events to nodes, call settle(), and assert on the
+// messages sent.
 
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
@@ -13,7 +13,7 @@ export interface RaftNetworkOptions {
   readonly config?: Partial<RaftConfig>;
 }
 
-/** More rounds than any finite conversation of a test needs. */
+/** More rounds than any terminating test needs. */
 const ROUNDS_MAX = 1000;
 
 export class RaftNetwork {
@@ -28,7 +28,7 @@ export class RaftNetwork {
     this.#prng = createPrng(options.seed ?? 1);
     this.#config = { ...TEST_CONFIG, ...options.config };
     for (const id of options.voters) this.#add(id, options.voters);
-    // The founding entry is committed from the start; applying it makes the membership known.
+    // The bootstrap entry is already committed. Applying it sets the membership.
     this.settle();
     this.#said = [];
   }
@@ -43,7 +43,7 @@ export class RaftNetwork {
     return [...this.#peers.values()];
   }
 
-  /** A node with an empty disk that is not a founder. */
+  /** Adds a non-founder with an empty disk. */
   join(id: NodeId): void {
     this.#add(id, undefined);
   }
@@ -65,7 +65,7 @@ export class RaftNetwork {
     return this;
   }
 
-  /** Ticks one after the other, with everything said in between. */
+  /** Ticks repeatedly, delivering all messages after each tick. */
   pass(ticks: number, ...ids: NodeId[]): this {
     for (let i = 0; i < ticks; i++) this.tick(1, ...ids).settle();
     return this;
@@ -81,7 +81,7 @@ export class RaftNetwork {
     return this;
   }
 
-  /** Loses every message it is true for, until the next call or heal(). */
+  /** Drops every matching message until the next call or heal(). */
   lose(lost: (message: Message) => boolean): this {
     this.#lost = lost;
     return this;
@@ -98,7 +98,7 @@ export class RaftNetwork {
     return this;
   }
 
-  /** Disks, states and wires work until nobody has anything left to do or to say. */
+  /** Runs writes, applies and deliveries until no work is left. */
   settle(): this {
     for (let round = 0; round < ROUNDS_MAX; round++) {
       let worked = false;
@@ -108,13 +108,13 @@ export class RaftNetwork {
     throw new AssertionFailure('the conversation does not end');
   }
 
-  /** One round: what is said now, without answers. */
+  /** Runs one round on each node. */
   round(): this {
     for (const peer of this.#peers.values()) this.#work(peer);
     return this;
   }
 
-  /** Returns the messages since the last call, a line for each. */
+  /** Returns the messages sent since the last call, one line each. */
   said(): string[] {
     const said = this.#said;
     this.#said = [];
@@ -149,7 +149,7 @@ export class RaftNetwork {
   }
 }
 
-/** `1>2 append-request t2 after 3/1: 4/2 x commit 3` */
+/** Formats a message, for example `1>2 append-request t2 after 3/1 [4/2 x] commit 3`. */
 export function describe(message: Message): string {
   return `${message.from}>${message.to} ${message.type} t${message.term}${details(message)}`;
 }

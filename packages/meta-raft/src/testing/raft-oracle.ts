@@ -1,12 +1,12 @@
-// What must be true of a group at any moment, whatever goes wrong:
+// Checks the invariants that must always hold for a Raft group:
 //
-//   election safety: at most one leader in a term (Raft §5.2)
-//   log matching: logs that agree at a position agree before it (Raft §5.3)
-//   leader completeness: a leader's log holds every entry committed in earlier terms (Raft §5.4)
-//   state machine safety: nobody ever applies another command at an index (Raft §5.4.3)
-//   what is committed once stays committed, with the same content
-//   a vote and an acknowledged append are on the voter's disk when they are told
-//   a confirmed read index is at or beyond everything committed before the read was asked for
+//   election safety: a term has at most one leader (Raft §5.2)
+//   log matching: logs that match at a position match before it (Raft §5.3)
+//   leader completeness: a leader's log contains every entry committed in earlier terms (Raft §5.4)
+//   state machine safety: all nodes apply the same command at an index (Raft §5.4.3)
+//   a committed entry never changes
+//   votes and acknowledged entries are durable before they are sent
+//   a confirmed read index covers everything committed before the read was requested
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Entry, LogIndex, Message, NodeId, Term } from '../core/types.js';
@@ -61,7 +61,7 @@ export class RaftOracle {
     }
   }
 
-  /** Called when the message leaves its node. */
+  /** Called when a node sends a message. */
   observeSent(peer: RaftPeer, message: Message): void {
     const { term, votedFor } = peer.diskHardState;
     if (message.type === 'vote-response' && message.verdict === 'granted') {

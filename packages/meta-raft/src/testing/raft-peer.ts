@@ -1,5 +1,5 @@
-// One node of a simulated group: the real core with a disk and a state that can lose exactly what real ones may.
-// Every step is a separate call, so that a test or a seed decides the order of everything.
+// One simulated node: the real Raft core, with a disk and state that lose the same data in a crash as real ones. Every
+// step is a separate call, so that a test or seed controls the order.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -9,13 +9,13 @@ import { Raft } from '../core/raft.js';
 import type { CommittedSlice, ReadState, StorageWrite } from '../core/ready.js';
 import type { Entry, HardState, LogPosition, Membership, Message, NodeId } from '../core/types.js';
 
-/** The replicated state of these tests: the list of all commands, with where they stand in the log. */
+/** The replicated state in these tests: all commands with their log positions. */
 export interface PeerState extends LogPosition {
   readonly membership: Membership | undefined;
   readonly commands: readonly string[];
 }
 
-/** A message as it travels: a snapshot brings its state along. */
+/** A message in transit, with the state if it is a snapshot. */
 export interface Parcel {
   readonly message: Message;
   readonly state: PeerState | undefined;
@@ -33,7 +33,7 @@ export const TEST_CONFIG: RaftConfig = {
 
 const EMPTY_STATE: PeerState = { index: 0, term: 0, membership: undefined, commands: [] };
 
-/** Returns the entry that the log of every founding node begins with. */
+/** Returns the bootstrap entry with which every founder's log starts. */
 export function foundingEntry(voters: readonly NodeId[]): Entry {
   return { index: 1, term: 1, kind: 'membership', payload: encodeMembershipChange({ kind: 'initial', voters }) };
 }
@@ -42,7 +42,7 @@ export interface RaftPeerOptions {
   readonly id: NodeId;
   readonly prng: Prng;
   readonly config: RaftConfig;
-  /** The founders; undefined for a node that joins later and begins with nothing. */
+  /** Undefined for a node that joins later with an empty log. */
   readonly founders: readonly NodeId[] | undefined;
 }
 
@@ -52,7 +52,7 @@ export class RaftPeer {
   readonly #prng: Prng;
   raft: Raft;
   state: PeerState = EMPTY_STATE;
-  /** The least that a crash leaves of the state. */
+  /** The flushed state, which always survives a crash. */
   #flushed: PeerState = EMPTY_STATE;
   #disk: { base: LogPosition; entries: Entry[]; hardState: HardState };
   readonly #writes: StorageWrite[] = [];
@@ -96,7 +96,7 @@ export class RaftPeer {
     this.raft.step(message);
   }
 
-  /** Takes what the core hands out. Returns false when it had nothing. */
+  /** Collects the core's output. Returns false if there was none. */
   takeReady(): boolean {
     const ready = this.raft.ready();
     if (!ready) return false;
@@ -110,7 +110,7 @@ export class RaftPeer {
     return true;
   }
 
-  /** Lets the oldest write reach the disk. */
+  /** Makes the oldest write durable. */
   completeWrite(): boolean {
     const write = this.#writes.shift();
     if (!write) return false;
@@ -158,10 +158,13 @@ export class RaftPeer {
     this.#disk.entries = this.#disk.entries.filter((entry) => entry.index > base.index);
   }
 
-  /** Loses power and restarts: of the pending writes a prefix survives, of the unflushed state all or nothing. */
+  /**
+   * Simulates a power loss and restart. A prefix of the pending writes survives, and either all or none of the
+   * unflushed state.
+   */
   crash(keptWrites: number, keptState: 'flushed' | 'applied'): void {
     for (const write of this.#writes.splice(0).slice(0, keptWrites)) {
-      if (write.snapshot) break; // its state is installed first, and was not
+      if (write.snapshot) break; // the snapshot was not installed yet
       this.#store(write);
     }
     if (keptState === 'flushed') this.state = this.#flushed;
@@ -195,7 +198,7 @@ export class RaftPeer {
     }
     const first = write.entries[0];
     if (first) {
-      // Entries that were compacted meanwhile are durable elsewhere already.
+      // Skip entries that were compacted meanwhile, because the state covers them.
       const kept = disk.entries.filter((entry) => entry.index < first.index);
       disk.entries = [...kept, ...write.entries.filter((entry) => entry.index > disk.base.index)];
     }

@@ -1,7 +1,7 @@
-// A group under chaos: one seed decides the order of everything that can happen, and what goes wrong.
+// A randomized fault simulation of the Raft core. One seed determines all faults and the order of events.
 //
-// After every step the oracle compares what the nodes say with what may be true (raft-oracle.ts). At the end everything
-// heals, and the group must come to agree and to work again.
+// The oracle (raft-oracle.ts) checks the invariants after every step. At the end all faults are healed, and the group
+// must converge and make progress.
 
 import { assert } from '@robustmq/stdx/assert';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
@@ -22,7 +22,7 @@ export interface SimulationReport {
   readonly snapshots: number;
   readonly membershipChanges: number;
   readonly reads: number;
-  /** A hash of everything observable: the same seed gives the same number. */
+  /** A hash of all observable events. Equal seeds give equal hashes. */
   readonly trace: number;
 }
 
@@ -111,7 +111,7 @@ class RaftSimulation {
     if (prng.chance(weather.membership)) this.#changeMembership(peer);
     if (prng.chance(weather.ambition)) this.#challenge(peer);
     if (prng.chance(0.2)) {
-      // A node that was away from its processor finds many ticks passed, and may well campaign.
+      // A stalled node sees many ticks at once, and may campaign.
       for (let i = prng.chance(weather.stall) ? 20 : 1; i > 0; i--) peer.raft.tick();
     }
     if (prng.chance(0.1)) this.#propose(prng.chance(0.5) ? (this.#leader() ?? peer) : peer);
@@ -136,7 +136,7 @@ class RaftSimulation {
       this.#wires.push(parcel);
       if (this.#prng.chance(this.#weather.repeat)) this.#wires.push(parcel);
     }
-    // A wire holds only so much; the oldest is lost first.
+    // The network has limited capacity, and drops the oldest messages first.
     for (const parcel of this.#wires.splice(0, Math.max(0, this.#wires.length - WIRE_PARCELS_MAX))) this.#drop(parcel);
   }
 
@@ -156,7 +156,7 @@ class RaftSimulation {
     if (type === 'install-snapshot') this.#peer(from).raft.snapshotEnded(to, 'installed');
   }
 
-  /** Loses a message. A transport may do so silently, but it always knows what became of a snapshot. */
+  /** Drops a message. A transport may do that silently, but always reports a snapshot's outcome. */
   #drop(parcel: Parcel): void {
     const { from, to, type } = parcel.message;
     if (type === 'install-snapshot') this.#peer(from).raft.snapshotEnded(to, 'failed');
@@ -190,7 +190,7 @@ class RaftSimulation {
     else this.#cut = (from, to) => side.has(from) !== side.has(to);
   }
 
-  /** Begins an election against a leader that lives: some believe it gone. */
+  /** Starts an election against a live leader, which some nodes believe to be down. */
   #challenge(challenger: RaftPeer): void {
     for (const peer of this.#peers.values()) if (this.#prng.chance(0.7)) peer.raft.forgetLeader();
     challenger.raft.forgetLeader();
@@ -211,11 +211,11 @@ class RaftSimulation {
     if (peer.raft.proposeMembership(change).outcome === 'appended') this.#changes++;
   }
 
-  /** Ends all faults. The group must then elect, commit what is new, and bring every member to the same state. */
+  /** Heals all faults. The group must then elect a leader, commit a new entry and converge. */
   #heal(): void {
     this.#cut = () => false;
     const marker = 'after the storm';
-    // With the smallest window a follower gets one entry a round.
+    // With the smallest window, a follower gets one entry per round.
     const behind = Math.max(...[...this.#peers.values()].map((peer) => peer.raft.log.lastIndex));
     for (let round = 0; round < 400 + behind; round++) {
       for (const peer of this.#peers.values()) {
@@ -278,7 +278,7 @@ class RaftSimulation {
   }
 }
 
-/** Every seed has its own weather: most faults are absent in most seeds, so that rare combinations are not drowned. */
+/** Picks a seed's fault rates. Most faults are off in most seeds, so that rare combinations are not masked. */
 function drawWeather(prng: Prng): Weather {
   const sometimes = (probability: number, most: number) => (prng.chance(probability) ? prng.next() * most : 0);
   return {

@@ -1,7 +1,7 @@
-// One key of the store, as a sequential model: what each operation may answer, one after the other.
+// The sequential model of one key, for the linearizability checker.
 //
-// Revisions belong to the whole store, so one key cannot tell what the next one is. It can tell what it is not: a
-// change has a higher revision than everything that was seen before it, and a read answers with a revision no lower.
+// Revisions are global, so the model cannot predict them, but it can bound them: a change has a higher revision than
+// any seen before, and a read has no lower one.
 
 import type { SequentialModel } from './linearizability.js';
 
@@ -9,7 +9,7 @@ export type RegisterInput =
   | { readonly op: 'get' }
   | { readonly op: 'put'; readonly value: string }
   | { readonly op: 'delete' }
-  /** Puts `value` when the key has the value expected, or is absent when that is undefined. */
+  /** Puts `value` if the current value equals `expected`, where undefined means absent. */
   | { readonly op: 'cas'; readonly expected: string | undefined; readonly value: string };
 
 export interface SeenValue {
@@ -18,7 +18,7 @@ export interface SeenValue {
   readonly version: number;
 }
 
-/** `revision` is the one of the change, or the newest of the store that answered. */
+/** `revision` is the change's revision, or the store's latest revision if nothing changed. */
 export type RegisterOutput =
   | { readonly op: 'get'; readonly revision: number; readonly seen: SeenValue | undefined }
   | { readonly op: 'put'; readonly revision: number }
@@ -26,14 +26,14 @@ export type RegisterOutput =
   | { readonly op: 'cas'; readonly revision: number; readonly succeeded: boolean };
 
 export interface RegisterState {
-  /** The value; undefined while the key is absent. */
+  /** Undefined while the key is absent. */
   readonly value: string | undefined;
-  /** The version; 0 while the key is absent. */
+  /** 0 while the key is absent. */
   readonly version: number;
   readonly modRevision: number;
-  /** `least` after a write of unknown outcome: nobody was told its revision. */
+  /** `least` after a write with an unknown outcome, whose revision is only bounded below. */
   readonly modRevisionIs: 'exact' | 'least';
-  /** The store was at this revision or beyond. */
+  /** A lower bound for the store's revision. */
   readonly floor: number;
 }
 
@@ -94,7 +94,7 @@ function afterDelete(
   return { ...ABSENT, floor: output?.revision ?? state.floor + 1 };
 }
 
-/** Returns the state after an operation that changed nothing. Its answer tells how far the store has come at least. */
+/** Returns the state after an operation that changed nothing, but whose revision raises the lower bound. */
 function afterNothing(state: RegisterState, revision: number | undefined): RegisterState | undefined {
   if (revision === undefined || revision === state.floor) return state;
   return revision < state.floor ? undefined : { ...state, floor: revision };

@@ -1,4 +1,4 @@
-// The wires between the nodes of a simulated cluster: a fixed delay, and cuts.
+// A simple simulated network with a fixed delay and partitions.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -9,12 +9,12 @@ import { MetaError } from '../errors.js';
 
 export class SimWires {
   readonly #clock: Clock;
-  /** Milliseconds from one node to another. */
+  /** The one-way delay in milliseconds. */
   delayMs: number;
   readonly #receivers = new Map<NodeId, PeerReceiver>();
   readonly #answers = new Map<NodeId, Answer>();
   readonly #cut = new Set<NodeId>();
-  /** Tells for each message that is sent whether it is lost. */
+  /** Decides whether each sent message is lost. */
   loses: (message: GroupMessage) => boolean = () => false;
 
   constructor(clock: Clock, delayMs: number) {
@@ -22,7 +22,7 @@ export class SimWires {
     this.delayMs = delayMs;
   }
 
-  /** Lets nothing pass between the node and the others, in either direction. */
+  /** Partitions the node from all others, in both directions. */
   isolate(node: NodeId): void {
     this.#cut.add(node);
   }
@@ -31,7 +31,7 @@ export class SimWires {
     this.#cut.clear();
   }
 
-  /** Removes a node: what is on its way to it is lost. */
+  /** Removes a node. Messages in flight to it are lost. */
   detach(node: NodeId): void {
     this.#receivers.delete(node);
     this.#answers.delete(node);

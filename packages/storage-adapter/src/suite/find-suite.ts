@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import type { ShardConfig } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
 
-/** Longer than eventually() lets pass: a tombstone must not go before it was looked at. */
+/** Longer than eventually() advances the clock, so that a tombstone does not expire before it is checked. */
 const TOMBSTONE_FOR_MS = 24 * 3_600_000;
 
-/** Finding records by time, key and tag, and shards that keep the newest record of a key. */
+/** Tests lookups by time, key and tag, and compaction. */
 export function findSuite(context: SuiteContext): void {
   describe('by time', () => {
     it('finds the first record at or after a time', async () => {

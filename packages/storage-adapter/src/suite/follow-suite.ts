@@ -3,7 +3,7 @@ import type { ShardId } from '../contract/record.js';
 import type { FollowListener } from '../contract/shard-follower.js';
 import { offset, record, type SuiteContext, texts } from './suite-context.js';
 
-/** Getting the records of a shard as they come. */
+/** Tests follow(). */
 export function followSuite(context: SuiteContext): void {
   describe('following a shard', () => {
     function follow(shard: ShardId, from: number, onPage: () => void | Promise<void> = () => {}) {
@@ -23,7 +23,7 @@ export function followSuite(context: SuiteContext): void {
       return { seen, over, stop };
     }
 
-    /** Time passes only as fast as the storage answers: it may be far away. */
+    /** Advance the clock only as fast as the storage responds, because it may be remote. */
     const eventually = (shard: ShardId, holds: () => boolean) =>
       context.eventually(async () => {
         await context.storage.describeShard(shard);

@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import type { ShardConfig } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
 
-/** Shards, trimming, group offsets, retention, closing, and opening again. */
+/** Tests the shard lifecycle, trimming, group offsets, retention, closing and reopening. */
 export function lifecycleSuite(context: SuiteContext): void {
   describe('shards', () => {
     it('are created once, described, listed by prefix and deleted', async () => {
@@ -119,7 +119,7 @@ export function lifecycleSuite(context: SuiteContext): void {
         'OFFSET_OUT_OF_RANGE',
       );
       await context.storage.trim(shard, offset(1));
-      expect(await context.storage.describeShard(shard)).toMatchObject({ logStart: 2 }); // it never goes down
+      expect(await context.storage.describeShard(shard)).toMatchObject({ logStart: 2 }); // it never decreases
       await context.storage.trim(shard, offset(3));
       expect(await context.readAll(shard)).toEqual([]);
       expect(await codeOf(context.storage.trim(shard, offset(4)))).toBe('OFFSET_OUT_OF_RANGE');

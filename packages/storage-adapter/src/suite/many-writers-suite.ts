@@ -6,7 +6,7 @@ import { codeOf, nextTurn, offset, record, type SuiteContext, texts } from './su
 
 const keep = { cleanup: 'keep' } as const;
 
-/** Processes that write side by side, each under a name, and appends that depend on the end of a shard. */
+/** Tests concurrent named writers and conditional appends. */
 export function manyWritersSuite(context: SuiteContext): void {
   const isSupported = () => context.storage.capabilities.manyWriters === true;
   const isShared = () => isSupported() && context.options.openers === 'many';
@@ -38,7 +38,6 @@ export function manyWritersSuite(context: SuiteContext): void {
 
     it('are fenced by a later life of their own, and by no other writer', async () => {
       if (!isShared()) return;
-      // as asked
       const [first, beside, again] = (await context.openMany(3)) as [ShardStorage, ShardStorage, ShardStorage];
       const told: string[] = [];
       const tell = (name: string) => (error: { code: string }) => told.push(`${name} ${error.code}`);
@@ -83,7 +82,6 @@ export function manyWritersSuite(context: SuiteContext): void {
 
     it('are fenced all together by one that claims to be the only one', async () => {
       if (!isShared()) return;
-      // as asked
       const [first, second, only] = (await context.openMany(3)) as [ShardStorage, ShardStorage, ShardStorage];
       await first.claim({ writer: 'a', epoch: 1 });
       await second.claim({ writer: 'b', epoch: 5 });
@@ -92,7 +90,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       expect(await codeOf(first.append(shard, [record('late')]))).toBe('CLAIM_FENCED');
       expect(await codeOf(first.commitOffsets('group', [{ shard, offset: offset(0) }]))).toBe('CLAIM_FENCED');
       expect(await codeOf(first.claim({ writer: 'c', epoch: 2 }))).toBe('CLAIM_FENCED');
-      await second.append(shard, [record('b')]); // it came after
+      await second.append(shard, [record('b')]); // its epoch is higher
       await second.commitOffsets('group', [{ shard, offset: offset(1) }]);
       await only.append(shard, [record('only')]);
       await first.claim({ writer: 'a', epoch: 4 });
@@ -102,17 +100,17 @@ export function manyWritersSuite(context: SuiteContext): void {
 
     it('may be fenced by another one, which goes on as itself', async () => {
       if (!isShared()) return;
-      const [gone, stays] = (await context.openMany(2)) as [ShardStorage, ShardStorage]; // as asked
+      const [gone, stays] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       await gone.claim({ writer: 'a', epoch: 1 });
       await stays.claim({ writer: 'b', epoch: 2 });
       const shard = await stays.createShard('shard', keep);
       await gone.append(shard, [record('a')]);
       await stays.fence({ writer: 'a', epoch: 2 });
-      await stays.fence({ writer: 'a', epoch: 2 }); // whoever does not hear the answer asks again
+      await stays.fence({ writer: 'a', epoch: 2 }); // fencing is idempotent
       expect(await codeOf(gone.append(shard, [record('late')]))).toBe('CLAIM_FENCED');
       await stays.append(shard, [record('b')]);
       await gone.claim({ writer: 'a', epoch: 3 });
-      await stays.fence({ writer: 'a', epoch: 2 }); // it came back meanwhile: nobody is left to refuse
+      await stays.fence({ writer: 'a', epoch: 2 }); // the writer has already claimed a higher epoch
       await gone.append(shard, [record('a again')]);
       await stays.append(shard, [record('b again')]);
       expect(texts(await context.readAll(shard))).toEqual(['a', 'b', 'a again', 'b again']);
@@ -143,7 +141,7 @@ export function manyWritersSuite(context: SuiteContext): void {
         const seen = texts(await context.readAll(shard));
         await Promise.all(writing);
         const all = at(acknowledged, place).splice(0);
-        expect(all.filter((text) => !seen.includes(text))).toEqual([]); // nothing later
+        expect(all.filter((text) => !seen.includes(text))).toEqual([]); // nothing was acknowledged afterwards
         expect(texts(await context.readAll(shard)).filter((text) => text.startsWith(`${round}/`)).length).toBe(
           seen.filter((text) => text.startsWith(`${round}/`)).length,
         );
@@ -170,7 +168,8 @@ export function manyWritersSuite(context: SuiteContext): void {
       if (!isSupported()) return;
       const shard = await context.shard();
       const append = (text: string, ifEnd: number) =>
-        codeOf(context.storage.append(shard, [record(text), record(text)], { ifEnd: ifEnd as Offset })); // one is none
+        // includes an invalid offset
+        codeOf(context.storage.append(shard, [record(text), record(text)], { ifEnd: ifEnd as Offset }));
       expect(await append('beyond', 1)).toBe('END_MOVED');
       expect(await append('a', 0)).toBe('resolved');
       expect(await append('late', 0)).toBe('END_MOVED');
@@ -206,7 +205,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       await context.append(shard, 'other');
       expect(await append(0, 0)).toEqual({ firstOffset: 0, lastOffset: 0 });
       expect(await codeOf(append(1, 1))).toBe('END_MOVED');
-      expect(await append(1, 2)).toEqual({ firstOffset: 2, lastOffset: 2 }); // what was refused left nothing behind
+      expect(await append(1, 2)).toEqual({ firstOffset: 2, lastOffset: 2 }); // the rejected append had no effect
       expect(texts(await context.readAll(shard))).toEqual(['0', 'other', '1']);
     });
 
@@ -216,7 +215,8 @@ export function manyWritersSuite(context: SuiteContext): void {
       const shard = await context.shard();
       const counts = await Promise.all(storages.map(async (storage, writer) => await count(storage, writer)));
       const stored = texts(await context.readAll(shard));
-      expect(stored).toEqual(stored.map((_, i) => `${i} ${stored[i]?.split(' ')[1]}`)); // each knew all before it
+      // each append saw all earlier ones
+      expect(stored).toEqual(stored.map((_, i) => `${i} ${stored[i]?.split(' ')[1]}`));
       expect(stored.length).toBe(counts.reduce((sum, won) => sum + won, 0));
       expect(stored.length).toBeGreaterThanOrEqual(10);
 

@@ -5,7 +5,7 @@ import { codeOf, record, type SuiteContext, texts } from './suite-context.js';
 const WRITERS = 16;
 const writers = Array.from({ length: WRITERS }, (_, writer) => writer);
 
-/** Appends of a producer count once, however often they are repeated. */
+/** Tests idempotent appends. */
 export function producerSuite(context: SuiteContext): void {
   describe('producers', () => {
     const producer = (epoch: number, sequence: number, id = 'p') => ({ producer: { id, epoch, sequence } });
@@ -53,7 +53,7 @@ export function producerSuite(context: SuiteContext): void {
       expect(await append(1, 0)).toBe('resolved');
       expect(await append(1, 2)).toBe('SEQUENCE_GAP');
       expect(await append(1, 1)).toBe('resolved');
-      expect(await append(2, 0)).toBe('resolved'); // a new epoch starts anew
+      expect(await append(2, 0)).toBe('resolved'); // a new epoch resets the sequence
       expect(await append(1, 2)).toBe('PRODUCER_FENCED');
       expect(await append(1, 0)).toBe('PRODUCER_FENCED');
       expect(await append(2, 1)).toBe('resolved');
@@ -84,7 +84,7 @@ export function producerSuite(context: SuiteContext): void {
         };
         const before = (await context.storage.describeShard(shard)).end;
         const claims = await Promise.all(writers.map((writer) => race(writer, 0, `${round} claims`)));
-        expect(claims.at(-1)).toBe('resolved'); // nobody has a higher epoch
+        expect(claims.at(-1)).toBe('resolved'); // no higher epoch exists
         for (const claim of claims) expect(['resolved', 'PRODUCER_FENCED']).toContain(claim);
         const writes = await Promise.all(writers.map((writer) => race(writer, 1, `${round} by ${writer}`)));
         expect(writes.filter((code) => code === 'resolved').length).toBe(1);
@@ -94,7 +94,7 @@ export function producerSuite(context: SuiteContext): void {
         expect((await context.storage.describeShard(shard)).end).toBe(before + claimed.length + 1);
       }
       expect(texts(await context.readAll(shard))).toEqual(expected);
-    }, 400_000); // thousands of transactions one after another, on a machine that may do much else
+    }, 400_000); // thousands of sequential transactions, possibly on a busy machine
 
     it('race with the same batch, 16 at a time: it is stored once, and all are told where', async () => {
       if (unlessSupported()) return;

@@ -4,11 +4,11 @@ import { codeOf, offset, record, type SuiteContext, texts } from './suite-contex
 
 /** The largest number that any field may hold. */
 const MOST = Number.MAX_SAFE_INTEGER;
-/** Numbers that are no counts: each driver would make something else of them. */
+/** Invalid counts, which drivers could otherwise interpret differently. */
 const NO_COUNTS = [-1, 0.5, Number.NaN, MOST + 1, Number.POSITIVE_INFINITY];
-/** Half of a character beyond U+FFFF: written as UTF-8 it would come back as another text. */
+/** An unpaired surrogate, which does not survive a UTF-8 round trip. */
 const HALF = 'a\ud83d';
-/** What a driver might use to tell one thing from the next. */
+/** Names with characters that a driver might use as separators. */
 const ODD_NAMES = [
   '\0',
   'a\0b',
@@ -28,10 +28,10 @@ const ODD_NAMES = [
   'a\u0308',
 ];
 
-/** Names that together with a shard's fill a key of 4,096 bytes, with what the journal puts before them. */
+/** Group name lengths at which the journal's key, including its prefix and the shard name, reaches 4,096 bytes. */
 const GROUP_LENGTHS = [3_824, 3_825, 4_050, 4_076, 4_077];
 
-/** Every value over its whole range; what lies outside is refused with one code by all drivers. */
+/** Tests each value's full range, and that all drivers reject out-of-range values with the same code. */
 export function rangeSuite(context: SuiteContext): void {
   describe('the whole range', () => {
     it('of a producer: its epoch, its sequence and its id', async () => {
@@ -63,7 +63,7 @@ export function rangeSuite(context: SuiteContext): void {
         expect([wrong, await codeOf(append('q', wrong, 0))]).toEqual([wrong, 'INVALID_ARGUMENT']);
         expect([wrong, await codeOf(append('q', 0, wrong))]).toEqual([wrong, 'INVALID_ARGUMENT']);
       }
-      expect(await codeOf(append('q', 0, MOST))).toBe('INVALID_ARGUMENT'); // nothing could follow it
+      expect(await codeOf(append('q', 0, MOST))).toBe('INVALID_ARGUMENT'); // the next sequence would overflow
       expect(await codeOf(append(HALF, 0, 0))).toBe('INVALID_ARGUMENT');
       expect(await codeOf(append('p'.repeat(STORAGE_LIMITS.producerIdBytesMax + 1), 0, 0))).toBe('INVALID_ARGUMENT');
       expect((await context.storage.describeShard(shard)).end).toBe(next);
@@ -176,7 +176,7 @@ export function rangeSuite(context: SuiteContext): void {
       const shard = await context.shard();
       await context.append(shard, 'a', 'b', 'c');
       const read = (from: number, maxRecords: number, maxBytes: number) =>
-        context.storage.read(shard, { from: from as Offset, maxRecords, maxBytes }); // some are none
+        context.storage.read(shard, { from: from as Offset, maxRecords, maxBytes }); // includes invalid values
       const most = Number.POSITIVE_INFINITY;
       expect(texts((await read(0, most, most)).records)).toEqual(['a', 'b', 'c']);
       expect(texts((await read(0, 2.5, MOST)).records)).toEqual(['a', 'b']);

@@ -8,40 +8,40 @@ import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/re
 import type { ReadOptions, ShardConfig, ShardStorage } from '../contract/shard-storage.js';
 
 export interface SuiteOptions {
-  /** Opens storage in a directory; called again with the same one to open what is there. */
+  /** Opens storage in a directory. It is called again with the same directory to reopen it. */
   readonly open: (directory: string, clock: ManualClock) => Promise<ShardStorage>;
-  /** Whether what was stored is there again after close and open. */
+  /** Whether data survives close and reopen. */
   readonly persistent: boolean;
   /**
-   * Whether the driver takes time and timers from the clock it is given. Only then can retention be tested, and times
-   * be compared with known ones. `own` unless given.
+   * Whether the driver uses the given clock for time and timers. Retention and exact timestamps are tested only with
+   * `given`. Default `own`.
    */
   readonly clock?: 'given' | 'own';
   /**
-   * Whether `open` may be called again with the directory of a storage that is open, as another process would. Then
-   * writers race from storages of their own. `one` unless given.
+   * Whether `open` may be called on a directory that is already open, as by another process. With `many`, racing
+   * writers use separate storages. Default `one`.
    */
   readonly openers?: 'one' | 'many';
   /**
-   * Whether replaced records of a compacted shard go within the time a test lets pass. `later`: the driver takes such
-   * shards, and keeps everything meanwhile. `promptly` unless given.
+   * Whether compaction removes replaced records within a test's time span. With `later`, the driver accepts compacted
+   * shards but may retain all records. Default `promptly`.
    */
   readonly compacts?: 'promptly' | 'later';
-  /** The largest payload that is tried, for storage too slow for that of STORAGE_LIMITS. */
+  /** The largest payload to test, for storage that is too slow for the one in STORAGE_LIMITS. */
   readonly largestPayloadBytes?: number;
-  /** Names of shards and groups that the engine cannot keep; the driver must refuse them with INVALID_ARGUMENT. */
+  /** Shard and group names that the backend cannot store. The driver must reject them with INVALID_ARGUMENT. */
   readonly refusedNames?: readonly string[];
-  /** Opens storage whose shards begin at an offset, for a driver that can. */
+  /** Opens storage whose shards start at an offset, if the driver supports that. */
   readonly openAt?: (first: Offset, clock: ManualClock) => Promise<ShardStorage>;
-  /** Rounds in which one writer takes over from another. 20 unless given. */
+  /** The number of writer takeovers to test. Default 20. */
   readonly claimRounds?: number;
-  /** Rounds of the race of 16 writers, for engines that take long over one. 200 unless given. */
+  /** The number of rounds in the race of 16 writers. Lower it for slow backends. Default 200. */
   readonly raceRounds?: number;
-  /** Splits the tests of a slow storage between two test files. All of them unless given. */
+  /** Runs only half of the tests, to split a slow storage across two test files. */
   readonly half?: 'first' | 'second';
 }
 
-/** A record as short as it can be written down in a test. */
+/** Creates a record from text. */
 export function record(text: string, more: Partial<AppendRecord> = {}): AppendRecord {
   return { payload: Buffer.from(text), ...more };
 }
@@ -52,7 +52,7 @@ export function texts(records: readonly StoredRecord[]): string[] {
   return records.map(({ payload }) => payload.toString());
 }
 
-/** The code of what was thrown, or `resolved`. */
+/** Returns the error code of a rejected promise, or `resolved`. */
 export async function codeOf(promise: Promise<unknown>): Promise<string> {
   return await promise.then(
     () => 'resolved',
@@ -60,12 +60,12 @@ export async function codeOf(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-/** Lets others have their turn between writes without a pause: storage in memory answers within the turn. */
+/** Yields to the event loop between writes, because in-memory storage resolves without yielding. */
 export async function nextTurn(): Promise<void> {
   await new Promise<void>((go) => systemClock.setImmediate(go));
 }
 
-/** One storage per test, in a directory of its own. */
+/** Provides each test with a storage in its own directory. */
 export class SuiteContext {
   readonly options: SuiteOptions;
   clock = new ManualClock();
@@ -92,7 +92,7 @@ export class SuiteContext {
     return this.#storage as ShardStorage; // set before each test
   }
 
-  /** Closes and opens again in the same directory, on the same clock unless another is given. */
+  /** Closes and reopens the storage, by default with the same clock. */
   async reopen(clock = this.clock): Promise<ShardStorage> {
     await this.storage.close();
     this.clock = clock;
@@ -100,7 +100,7 @@ export class SuiteContext {
     return this.#storage;
   }
 
-  /** Storages for writers that race: of their own where the driver allows it. */
+  /** Returns storages for racing writers; separate ones if the driver allows it. */
   async openMany(number: number): Promise<ShardStorage[]> {
     const more: ShardStorage[] = [];
     while (this.options.openers === 'many' && more.length < number - 1) {
@@ -122,15 +122,13 @@ export class SuiteContext {
     );
   }
 
-  /**
-   * All records from `from` on, in as many reads as it takes; once more when retention took the first ones meanwhile.
-   */
+  /** Reads all records from `from`, and starts over if retention deletes the first ones meanwhile. */
   async readAll(shard: ShardId, options: Partial<ReadOptions> = {}): Promise<StoredRecord[]> {
     for (let attempt = 0; ; attempt++) {
       try {
         return await this.#readAll(shard, options);
       } catch (error) {
-        // any may be thrown
+        // Any value may be thrown.
         if ((error as { code?: string }).code !== 'OFFSET_OUT_OF_RANGE' || attempt === 3) throw error;
       }
     }
@@ -150,7 +148,7 @@ export class SuiteContext {
     }
   }
 
-  /** Lets time pass until the condition holds; gives up after an hour of it. */
+  /** Advances the clock until the condition holds, for at most a simulated hour. */
   async eventually(holds: () => Promise<boolean>): Promise<void> {
     for (let turn = 0; turn < 3600; turn++) {
       if (await holds()) return;

@@ -29,8 +29,8 @@ export const protobufPackage = "etcdserverpb";
 export const protobufFileName = "etcdserverpb/rpc.proto";
 
 /**
- * The etcd v3 API, as far as we serve it. Names and numbers are the wire and must stay what etcd's clients
- * send; the text is ours. Ids are strings in our code: they use all 64 bits.
+ * The supported subset of the etcd v3 API. Names and field numbers must match etcd's; the comments are our own.
+ * Ids are strings in the generated code, because they use all 64 bits.
  */
 
 export const AlarmType = { NONE: 0, NOSPACE: 1, CORRUPT: 2 } as const;
@@ -46,22 +46,22 @@ export namespace AlarmType {
 export interface ResponseHeader {
   clusterId: string;
   memberId: string;
-  /** Of the store when the request was served. */
+  /** The store's revision when the request was served. */
   revision: number;
   raftTerm: number;
 }
 
 export interface RangeRequest {
   key: Buffer;
-  /** Empty: the one key. One zero byte: all keys from `key` on. Else the first key beyond. */
+  /** Empty for a single key, one zero byte for no upper bound, otherwise the exclusive upper bound. */
   rangeEnd: Buffer;
-  /** 0: all. */
+  /** 0 for no limit. */
   limit: number;
-  /** 0: the newest. */
+  /** 0 for the latest revision. */
   revision: number;
   sortOrder: RangeRequest_SortOrder;
   sortTarget: RangeRequest_SortTarget;
-  /** True: what this member has, which may lag. */
+  /** Reads this member's local state, which may lag. */
   serializable: boolean;
   keysOnly: boolean;
   countOnly: boolean;
@@ -96,7 +96,7 @@ export namespace RangeRequest_SortTarget {
 export interface RangeResponse {
   header: ResponseHeader | undefined;
   kvs: KeyValue[];
-  /** True: there are more than the limit. */
+  /** Whether more keys match than were returned. */
   more: boolean;
   /** How many keys are in the range, regardless of the limit. */
   count: number;
@@ -105,12 +105,12 @@ export interface RangeResponse {
 export interface PutRequest {
   key: Buffer;
   value: Buffer;
-  /** 0: none. */
+  /** 0 for no lease. */
   lease: string;
   prevKv: boolean;
-  /** Keep the value the key has; it must exist. */
+  /** Keeps the current value. The key must exist. */
   ignoreValue: boolean;
-  /** Keep the lease the key has; it must exist. */
+  /** Keeps the current lease. The key must exist. */
   ignoreLease: boolean;
 }
 
@@ -161,7 +161,7 @@ export interface Compare {
     | { $case: "value"; value: Buffer }
     | { $case: "lease"; value: string }
     | undefined;
-  /** As in RangeRequest: every key of the range must compare. */
+  /** As in RangeRequest: the comparison must hold for every key in the range. */
   rangeEnd: Buffer;
 }
 
@@ -204,7 +204,7 @@ export interface TxnResponse {
 
 export interface CompactionRequest {
   revision: number;
-  /** Answer only when the space is free. */
+  /** Responds only after the space is reclaimed. */
   physical: boolean;
 }
 
@@ -224,15 +224,15 @@ export interface WatchCreateRequest {
   key: Buffer;
   /** As in RangeRequest. */
   rangeEnd: Buffer;
-  /** 0: what comes next. */
+  /** 0 for the next revision. */
   startRevision: number;
-  /** Now and then an empty response with the revision reached. */
+  /** Requests periodic empty responses with the current revision. */
   progressNotify: boolean;
   filters: WatchCreateRequest_FilterType[];
   prevKv: boolean;
   /** 0: the server chooses. */
   watchId: number;
-  /** A revision too large for one response may come in several. */
+  /** Allows a large revision to be split across responses. */
   fragment: boolean;
 }
 
@@ -264,10 +264,10 @@ export interface WatchResponse {
   watchId: number;
   created: boolean;
   canceled: boolean;
-  /** Above 0: canceled because the watch began, or fell, before this revision. */
+  /** If above 0, the watch was canceled because history before this revision is compacted. */
   compactRevision: number;
   cancelReason: string;
-  /** True: more of the same revision follows. */
+  /** Whether more events of the same revision follow. */
   fragment: boolean;
   events: Event[];
 }
@@ -445,7 +445,7 @@ export interface HashResponse {
 }
 
 export interface HashKVRequest {
-  /** 0: the newest. */
+  /** 0 for the latest revision. */
   revision: number;
 }
 
@@ -4414,7 +4414,7 @@ export const KVService = {
     responseSerialize: (value: TxnResponse): Buffer => Buffer.from(TxnResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TxnResponse => TxnResponse.decode(value),
   },
-  /** Forgets history before a revision. */
+  /** Compacts the history before a revision. */
   compact: {
     path: "/etcdserverpb.KV/Compact" as const,
     requestStream: false as const,
@@ -4432,7 +4432,7 @@ export interface KVServer extends UntypedServiceImplementation {
   deleteRange: handleUnaryCall<DeleteRangeRequest, DeleteRangeResponse>;
   /** All comparisons and one branch of operations, in one revision. */
   txn: handleUnaryCall<TxnRequest, TxnResponse>;
-  /** Forgets history before a revision. */
+  /** Compacts the history before a revision. */
   compact: handleUnaryCall<CompactionRequest, CompactionResponse>;
 }
 
@@ -4492,7 +4492,7 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TxnResponse) => void,
   ): ClientUnaryCall;
-  /** Forgets history before a revision. */
+  /** Compacts the history before a revision. */
   compact(
     request: CompactionRequest,
     callback: (error: ServiceError | null, response: CompactionResponse) => void,
@@ -4518,7 +4518,7 @@ export const KVClient = makeGenericClientConstructor(KVService, "etcdserverpb.KV
 
 export type WatchService = typeof WatchService;
 export const WatchService = {
-  /** Many watches on one stream, told apart by their ids. */
+  /** Multiplexes watches by id on one stream. */
   watch: {
     path: "/etcdserverpb.Watch/Watch" as const,
     requestStream: true as const,
@@ -4531,12 +4531,12 @@ export const WatchService = {
 } as const;
 
 export interface WatchServer extends UntypedServiceImplementation {
-  /** Many watches on one stream, told apart by their ids. */
+  /** Multiplexes watches by id on one stream. */
   watch: handleBidiStreamingCall<WatchRequest, WatchResponse>;
 }
 
 export interface WatchClient extends Client {
-  /** Many watches on one stream, told apart by their ids. */
+  /** Multiplexes watches by id on one stream. */
   watch(): ClientDuplexStream<WatchRequest, WatchResponse>;
   watch(options: Partial<CallOptions>): ClientDuplexStream<WatchRequest, WatchResponse>;
   watch(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<WatchRequest, WatchResponse>;
@@ -5013,7 +5013,7 @@ export const MaintenanceClient = makeGenericClientConstructor(
   serviceName: string;
 };
 
-/** Only asked of an etcd that we are a client of; our nodes do not serve it. */
+/** Exchanges credentials for a token. RobustMQ nodes accept the shared secret as the password. */
 export type AuthService = typeof AuthService;
 export const AuthService = {
   authenticate: {

@@ -11,7 +11,7 @@ export const protobufPackage = "mvccpb";
 
 export const protobufFileName = "mvccpb/kv.proto";
 
-/** Keys and events as etcd's clients know them. Names and numbers are the wire; the text is ours. */
+/** etcd's keys and events. Names and field numbers must match etcd's; the comments are our own. */
 
 export interface KeyValue {
   key: Buffer;
@@ -19,20 +19,20 @@ export interface KeyValue {
   createRevision: number;
   /** The revision in which it last changed. */
   modRevision: number;
-  /** 1 when created, one more with every change; 0 in a deletion. */
+  /** 1 at creation, incremented by every change; 0 in a deletion. */
   version: number;
   value: Buffer;
-  /** 0 when no lease removes the key. */
+  /** 0 if the key has no lease. */
   lease: string;
 }
 
 export interface Event {
   type: Event_EventType;
-  /** Of a deletion: the key and the revision of the deletion. */
+  /** For a deletion, only the key and the deletion's revision. */
   kv:
     | KeyValue
     | undefined;
-  /** The pair before the event, when it was asked for and is not compacted. */
+  /** The previous version, if it was requested and is not compacted. */
   prevKv: KeyValue | undefined;
 }
 

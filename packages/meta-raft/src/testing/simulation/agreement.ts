@@ -1,4 +1,4 @@
-// Tells whether a simulated cluster works: one leader for all groups, and everybody with its members and its state.
+// Checks whether a simulated cluster has converged on one leader, membership and state.
 
 import { allMembers } from '../../core/membership.js';
 import type { NodeId } from '../../core/types.js';
@@ -9,21 +9,18 @@ export interface Agreeing {
   readonly nodes: readonly SimNode[];
   /** `metadata` first. */
   readonly groups: readonly GroupName[];
-  /** The node that lost its disk need not be there. */
+  /** The node that lost its disk, which may be absent. */
   readonly lost: NodeId | undefined;
 }
 
-/** Returns the leader: of those who believe it of themselves, the one with the latest term. */
+/** Returns the leader with the highest term. */
 export function leaderOf(nodes: readonly SimNode[], name: GroupName): SimNode | undefined {
   const raftOf = (node: SimNode) => node.running?.groups.get(name)?.raft;
   const leaders = nodes.filter((node) => raftOf(node)?.role.kind === 'leader');
   return leaders.sort((a, b) => (raftOf(b)?.term ?? 0) - (raftOf(a)?.term ?? 0))[0];
 }
 
-/**
- * Tells whether in every group all members lead or follow one leader, the same one, and have the same state, and all
- * groups have the same members.
- */
+/** Returns whether all groups have the same leader and members, and each group's members have the same state. */
 export function agree(cluster: Agreeing): boolean {
   const { nodes, groups } = cluster;
   const leaders = groups.map((name) => leaderOf(nodes, name));

@@ -1,18 +1,18 @@
-// What must be true of the nodes of a cluster at every moment, whatever goes wrong (Raft §5, figure 3).
+// Checks the invariants that must always hold for a cluster (Raft §5, figure 3).
 //
-//   - Election safety: a term has one leader.
-//   - Log matching: two logs with the same entry at some position are the same before it.
-//   - Leader completeness: who leads has every entry that was committed in an earlier term.
-//   - State-machine safety: at the same applied index all states are equal, for ever.
-//   - What is committed at an index never changes.
-//   - A node votes for one candidate in a term, over all its lives.
-//   - What a node has acknowledged in a term, it has after a crash.
-//   - Within a life term, commit index and applied index never fall.
-//   - Who leads is a voter of the membership it has applied.
-//   - Who cannot write does not lead: no heartbeats while a sync hangs for longer than an election timeout.
-//   - A leader moves its commit index to entries of its own term only (Raft §5.4.2).
-//   - What a leader commits was acknowledged by a majority of the membership in force, of both halves of a joint one.
-//   - No change of the membership is begun while another is not applied.
+//   - Election safety: a term has at most one leader.
+//   - Log matching: logs that match at a position match before it.
+//   - Leader completeness: a leader has every entry committed in earlier terms.
+//   - State-machine safety: all states are equal at the same applied index.
+//   - A committed entry never changes.
+//   - A node votes for one candidate per term, across restarts.
+//   - Entries that a node acknowledged in a term survive a crash.
+//   - The term, commit index and applied index never decrease within a process instance.
+//   - A leader is a voter in its applied membership.
+//   - A leader sends no heartbeats while an fsync stalls for longer than an election timeout.
+//   - A leader advances its commit index only to entries of its own term (Raft §5.4.2).
+//   - A committed entry was acknowledged by a majority of the current membership, or of both halves of a joint one.
+//   - No membership change starts while another is unapplied.
 
 import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
@@ -23,12 +23,12 @@ import type { MetaStateMachine } from '../../storage/meta-state-machine.js';
 
 interface CommittedEntry {
   readonly term: Term;
-  /** The term of the leader that committed it first: only later ones need have it. */
+  /** The term in which the entry was first committed. Only later leaders must have it. */
   readonly committedIn: Term;
   readonly sum: number;
 }
 
-/** The state in which a node was seen last. */
+/** A node's last observed state. */
 interface Seen {
   readonly raft: Raft;
   role: 'leader' | 'other';
@@ -44,7 +44,7 @@ interface Observed {
   readonly running: { readonly raft: Raft; readonly machine: MetaStateMachine } | undefined;
 }
 
-/** So many entries are compared between two logs at a time: where they part is near their ends. */
+/** The number of trailing entries to compare, because logs diverge near their ends. */
 const COMPARED_ENTRIES = 100;
 
 export class ClusterOracle {
@@ -70,7 +70,7 @@ export class ClusterOracle {
     return this.#committed.length;
   }
 
-  /** Checks what a node has after recovery, before anything runs. */
+  /** Checks a node's state after recovery, before it runs. */
   observeBoot(node: NodeId, raft: Raft): void {
     const acknowledged = this.#acknowledged.get(node);
     const { term, lastLog } = raft.status;
@@ -81,7 +81,7 @@ export class ClusterOracle {
     assert(kept, `node ${node} acknowledged ${index} in term ${inTerm} and came back with ${lastLog.index}`);
   }
 
-  /** Called for every message that leaves a node. */
+  /** Called for every message that a node sends. */
   observeSent(from: NodeId, message: Message, syncingForMs: number): void {
     if (message.type === 'vote-response' && message.verdict === 'granted')
       this.#observeVote(from, message.term, message.to);
@@ -100,7 +100,7 @@ export class ClusterOracle {
     }
   }
 
-  /** Called after what a node may have done. Cheap where nothing changed. */
+  /** Checks a node after any event. Cheap if nothing changed. */
   check({ id, running }: Observed): void {
     if (!running) return;
     const { raft, machine } = running;
@@ -139,7 +139,7 @@ export class ClusterOracle {
     seen.applied = index;
   }
 
-  /** Compares all logs with each other. Called from time to time. */
+  /** Compares all logs pairwise. Called periodically. */
   checkLogs(nodes: readonly Observed[]): void {
     const rafts = nodes.flatMap(({ running }) => (running ? [running.raft] : []));
     for (const [i, a] of rafts.entries()) for (const b of rafts.slice(i + 1)) compareLogs(a, b);
@@ -148,7 +148,7 @@ export class ClusterOracle {
   #observeVote(voter: NodeId, term: Term, candidate: NodeId): void {
     const key = `${voter}@${term}`;
     const known = this.#votes.get(key);
-    // A candidate asks before its own vote counts, and may crash before it is kept: then it has told nobody of a vote.
+    // A candidate requests votes before its own vote is durable, so a crash may legitimately undo that vote.
     if (voter === candidate && known === undefined) return;
     assert(
       known === undefined || known === candidate,

@@ -1,5 +1,5 @@
-// How the service is set up in a simulation: every limit is drawn small in some seeds, so that what a limit brings
-// about (truncated batches, full windows, snapshots, lost history) happens all the time.
+// Picks random settings for a simulation. Every limit is small in some seeds, so that truncated batches, full windows,
+// snapshots and compaction occur often.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -11,7 +11,7 @@ const REQUEST_TIMEOUT_MS = 4_000;
 
 export function drawSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSettings, 'groups' | 'judged'> {
   return {
-    // The others join when the membership changes, if it does.
+    // Other nodes join only through membership changes.
     founders: prng.chance(0.3) ? ids.slice(0, 3) : ids,
     tickMs: 50,
     core: {
@@ -46,7 +46,7 @@ export function drawSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSetti
   };
 }
 
-/** Draws the groups from a source of its own, so that everything else is drawn as it was when there was one group. */
+/** Picks the groups. It uses a separate generator, so that the choice does not affect a seed's other settings. */
 export function drawGroups(prng: Prng): Pick<NodeSettings, 'groups' | 'judged'> {
   const groups: readonly GroupName[] = prng.chance(0.4) ? ['metadata', 'mqtt', 'offset'] : ['metadata'];
   return { groups, judged: prng.pick(groups) };

@@ -1,15 +1,15 @@
-// How a node may end in a simulation without a fault of the service.
+// Node failures that are expected in a simulation, and do not indicate a bug.
 
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import { SimDiskFault } from '@robustmq/wal/testing';
 import { MetaError } from '../../errors.js';
 
-/** Tells whether a node that lost its disk was refused: it says so and ends. */
+/** Returns whether a node that lost its disk was rejected. */
 export function isTurnedAway(error: unknown): boolean {
   return error instanceof MetaError && (error.code === 'WRONG_INCARNATION' || error.code === 'ALREADY_FOUNDED');
 }
 
-/** Tells whether a node found its disk damaged: it says so and ends, every time it is started. */
+/** Returns whether a node detected corruption on its disk. */
 export function isDamage(error: unknown): boolean {
   return error instanceof MetaError && error.code === 'DAMAGED';
 }

@@ -1,5 +1,5 @@
-// Which node may be lost for good, with its disk or with what is on it: one in a run, and only when the others are sure
-// to go on without it. Nothing hidden in a log may make the lost node one of a majority again.
+// Limits permanent node losses to one per run, and only if the other nodes are certain to keep a quorum. No unapplied
+// log entry may make the lost node necessary for a quorum.
 
 import { allMembers } from '../../core/membership.js';
 import type { Raft } from '../../core/raft.js';
@@ -24,13 +24,13 @@ export class LossBudget {
     this.#lost = node.id;
   }
 
-  /** A change of the members that began while all were there may take one away that is needed without the lost one. */
+  /** Blocks losses during a membership change, which could remove a node that would then be needed. */
   holdDuring(change: Promise<unknown>): void {
     this.#changes++;
     const settled = () => {
       this.#changes--;
     };
-    change.then(settled, settled); // whatever came of it is seen in what follows
+    change.then(settled, settled); // the outcome is observed later
   }
 
   allows(node: SimNode): boolean {

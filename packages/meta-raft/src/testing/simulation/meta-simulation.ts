@@ -1,8 +1,9 @@
-// The whole metadata service under chaos: several nodes in one thread, and one seed that decides everything.
+// A randomized fault simulation of the whole metadata service. Several nodes run in one thread, and one seed determines
+// everything.
 //
-//   chaos    clients work while things go wrong; the oracle looks after every event (cluster-oracle.ts)
-//   healing  nothing goes wrong any more: a leader must come, all members must come to the same state, calls must settle
-//   verdict  what clients saw is judged: linearizable, nothing lost or doubled, watches without a gap
+//   chaos    clients run while faults are injected; the oracle checks invariants (cluster-oracle.ts)
+//   healing  faults stop; a leader must be elected, members must converge, and calls must settle
+//   verdict  the clients' history must be linearizable, with no lost or duplicate writes and no gaps in watches
 
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
@@ -27,12 +28,12 @@ import { describe, judge, picture } from './verdict.js';
 const STEP_MS = 250;
 const STEPS_BETWEEN_COMPARISONS = 8;
 const HEALING_MS = 40_000;
-/** A call with all its attempts, and the time until somebody looks. */
+/** The time for a call with all its retries, plus the check interval. */
 const CALL_SETTLES_MS = 20_000;
-/** A read at the end, when nothing is wrong any more. */
+/** The time for the final read, after healing. */
 const READ_MS = 3_000;
 
-/** Resolves with the report whatever happened. Never run two at once in a process. */
+/** Always resolves with a report. Run only one simulation at a time per process. */
 export function simulateMeta(options: MetaSimulationOptions): Promise<MetaSimulationReport> {
   return new MetaSimulation(options).run();
 }
@@ -143,21 +144,18 @@ class MetaSimulation {
   #sent(from: NodeId, group: GroupId, message: Message): void {
     this.#world.note(from, message.to, message.term, message.type.length);
     if (message.type === 'install-snapshot') this.#snapshots++;
-    // A process that was paused learns of its disk when it goes on.
+    // A paused process notices a disk stall only after it resumes.
     const node = this.#nodes[from - 1];
     const since = Math.max(node?.syncingSinceMs ?? this.#world.nowMs, node?.host.pausedUntilMs ?? 0);
     this.#guard(() => {
       assert(from === message.from && from !== message.to, 'a message is from who sends it, to somebody else');
       this.#oracleOf(nameOf(group)).observeSent(from, message, this.#world.nowMs - since);
     });
-    // What it sends follows from what it has become.
+    // A sent message implies a state change, so check the sender.
     this.#check(from);
   }
 
-  /**
-   * Takes the failure of a node. A disk that fails ends the process, which somebody starts again; anything else is a
-   * fault of the service.
-   */
+  /** Handles a node failure. After a disk fault the process is restarted. Any unexpected failure is a violation. */
   #failed(node: SimNode, error: unknown): void {
     if (node.id === this.#nemesis.lost && isTurnedAway(error)) {
       this.#turnedAway++;
@@ -198,7 +196,7 @@ class MetaSimulation {
     this.#phase = 'healing';
     this.#nemesis.heal();
     for (const node of this.#nodes) {
-      // Down for longer than it would have been, or in the middle of coming back: as good as a new start.
+      // Restart nodes that are still down or recovering.
       if (node.running) continue;
       node.crash('process');
       node.start();
@@ -215,7 +213,7 @@ class MetaSimulation {
       await this.#pass(1000);
       this.#finishMembership();
       if (this.#agrees()) {
-        // Enough for every call to settle and every lease to end.
+        // Wait long enough for all calls to settle and all leases to expire.
         if (this.#world.nowMs >= untilMs - HEALING_MS + CALL_SETTLES_MS + 1000) return;
       }
     }
@@ -223,7 +221,7 @@ class MetaSimulation {
       this.#violate(new AssertionFailure(`all heals and nothing works again: ${picture(this.#nodes)}`));
   }
 
-  /** Ends a change that was begun, and removes a node that will not come back, as an operator would. */
+  /** Completes a joint configuration and removes a lost node, as an operator would. */
   #finishMembership(): void {
     const { lost } = this.#nemesis;
     const leading = this.#leader('metadata')?.running;
@@ -329,7 +327,7 @@ class MetaSimulation {
   }
 }
 
-/** Returns a node as one of its groups sees it. */
+/** Returns a node's state in one group. */
 function inGroup({ id, running }: SimNode, name: GroupName): Parameters<ClusterOracle['check']>[0] {
   return { id, running: running?.groups.get(name) };
 }

@@ -1,5 +1,5 @@
-// What goes wrong in a simulated cluster, and how often. Each seed draws its own weather: most faults are absent in
-// most seeds, so that rare combinations are not drowned (swarm testing).
+// Injects faults into a simulated cluster. Most faults are off in most seeds, so that rare combinations are not masked
+// (swarm testing).
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -36,7 +36,7 @@ export const FAULTS = [
 
 export type Fault = (typeof FAULTS)[number];
 
-/** Milliseconds for a change of the membership to get through. */
+/** The timeout for a membership change. */
 const MEMBERSHIP_MS = 3_000;
 
 export interface NemesisDeps {
@@ -45,7 +45,7 @@ export interface NemesisDeps {
   readonly nodes: readonly SimNode[];
   readonly network: SimNetwork;
   readonly founders: readonly NodeId[];
-  /** Mean of the time between two faults, in milliseconds. */
+  /** The mean time between faults, in milliseconds. */
   readonly meanMs: number;
 }
 
@@ -71,10 +71,7 @@ export class Nemesis {
     network.weather = drawWeather(prng.fork('network'));
   }
 
-  /**
-   * The node that lost its disk, or has one that was damaged: without what it knew it must never take part again under
-   * its id.
-   */
+  /** The node whose disk was lost or damaged. It must never participate again under its id. */
   get lost(): NodeId | undefined {
     return this.#budget.lost;
   }
@@ -94,7 +91,7 @@ export class Nemesis {
     world.schedule(prng.next() * meanMs, { source: 'script', fire: next });
   }
 
-  /** Everything works again, who is paused when its pause is over; who is down comes back. */
+  /** Stops injecting faults and repairs the network and disks. Pauses still run to their end. */
   heal(): void {
     this.#state = 'stopped';
     this.#deps.network.heal();
@@ -122,7 +119,7 @@ export class Nemesis {
         for (const each of nodes) this.#crash(each, 'power', prng.next() * 500);
         return;
       case 'pause':
-        // A second pause does not end the first: what waits for that would come later than the host believes.
+        // A second pause must not shorten the first, because events are already deferred until its end.
         node.host.pausedUntilMs = Math.max(node.host.pausedUntilMs, world.nowMs + Math.min(10_000, 100 + forMs));
         return;
       case 'disk stall':
@@ -164,7 +161,7 @@ export class Nemesis {
     }
   }
 
-  /** The leader every other time: there is most to break. */
+  /** Targets the leader half of the time, because faults there have the most impact. */
   #victim(): SimNode {
     const { prng, nodes } = this.#deps;
     return (prng.chance(0.5) ? this.#leader() : undefined) ?? prng.pick(nodes);
@@ -189,7 +186,7 @@ export class Nemesis {
     });
   }
 
-  /** It comes back under its id. */
+  /** Wipes a node's disk and restarts it with the same id. */
   #wipe(node: SimNode, downMs: number): void {
     if (!this.#budget.allows(node) || !this.#deps.founders.includes(node.id)) return;
     this.#budget.spend(node);
@@ -221,7 +218,7 @@ export class Nemesis {
     });
   }
 
-  /** Noticed by both sides, unless nothing reaches them. */
+  /** Resets a connection. Both sides notice, unless they are partitioned. */
   #reset(one: NodeId, other: NodeId): void {
     this.#deps.network.reset(one, other);
     this.#deps.network.reset(other, one);
@@ -229,11 +226,11 @@ export class Nemesis {
 
   #transfer(to: NodeId): void {
     const group = this.#leader()?.running?.group;
-    // The node that is told to take over may refuse or be too late: the outcome is seen in what follows.
+    // The transfer may fail, and its outcome is observed later.
     group?.transferLeadership(to, { timeoutMs: 2_000 }).catch(() => {});
   }
 
-  /** Against a leader that lives: some believe it gone. */
+  /** Starts an election against a live leader, which some nodes believe to be down. */
   #contest(challenger: SimNode): void {
     const { nodes, prng } = this.#deps;
     for (const { running } of nodes) if (prng.chance(0.7)) running?.raft.forgetLeader();
@@ -260,7 +257,7 @@ export class Nemesis {
       leave: prng.pick(['auto', 'explicit']),
     });
     if (leading.groups.size > 1 || (!isJoint(membership) && prng.chance(0.5))) {
-      // As the service does it: one step at a time, through all groups.
+      // Like the service, make one simple change across all groups.
       this.#budget.holdDuring(leading.alignment.change([step()], MEMBERSHIP_MS));
       return;
     }

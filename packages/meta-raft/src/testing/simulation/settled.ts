@@ -1,12 +1,12 @@
 import { systemClock } from '@robustmq/stdx/clock';
 
 /**
- * Immediates asked for at once. Node polls the sockets between two rounds of them, which took a third of a simulation's
- * time.
+ * The number of immediates scheduled at once. Batching avoids a socket poll per event, which would take a third of the
+ * run time.
  */
 const ROUND = 64;
 
-/** Waits until every promise that can go on has gone on. For one caller at a time. */
+/** Waits until the microtask queue is empty. Supports one caller at a time. */
 export class Settled {
   #left = 0;
   #resolve: (() => void) | undefined;
@@ -18,7 +18,7 @@ export class Settled {
     });
   }
 
-  /** Node lets all promises go on between two immediates, also between two of one round. */
+  /** Node drains microtasks between immediates, even within one batch. */
   #askForRound(): void {
     this.#left = ROUND;
     for (let i = 0; i < ROUND; i++)

@@ -1,4 +1,4 @@
-// What goes on in the groups that are not judged: writes, now and then, from any node, whatever comes of them.
+// Generates background writes from random nodes in the groups that are not checked.
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { GroupName } from '../../driver/group-id.js';

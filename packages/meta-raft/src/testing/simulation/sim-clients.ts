@@ -1,5 +1,5 @@
-// Clients of a simulated cluster: they write, read, keep leases and watch, each on whichever node is up, and write down
-// what they were told.
+// The clients of a simulated cluster. They write, read, renew leases and watch on any running node, and record the
+// responses.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -18,11 +18,11 @@ export interface SimClientsDeps {
   readonly nodes: readonly SimNode[];
   readonly clients: number;
   readonly keys: number;
-  /** Mean of the pause between two calls of a client, in milliseconds. */
+  /** The mean delay between a client's calls, in milliseconds. */
   readonly pauseMs: number;
-  /** No clock runs faster than this: leases may end that much earlier by it. */
+  /** The fastest clock rate, which bounds how early a lease may expire. */
   readonly fastestRate: number;
-  /** Whether the cluster counts on the node, once all is healed. */
+  /** Whether the node is a member after healing. */
   readonly isMember: (node: SimNode) => boolean;
   readonly violated: (error: unknown) => void;
 }
@@ -45,10 +45,10 @@ export class SimClients {
   readonly #deps: SimClientsDeps;
   readonly history: RegisterHistory = new History();
   readonly watches: WatchDraft[] = [];
-  /** The last of each watcher: it goes on to the end. */
+  /** Each watcher's latest watch, which runs until the end. */
   readonly #current = new Map<string, WatchDraft>();
   readonly #open = new Set<OpenCall>();
-  /** The time until which each lease was promised to live, in simulated milliseconds. */
+  /** The simulated time until which each lease is guaranteed. */
   readonly #promises = new Map<string, number>();
   readonly #ended = new Map<string, number>();
   #values = 0;
@@ -78,23 +78,23 @@ export class SimClients {
     for (let i = 0; i < 2; i++) this.#run(this.#watch(`watch ${i}`, this.#deps.prng.fork(`watch ${i}`)));
   }
 
-  /** Makes no new calls; watches go on. */
+  /** Stops new calls. Watches continue. */
   stop(): void {
     this.#state = 'stopped';
   }
 
-  /** Returns a call that has waited for longer than any should, on a node that lives. */
+  /** Returns a call that has been pending for too long on a live node. */
   stranded(longestMs: number): OpenCall | undefined {
     const { nowMs } = this.#deps.world;
     for (const call of this.#open) {
       const { life, pausedUntilMs } = call.node.host;
-      // A node that is paused over and over settles nothing, and nobody can tell.
+      // Count from the end of the last pause, because a paused node cannot settle calls.
       if (call.life === life && nowMs - Math.max(call.sinceMs, pausedUntilMs) > longestMs) return call;
     }
     return undefined;
   }
 
-  /** Called with what any node applied: no lease ends before its time. */
+  /** Called with every node's applied results. Checks that no lease expires early. */
   applied(results: readonly CommandResult[]): void {
     for (const result of results) {
       if (result.kind !== 'lease-revoked' || this.#ended.has(result.id)) continue;
@@ -104,7 +104,7 @@ export class SimClients {
     }
   }
 
-  /** Leases that are counted on still, by id. */
+  /** The guaranteed lifetime of each lease, by id. */
   get promises(): ReadonlyMap<string, number> {
     return this.#promises;
   }
@@ -166,7 +166,7 @@ export class SimClients {
     const endedMs = this.#ended.get(id);
     const untilMs = this.#promises.get(id);
     if (endedMs === undefined || untilMs === undefined || endedMs >= untilMs) return;
-    // a verdict, not an outcome
+    // Reports a violation.
     this.#deps.violated(new Error(`the lease ${id} was to live until ${untilMs} and ended at ${endedMs}`));
   }
 
@@ -194,7 +194,7 @@ export class SimClients {
     return watch;
   }
 
-  /** Follows a watch for a while: one that follows a node which was removed would see nothing more. */
+  /** Follows a watch for a limited time, because a watch on a removed node would receive nothing more. */
   async #follow(watch: WatchDraft, { life }: Found, fromRevision: number): Promise<'compacted' | 'ended'> {
     const ended = Promise.race([life.died, this.#deps.world.passed(WATCH_MS, { source: 'script' })]).then(
       () => undefined,
@@ -215,7 +215,7 @@ export class SimClients {
     }
   }
 
-  /** Resolves with what the call gave; with undefined when it was refused, or the process died. */
+  /** Resolves with the call's result, or with undefined if it was rejected or the process died. */
   async #attempt<T>(found: Found, call: Promise<T>): Promise<T | undefined> {
     const quiet = call.catch((error: unknown) => {
       if (error instanceof MetaError) return undefined;

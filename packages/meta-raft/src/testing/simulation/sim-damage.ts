@@ -1,7 +1,7 @@
-// Bits that flip in what a node keeps, found when it is started next.
+// Flips bits in a node's stored data, which the node finds at its next startup.
 //
-// In the log not in the last write: damage of that cannot be told from one that was torn and never acknowledged
-// (packages/wal, DESIGN.md). So the place is chosen first, and the bit flips when a later write is durable.
+// The last log write is never damaged, because that is indistinguishable from a torn, unacknowledged write
+// (packages/wal, DESIGN.md). So the location is chosen first, and the bit is flipped once a later write is durable.
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { LossBudget } from './loss-budget.js';
@@ -12,7 +12,7 @@ export interface SimDamageDeps {
   readonly world: SimWorld;
   readonly prng: Prng;
   readonly budget: LossBudget;
-  /** Ends the process, and starts it later. */
+  /** Stops the process and restarts it later. */
   readonly restart: (node: SimNode, after: 'power' | 'process') => void;
 }
 
@@ -26,7 +26,7 @@ export class SimDamage {
     this.#deps = deps;
   }
 
-  /** Bits that did flip. */
+  /** The number of flipped bits. */
   get flipped(): number {
     return this.#flipped;
   }
@@ -47,7 +47,7 @@ export class SimDamage {
     const bit = prng.between(0, 7);
     const { lastIndex } = running.raft.log;
     const flip = () => {
-      const isBehind = node.running === running && running.raft.log.appliedIndex > lastIndex; // applied is durable here
+      const isBehind = node.running === running && running.raft.log.appliedIndex > lastIndex; // applied implies durable
       if (!isBehind || !budget.allows(node)) return;
       this.#done(node, () => {
         disk.flipBit(path, at, bit);
@@ -62,12 +62,12 @@ export class SimDamage {
     if (!flip()) return;
     this.#flipped++;
     budget.spend(node);
-    // With the power goes what the state has not synced: then only the log knows what was acknowledged.
+    // A power loss discards the unsynced state, so that only the log has the acknowledged entries.
     restart(node, prng.chance(0.7) ? 'power' : 'process');
   }
 }
 
-/** Returns the place of a byte that was written: damage of any other matters to nobody. */
+/** Returns the position of a non-zero byte, because damage to unwritten space has no effect. */
 function writtenByte(content: Buffer | undefined, prng: Prng): number | undefined {
   if (!content || content.length === 0) return undefined;
   const from = prng.between(0, content.length - 1);

@@ -9,11 +9,11 @@ export interface SimLeaderCallsDeps {
   readonly network: SimNetwork;
   readonly host: SimHost;
   readonly timeoutMs: number;
-  /** Returns the state access of a node; undefined while it is down. */
+  /** Returns a node's state access, or undefined while it is down. */
   readonly accessOf: (node: NodeId) => ReplicatedStateAccess | undefined;
 }
 
-/** Returns the calls of a follower to its leader over the simulated network: request and answer may each be lost. */
+/** Creates a follower's client for the leader over the simulated network. Both requests and responses can be lost. */
 export function createSimLeaderCalls(deps: SimLeaderCallsDeps): LeaderCalls {
   return {
     propose: (leader, command) =>

@@ -1,10 +1,9 @@
-// A database of the level family that loses what LevelDB may lose.
+// A simulated Level database with LevelDB's failure modes.
 //
-// LevelDB writes batches to a log, and begins another file for it when the batches of the present one fill its memory;
-// the former is needed until its batches are written as a table. A synced batch makes durable what is in the same file
-// before it, not what is in the former one. After a loss of power any of the batches that are not durable may be
-// missing, also those in the middle: LevelDB reads on behind a damaged block. What it acknowledges after a batch that
-// found no space is gone when it is opened next, because it lies behind a torn record.
+// LevelDB appends batches to a log file, and rotates it when the memtable is full. The old file is needed until it is
+// flushed to a table. A synced batch makes only its own file durable, not the old one. After a power loss, any
+// non-durable batch may be missing, even between others, because recovery skips damaged blocks. Batches acknowledged
+// after an out-of-space error follow a torn record, and are lost at the next open.
 
 import type { Prng } from '@robustmq/stdx/prng';
 import { SimDiskFault } from '@robustmq/wal/testing';
@@ -24,35 +23,35 @@ interface Bounds {
 
 type Row = [string, Buffer];
 
-/** A file of the log. */
+/** A log file. */
 interface LogFile {
   batches: (readonly Operation[])[];
-  /** So many of its batches are durable. */
+  /** The number of durable batches. */
   synced: number;
-  /** With so many batches it is full. */
+  /** The number of batches at which the file is rotated. */
   readonly batchesMax: number;
 }
 
 const BATCHES_OF_A_LOG_MAX = 30;
-/** How long it takes at most to write the batches of a file as a table. */
+/** The maximum time to flush a log file to a table. */
 const TABLE_MS = 500;
 
 export class SimLevel {
   readonly #world: SimWorld;
   readonly #host: SimHost;
   readonly #prng: Prng;
-  /** The rows that are read: tables and log. */
+  /** The visible rows, from tables and log. */
   #rows = new Map<string, Buffer>();
-  /** The rows that are durable whatever becomes of the log. */
+  /** The rows in tables, which are always durable. */
   #tables = new Map<string, Buffer>();
-  /** The file before the present one, until it is a table. */
+  /** The previous log file, until it is flushed. */
   #formerLog: LogFile | undefined;
   #log: LogFile;
-  /** The rows that are there when it is opened next, once a batch was torn. */
+  /** After a torn batch, the rows that the next open recovers. */
   #beforeTorn: Map<string, Buffer> | undefined;
-  /** A table found no space: nothing more is written until it is opened next. */
+  /** Set when a flush ran out of space. Writes fail until the next open. */
   #hasFailed = false;
-  /** `full`: the next batch finds no space. */
+  /** With `full`, the next batch fails for lack of space. */
   space: 'enough' | 'full' = 'enough';
 
   constructor(world: SimWorld, host: SimHost, prng: Prng) {
@@ -62,7 +61,7 @@ export class SimLevel {
     this.#log = this.#newLog();
   }
 
-  /** Loses power: of what was not durable any part is there. */
+  /** Simulates a power loss. Any subset of the non-durable batches survives. */
   crash(): void {
     const keptShare = this.#prng.next();
     for (const { batches, synced } of this.#logs()) {
@@ -74,7 +73,7 @@ export class SimLevel {
     this.#recover();
   }
 
-  /** Damages one bit of a value, on the medium and as it is read. Returns false when there is nothing. */
+  /** Flips one bit of a value, both on disk and in memory. Returns false if there is no value. */
   flipBit(prng: Prng): boolean {
     const keys = [...this.#rows.keys()].filter((key) => (this.#rows.get(key)?.length ?? 0) > 0);
     if (keys.length === 0) return false;
@@ -92,7 +91,8 @@ export class SimLevel {
   }
 
   /**
-   * Opens the database for the present life of the host: what it has not been told of when that ends, did not happen.
+   * Opens the database for the host's current instance. Operations still pending when that instance ends have no
+   * effect.
    */
   open(): LevelDatabase {
     if (this.#beforeTorn) {
@@ -126,16 +126,16 @@ export class SimLevel {
         };
       },
       compactRange: async () => {
-        // Of the range nothing is asked: LevelDB writes its log as a table first, whatever the range.
+        // The range is ignored, because LevelDB always flushes its log first.
         const log = this.#beginLog();
         await this.#answer();
         if (this.space === 'full')
-          this.#hasFailed = true; // the call does not say so, the next write does
+          this.#hasFailed = true; // reported by the next write, not by this call
         else this.#writeTable(log);
       },
       close: async () => {},
     };
-    return database as unknown as LevelDatabase; // the part of it that the state store uses
+    return database as unknown as LevelDatabase; // only the methods that the state store uses
   }
 
   #answer(): Promise<void> {
@@ -149,7 +149,7 @@ export class SimLevel {
       throw new SimDiskFault('ENOSPC', { kind: 'write', path: 'level' });
     }
     applyTo(this.#rows, operations);
-    // Behind a torn record nothing is kept, whatever is said of it.
+    // Writes after a torn record are acknowledged but not durable.
     if (this.#beforeTorn) return;
     if (this.#log.batches.length >= this.#log.batchesMax) {
       const former = this.#beginLog();
@@ -168,9 +168,9 @@ export class SimLevel {
     return { batches: [], synced: 0, batchesMax: this.#prng.between(1, BATCHES_OF_A_LOG_MAX) };
   }
 
-  /** Returns the file that was the present one. */
+  /** Rotates the log, and returns the old file. */
   #beginLog(): LogFile {
-    // There is one former file: LevelDB waits for its table, which takes no time here.
+    // There is at most one old file, because LevelDB waits for its flush. The wait takes no simulated time.
     if (this.#formerLog) this.#writeTable(this.#formerLog);
     const former = this.#log;
     this.#formerLog = former;
@@ -179,12 +179,12 @@ export class SimLevel {
   }
 
   #writeTable(log: LogFile): void {
-    if (this.#formerLog !== log) return; // it is one
+    if (this.#formerLog !== log) return; // already flushed
     for (const batch of log.batches) applyTo(this.#tables, batch);
     this.#formerLog = undefined;
   }
 
-  /** Opening writes what is in the log as tables. */
+  /** Opening flushes the log to tables. */
   #recover(): void {
     this.#tables = new Map(this.#rows);
     this.#hasFailed = false;

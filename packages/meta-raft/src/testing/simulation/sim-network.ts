@@ -1,5 +1,5 @@
-// The network of a simulated cluster: it loses, repeats, delays and reorders, is cut in one direction or both, and
-// clogs.
+// The network of a simulated cluster, with loss, duplication, delay, reordering, congestion and one- or two-way
+// partitions.
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { InstallSnapshot, NodeId } from '../../core/types.js';
@@ -15,11 +15,11 @@ import type { SimHost, SimWorld } from './sim-world.js';
 export interface NetworkWeather {
   readonly loss: number;
   readonly repeat: number;
-  /** The mean of the delay beyond the least, in milliseconds. */
+  /** The mean delay above the minimum, in milliseconds. */
   readonly delayMs: number;
-  /** Whether later messages may overtake. */
+  /** Whether messages keep their order. */
   readonly order: 'kept' | 'lost';
-  /** Whether messages are encoded. That costs a third of the time, so it is done in some seeds only. */
+  /** Whether messages are encoded. Encoding takes a third of the run time, so only some seeds do it. */
   readonly carries: 'bytes' | 'messages';
 }
 
@@ -32,7 +32,7 @@ export interface SimNetworkDeps {
   readonly world: SimWorld;
   readonly prng: Prng;
   readonly hosts: ReadonlyMap<NodeId, SimHost>;
-  /** Sees every message that leaves a node. */
+  /** Observes every sent message. */
   readonly sent: (from: NodeId, message: GroupMessage) => void;
 }
 
@@ -41,7 +41,7 @@ export class SimNetwork {
   readonly #receivers = new Map<NodeId, PeerReceiver>();
   readonly #incarnations = new Map<NodeId, PeerIncarnations>();
   readonly #answers = new Map<NodeId, Answer>();
-  /** The handshakes that are under way, by connection. */
+  /** The connections with a handshake in progress. */
   readonly #shaking = new Set<string>();
   readonly #lastArrivalMs = new Map<string, number>();
   readonly #cloggedUntilMs = new Map<string, number>();
@@ -56,7 +56,7 @@ export class SimNetwork {
     this.#cut = cut;
   }
 
-  /** Delays everything between two nodes; nothing is lost by it. */
+  /** Delays all messages from one node to another, without losing any. */
   clog(from: NodeId, to: NodeId, forMs: number): void {
     this.#cloggedUntilMs.set(link(from, to), this.#deps.world.nowMs + forMs);
   }
@@ -67,7 +67,7 @@ export class SimNetwork {
     this.weather = { ...FAIR_WEATHER, carries: this.weather.carries };
   }
 
-  /** Closes the sockets of a process that is gone. When the machine lives, it tells those it can reach. */
+  /** Closes a dead process's sockets. If its machine is still up, reachable peers get a connection reset. */
   detach(node: NodeId, farewell: 'said' | 'none'): void {
     this.#receivers.delete(node);
     this.#incarnations.delete(node);
@@ -75,7 +75,7 @@ export class SimNetwork {
     if (farewell === 'said') for (const other of this.#deps.hosts.keys()) this.reset(node, other);
   }
 
-  /** Resets the connection from `from` to `to`: `to` is told, unless nothing reaches it. */
+  /** Resets the connection from `from` to `to`, and notifies `to` if it is reachable. */
   reset(from: NodeId, to: NodeId): void {
     if (from !== to) this.deliver(from, to, () => this.#receivers.get(to)?.disconnected(from));
   }
@@ -84,12 +84,12 @@ export class SimNetwork {
     return this.#receivers.has(node);
   }
 
-  /** Lets the present life of a node answer introductions, before it belongs to a cluster and after. */
+  /** Sets the introduction handler of a node's current instance. */
   answerWith(node: NodeId, answer: Answer): void {
     this.#answers.set(node, answer);
   }
 
-  /** Returns the introductions of a node's present life: what is asked in one life is never answered in the next. */
+  /** Returns the introduction client of a node's current instance. Responses never reach a later instance. */
   meet(from: NodeId): Meet {
     const host = this.#deps.hosts.get(from);
     const life = host?.life;
@@ -113,7 +113,7 @@ export class SimNetwork {
     return said;
   }
 
-  /** Returns the transport of a node's present life. */
+  /** Returns the transport of a node's current instance. */
   transport(node: NodeId, incarnations: PeerIncarnations): PeerTransport {
     return {
       start: (receiver) => {
@@ -127,7 +127,7 @@ export class SimNetwork {
     };
   }
 
-  /** Carries one message of any kind between two hosts. Returns false when it was lost, which nobody is told. */
+  /** Delivers one message of any kind between two hosts. Returns false if it is silently lost. */
   deliver(from: NodeId, to: NodeId, arrive: () => void): boolean {
     const { world, prng, hosts } = this.#deps;
     if (this.#cut(from, to) || prng.chance(this.weather.loss)) return false;
@@ -167,13 +167,13 @@ export class SimNetwork {
     const repeats = this.#deps.prng.chance(this.weather.repeat) ? this.#deps.prng.between(1, 2) : 0;
     for (let i = 0; i <= repeats; i++) {
       if (this.deliver(from, to, arrive) && this.isUp(to)) continue;
-      // A broken connection is noticed now and then; a lost frame otherwise goes unnoticed.
+      // The sender sometimes notices the loss as a broken connection.
       if (this.#deps.prng.chance(0.3)) this.#noticed(from, to);
     }
   }
 
   /**
-   * Tells whether a message may pass, as the real handshake does: each side knows who the other is before
+   * Returns whether a message may pass. As in the real handshake, both sides must have pinned each other's incarnation
    * (peer-incarnations.ts).
    */
   #admits(to: NodeId, { from, sender }: { readonly from: NodeId; readonly sender: PeerIncarnations }): boolean {
@@ -184,11 +184,11 @@ export class SimNetwork {
     } catch {
       return false;
     }
-    own.learn(from, sender.own).catch(() => {}); // refused, or the disk failed, which ends the node by itself
+    own.learn(from, sender.own).catch(() => {}); // a rejection, or a disk failure that stops the node anyway
     return false;
   }
 
-  /** Lets a node learn who another is that it does not know. */
+  /** Performs the handshake with an unknown peer. */
   #shake(from: NodeId, to: NodeId): void {
     const sender = this.#incarnations.get(from);
     const name = link(from, to);
@@ -203,7 +203,7 @@ export class SimNetwork {
       if (this.#incarnations.get(from) === sender) await this.#timed(sender.learn(to, other.own));
     };
     shaken()
-      .catch(() => {}) // asked again with the next message
+      .catch(() => {}) // retried with the next message
       .finally(() => this.#shaking.delete(name));
   }
 
@@ -238,7 +238,7 @@ export class SimNetwork {
     }
   }
 
-  /** Carries a part of a stream. Rejects when it does not arrive: a stream that breaks is noticed on both sides. */
+  /** Delivers one part of a stream. Rejects if it is lost, because both sides notice a broken stream. */
   #hop(from: NodeId, to: NodeId): Promise<void> {
     return this.#timed(
       new Promise((resolve, reject) => {
@@ -249,7 +249,7 @@ export class SimNetwork {
     );
   }
 
-  /** Gives up when nothing moves, as a real transport does. */
+  /** Applies an idle timeout, like the real transport. */
   #timed<Result>(moving: Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const fire = () => reject(lost());

@@ -1,5 +1,5 @@
-// One machine of the simulated cluster, and the real metadata service on it: log store on the real write-ahead log,
-// core, driver, state, leases, history and client. Only disk, database, network and clock are simulated.
+// One machine of a simulated cluster. It runs the real log store, WAL, core, driver, state, leases, history compaction
+// and client. Only the disk, database, network and clock are simulated.
 
 import { assert } from '@robustmq/stdx/assert';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -41,14 +41,14 @@ export interface NodeSettings {
   readonly history: HistoryOptions;
   readonly requestTimeoutMs: number;
   readonly logFileBytes: number;
-  /** `metadata` first, which has the members of the cluster. */
+  /** The groups, `metadata` first. */
   readonly groups: readonly GroupName[];
   readonly space: { readonly reserveBytes: number; readonly ballastBytes: number; readonly checkMs: number };
-  /** The group whose clients are judged; the others are written to, and their nodes looked after. */
+  /** The group whose client history is checked. The other groups get background writes and invariant checks. */
   readonly judged: GroupName;
 }
 
-/** What runs of one group in one life of a node. */
+/** One group's components in one process instance. */
 export interface GroupLife {
   readonly raft: Raft;
   readonly machine: MetaStateMachine;
@@ -57,10 +57,10 @@ export interface GroupLife {
   readonly client: LocalMetaClient;
 }
 
-/** What runs in one life of a node; by itself that of the judged group. */
+/** One process instance of a node. The inherited fields belong to the checked group. */
 export interface NodeLife extends GroupLife {
   readonly groups: ReadonlyMap<GroupName, GroupLife>;
-  /** Changes the members of all groups. */
+  /** Changes the membership of all groups. */
   readonly alignment: GroupAlignment;
   /** Resolves when the process dies. */
   readonly died: Promise<void>;
@@ -72,10 +72,10 @@ export interface SimNodeDeps {
   readonly prng: Prng;
   readonly settings: NodeSettings;
   readonly peer: (node: NodeId) => SimNode | undefined;
-  /** Called when recovery is over and nothing has run yet. */
+  /** Called after recovery, before anything runs. */
   readonly booted: (node: SimNode, life: NodeLife) => void;
   readonly applied: (node: SimNode, results: readonly CommandResult[]) => void;
-  /** Called when the process cannot go on. */
+  /** Called on a fatal error. */
   readonly failed: (node: SimNode, error: unknown) => void;
 }
 
@@ -92,7 +92,7 @@ export class SimNode {
   #running: NodeLife | undefined;
   #die: () => void = () => {};
   #stalledUntilMs = 0;
-  /** The time from which the oldest sync that is under way waits, in simulated milliseconds. */
+  /** The simulated start time of the oldest fsync in flight. */
   #syncingSinceMs: number | undefined;
   slowness = 1;
 
@@ -108,7 +108,7 @@ export class SimNode {
     return this.#disk;
   }
 
-  /** The present life; undefined while the process is down or recovers. */
+  /** The current instance; undefined while the process is down or recovering. */
   get running(): NodeLife | undefined {
     return this.#running;
   }
@@ -124,7 +124,7 @@ export class SimNode {
     });
   }
 
-  /** Ends the process. With `power` what was not synced may be lost; with `process` the page cache is still there. */
+  /** Kills the process. With `power`, unsynced data may be lost. With `process`, the page cache survives. */
   crash(what: 'power' | 'process'): void {
     this.host.life++;
     this.host.pausedUntilMs = 0;
@@ -141,24 +141,24 @@ export class SimNode {
     this.#die();
   }
 
-  /** Lets so many bytes more be written, to the log and to the state alike. */
+  /** Leaves only this many free bytes for the log and the state. */
   fillDisk(leftBytes: number): void {
     this.#disk.capacityBytes = this.#disk.usedBytes + leftBytes;
     for (const level of this.#levels.values()) level.space = leftBytes > 0 ? 'enough' : 'full';
   }
 
-  /** Gives the disk space again. */
+  /** Frees the disk space again. */
   clearDisk(): void {
     this.#disk.capacityBytes = Number.POSITIVE_INFINITY;
     for (const level of this.#levels.values()) level.space = 'enough';
   }
 
-  /** Damages a bit in the state of one of its groups. Returns false when there is nothing. */
+  /** Flips a bit in one group's state. Returns false if the state is empty. */
   flipBitOfState(prng: Prng): boolean {
     return prng.pick([...this.#levels.values()]).flipBit(prng);
   }
 
-  /** Loses power, and comes back with empty disks. */
+  /** Simulates a power loss that also empties the disks. */
   wipe(): void {
     this.crash('power');
     this.#disk = this.#newDisk('second disk');
@@ -226,7 +226,7 @@ export class SimNode {
     multi.start();
   }
 
-  /** Lets the node belong to the cluster: founders meet, as in claim-node.ts, the others wait to be added. */
+  /** Establishes the node's membership. Founders bootstrap as in claim-node.ts, and other nodes wait to be added. */
   async #belong(prng: Prng): Promise<IdentityFile> {
     const { world, network, settings } = this.#deps;
     const { id, host, disk } = this;

@@ -23,21 +23,21 @@ export const protobufPackage = "robustmq.raft.v1";
 export const protobufFileName = "robustmq/raft/v1/proposal.proto";
 
 /**
- * Writes, and reads of single keys, of many callers over one stream: what a broker sends to a metadata node, and a follower
- * to its leader.
+ * Multiplexes writes and single-key reads over one stream, from a broker to a metadata node or from a follower to
+ * its leader.
  *
- * The call carries `authorization: Bearer <secret>` where the cluster has a shared secret. The answerer speaks first: it
- * grants a window. Proposals may be answered in any order, each exactly once while the stream stands. When it ends, what
- * was sent and not answered may have been applied: it is repeated under the identity inside its command, on any
- * stream, and applied once. What was not sent did nothing.
+ * The call carries `authorization: Bearer <secret>` if the cluster has a shared secret. The server first grants a
+ * window. Each proposal gets exactly one response, in any order, while the stream is open. If the stream ends, proposals
+ * without a response may have been applied. They can be retried on any stream, because the identity in the command
+ * deduplicates them. Unsent proposals had no effect.
  */
 
 export const ReadConsistency = {
-  /** UNSPECIFIED - No read: the command is proposed. */
+  /** UNSPECIFIED - Not a read: the command is proposed. */
   UNSPECIFIED: 0,
-  /** LINEARIZABLE - From a state that holds everything that was acknowledged before. */
+  /** LINEARIZABLE - Sees every write acknowledged before the read. */
   LINEARIZABLE: 1,
-  /** SERIALIZABLE - From the state as it is there. */
+  /** SERIALIZABLE - Reads the server's local state, which may lag. */
   SERIALIZABLE: 2,
 } as const;
 
@@ -51,40 +51,40 @@ export namespace ReadConsistency {
 
 export interface SubmitRequest {
   group: number;
-  /** The node asked proposes itself or refuses with NOT_LEADER; it hands nothing on. So a follower asks. */
+  /** Set by followers. The server proposes locally or rejects with NOT_LEADER, and never forwards. */
   here: boolean;
-  /** All that one turn of the sender had. */
+  /** One batch from the sender. */
   proposals: Proposal[];
 }
 
 export interface Proposal {
-  /** The sender's own number for it, never used twice on a stream. */
+  /** Chosen by the sender; unique within a stream. */
   id: number;
-  /** An encoded command (command-codec.ts). The leader puts its own time into it. */
+  /** An encoded command (command-codec.ts). The leader sets its timestamp. */
   command: Buffer;
-  /** How long the sender waits for the answer, in milliseconds. */
+  /** The sender's timeout in milliseconds. */
   timeoutMs: number;
   /**
-   * The command is a transaction of ranges without conditions. Nothing is proposed: it is answered from the state of the node
-   * asked. Answers travel together, so large ones are better asked for with a call of their own.
+   * Marks the command as an unconditional transaction of ranges, served from the server's state without a proposal.
+   * Responses are batched, so use a unary call for large reads.
    */
   read: ReadConsistency;
   /**
-   * The id of a lease that is to live on: then there is no command. Only the leader can do it; it hands nothing on. The result is
-   * that of a grant. A node that does not know the field refuses the empty command with INVALID.
+   * The id of a lease to renew; the command is then empty. Only the leader serves it, and it is never forwarded. The
+   * result is that of a grant. A node that does not know this field rejects the empty command with INVALID.
    */
   keepAlive: string;
 }
 
 export interface SubmitResponse {
-  /** In the first response, and only there. */
+  /** Set only in the first response. */
   window: Window | undefined;
   answers: ProposalAnswer[];
-  /** host:port of the leader as far as it is known. Said when it changed: what goes there is not handed on. */
+  /** The leader's host:port, sent when it changes. Requests to that address avoid forwarding. */
   leader: string;
 }
 
-/** What may be sent and not answered; more is refused with OVERLOADED. A single proposal may be larger than `bytes`. */
+/** The limits for outstanding proposals. More are rejected with OVERLOADED. A single proposal may exceed `bytes`. */
 export interface Window {
   proposals: number;
   bytes: number;
@@ -100,7 +100,7 @@ export interface ProposalAnswer {
     | undefined;
 }
 
-/** An error without a result: code, next step and text as docs/reference/errors.md has them. */
+/** An error, with the code and next step listed in docs/reference/errors.md. */
 export interface Refusal {
   code: string;
   next: string;

@@ -28,19 +28,19 @@ export const protobufPackage = "robustmq.raft.v1";
 export const protobufFileName = "robustmq/raft/v1/raft.proto";
 
 /**
- * Between the nodes that run Raft.
+ * The protocol between Raft peers.
  *
  * Deliver and InstallSnapshot carry the metadata robustmq-cluster (the cluster's name and id), robustmq-from and
  * robustmq-to (node ids), robustmq-from-incarnation and, once it is known, robustmq-to-incarnation,
- * robustmq-protocol (2), and `authorization: Bearer <secret>` where the cluster has a shared secret. A call whose
- * metadata does not fit is refused with FAILED_PRECONDITION or UNAUTHENTICATED before anything is read.
+ * robustmq-protocol (2), and `authorization: Bearer <secret>` if the cluster has a shared secret. A call whose
+ * metadata does not match is rejected with FAILED_PRECONDITION or UNAUTHENTICATED before anything is read.
  */
 
 export const Standing = {
   UNSPECIFIED: 0,
-  /** MEETING - Belongs to no cluster yet and has not met all founders. */
+  /** MEETING - Has no cluster yet, and has not seen all founders. */
   MEETING: 1,
-  /** AGREED - Has met all founders, and takes no other incarnation of any of them any more. */
+  /** AGREED - Has seen all founders, and accepts no other incarnation for any of them. */
   AGREED: 2,
   /** MEMBER - Belongs to a cluster. */
   MEMBER: 3,
@@ -57,7 +57,7 @@ export namespace Standing {
 
 export const VotePhase = {
   UNSPECIFIED: 0,
-  /** PRE_VOTE - Asks whether the same vote request would be granted; changes nothing. */
+  /** PRE_VOTE - Checks whether the vote would be granted, without changing any state. */
   PRE_VOTE: 1,
   VOTE: 2,
 } as const;
@@ -94,28 +94,28 @@ export interface Introduction {
   /** The cluster's name. */
   cluster: string;
   from: number;
-  /** Whom the sender believes to speak to. */
+  /** The intended receiver. */
   to: number;
-  /** The sender's. */
+  /** The sender's incarnation. */
   incarnation: string;
-  /** Whom the sender is to found the cluster with, itself included. */
+  /** The sender's configured founders, including itself. */
   founders: number[];
   standing: Standing;
-  /** The founders the sender has met, itself included; of a member, those its cluster was founded by. */
+  /** The founders that the sender has seen, including itself. For a member, its cluster's founders. */
   met: MemberIncarnation[];
-  /** Of a member. */
+  /** Set only by members. */
   clusterId: string;
 }
 
 export interface DeliverRequest {
-  /** All that one turn of the sender had for this peer, in order. */
+  /** One batch of messages for this peer, in order. */
   messages: GroupMessage[];
 }
 
 export interface DeliverResponse {
   /** The receiver's protocol version. */
   protocol: number;
-  /** The receiver's. */
+  /** The receiver's incarnation. */
   incarnation: string;
 }
 
@@ -147,18 +147,18 @@ export interface VoteRequest {
   lastLog:
     | LogPosition
     | undefined;
-  /** The leader itself asked for this election. */
+  /** The leader requested this election. */
   transfer: boolean;
 }
 
 export interface VoteResponse {
   phase: VotePhase;
   granted: boolean;
-  /** How far the responder knows the log to be committed. */
+  /** The responder's commit position. */
   committed: LogPosition | undefined;
 }
 
-/** Its index follows from its place in the request. */
+/** The index is implied by the entry's position in the request. */
 export interface Entry {
   term: number;
   kind: EntryKind;
@@ -169,7 +169,7 @@ export interface AppendRequest {
   previous: LogPosition | undefined;
   entries: Entry[];
   commitIndex: number;
-  /** It only tells what is committed: an answer is needed only to reject it. */
+  /** The request carries only the commit index, and needs a response only if it is rejected. */
   answerSpared: boolean;
 }
 
@@ -194,7 +194,7 @@ export interface Heartbeat {
 
 export interface HeartbeatResponse {
   readToken: number;
-  /** The sender's disk has no room for more. */
+  /** The sender is low on disk space. */
   shortOfSpace: boolean;
 }
 
@@ -207,7 +207,7 @@ export interface ReadIndexRequest {
 
 export interface ReadIndexResponse {
   requestId: number;
-  /** Absent: the leader cannot serve it now. */
+  /** Absent if the leader cannot serve the read now. */
   readIndex?: number | undefined;
 }
 
@@ -217,17 +217,17 @@ export interface Membership {
   learners: number[];
   learnersNext: number[];
   autoLeave: boolean;
-  /** Of members that were added or moved since the founding. */
+  /** The addresses of members that were added or moved after bootstrap. */
   addresses: MemberAddress[];
-  /** Ids that were given up for ever. */
+  /** Permanently removed ids. */
   retired: number[];
-  /** Which data directory a member's id belongs to. */
+  /** The incarnation bound to each member id. */
   incarnations: MemberIncarnation[];
 }
 
 export interface MemberIncarnation {
   node: number;
-  /** 16 hexadecimal digits, drawn when the node's directory was made. */
+  /** 16 random hexadecimal digits, generated when the node's directory was created. */
   incarnation: string;
 }
 
@@ -240,13 +240,13 @@ export interface MemberAddress {
 export interface InstallSnapshotRequest {
   part:
     | //
-    /** First, once. */
+    /** The first part. */
     { $case: "header"; value: SnapshotHeader }
     | //
-    /** Then the state, in order, at most 256 KiB each. */
+    /** The state, in order, in chunks of at most 256 KiB. */
     { $case: "chunk"; value: Buffer }
     | //
-    /** Last: without it the state is not whole. */
+    /** The last part. Without it, the snapshot is incomplete. */
     { $case: "end"; value: SnapshotEnd }
     | undefined;
 }
@@ -269,7 +269,7 @@ export interface InstallSnapshotResponse {
 
 export interface ProposeRequest {
   group: number;
-  /** An encoded command (command-codec.ts). The leader puts its own time into it. */
+  /** An encoded command (command-codec.ts). The leader sets its timestamp. */
   command: Buffer;
 }
 
@@ -279,13 +279,13 @@ export interface ProposeResponse {
     /** The command's result (result-codec.ts). */
     { $case: "result"; value: Buffer }
     | //
-    /** The node asked does not lead. Nothing was done. */
+    /** The receiver is not the leader, and the request had no effect. */
     { $case: "notLeader"; value: NotLeader }
     | undefined;
 }
 
 export interface NotLeader {
-  /** Absent: not known. */
+  /** Absent if unknown. */
   leader?: number | undefined;
 }
 
@@ -298,7 +298,7 @@ export interface KeepLeaseAliveResponse {
   outcome:
     | { $case: "ttlMs"; value: number }
     | //
-    /** The lease is gone. */
+    /** The lease does not exist. */
     { $case: "gone"; value: LeaseGone }
     | { $case: "notLeader"; value: NotLeader }
     | undefined;
@@ -2570,7 +2570,7 @@ export const LeaseRemainingResponse: MessageFns<LeaseRemainingResponse> = {
 
 export type RaftPeerServiceService = typeof RaftPeerServiceService;
 export const RaftPeerServiceService = {
-  /** Who are you? Asked by a node that belongs to no cluster yet, answered by every node (founding.ts). */
+  /** Exchanges introductions during bootstrap. Sent by nodes without a cluster, and served by every node. */
   meet: {
     path: "/robustmq.raft.v1.RaftPeerService/Meet" as const,
     requestStream: false as const,
@@ -2581,9 +2581,9 @@ export const RaftPeerServiceService = {
     responseDeserialize: (value: Buffer): MeetResponse => MeetResponse.decode(value),
   },
   /**
-   * One long-lived stream from each node to each of its peers. The answers to what is sent here come on the peer's
-   * own stream: Raft's messages may be lost and need no order between the two. The receiver says Welcome, and says it
-   * again about twice a second while messages come, so that the sender knows a link that passes data one way only.
+   * One long-lived stream from each node to each of its peers. Raft responses use the peer's own stream, because Raft
+   * tolerates loss and reordering. The receiver acknowledges the stream once, and then about twice a second while
+   * messages arrive, so that the sender can detect a one-way network failure.
    */
   deliver: {
     path: "/robustmq.raft.v1.RaftPeerService/Deliver" as const,
@@ -2594,7 +2594,7 @@ export const RaftPeerServiceService = {
     responseSerialize: (value: DeliverResponse): Buffer => Buffer.from(DeliverResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeliverResponse => DeliverResponse.decode(value),
   },
-  /** A state for a node that fell behind the log. Answered when the receiver holds all of it, verified. */
+  /** Sends a snapshot to a lagging node, which responds once it has received and verified all of it. */
   installSnapshot: {
     path: "/robustmq.raft.v1.RaftPeerService/InstallSnapshot" as const,
     requestStream: true as const,
@@ -2609,20 +2609,20 @@ export const RaftPeerServiceService = {
 } as const;
 
 export interface RaftPeerServiceServer extends UntypedServiceImplementation {
-  /** Who are you? Asked by a node that belongs to no cluster yet, answered by every node (founding.ts). */
+  /** Exchanges introductions during bootstrap. Sent by nodes without a cluster, and served by every node. */
   meet: handleUnaryCall<MeetRequest, MeetResponse>;
   /**
-   * One long-lived stream from each node to each of its peers. The answers to what is sent here come on the peer's
-   * own stream: Raft's messages may be lost and need no order between the two. The receiver says Welcome, and says it
-   * again about twice a second while messages come, so that the sender knows a link that passes data one way only.
+   * One long-lived stream from each node to each of its peers. Raft responses use the peer's own stream, because Raft
+   * tolerates loss and reordering. The receiver acknowledges the stream once, and then about twice a second while
+   * messages arrive, so that the sender can detect a one-way network failure.
    */
   deliver: handleBidiStreamingCall<DeliverRequest, DeliverResponse>;
-  /** A state for a node that fell behind the log. Answered when the receiver holds all of it, verified. */
+  /** Sends a snapshot to a lagging node, which responds once it has received and verified all of it. */
   installSnapshot: handleClientStreamingCall<InstallSnapshotRequest, InstallSnapshotResponse>;
 }
 
 export interface RaftPeerServiceClient extends Client {
-  /** Who are you? Asked by a node that belongs to no cluster yet, answered by every node (founding.ts). */
+  /** Exchanges introductions during bootstrap. Sent by nodes without a cluster, and served by every node. */
   meet(request: MeetRequest, callback: (error: ServiceError | null, response: MeetResponse) => void): ClientUnaryCall;
   meet(
     request: MeetRequest,
@@ -2636,14 +2636,14 @@ export interface RaftPeerServiceClient extends Client {
     callback: (error: ServiceError | null, response: MeetResponse) => void,
   ): ClientUnaryCall;
   /**
-   * One long-lived stream from each node to each of its peers. The answers to what is sent here come on the peer's
-   * own stream: Raft's messages may be lost and need no order between the two. The receiver says Welcome, and says it
-   * again about twice a second while messages come, so that the sender knows a link that passes data one way only.
+   * One long-lived stream from each node to each of its peers. Raft responses use the peer's own stream, because Raft
+   * tolerates loss and reordering. The receiver acknowledges the stream once, and then about twice a second while
+   * messages arrive, so that the sender can detect a one-way network failure.
    */
   deliver(): ClientDuplexStream<DeliverRequest, DeliverResponse>;
   deliver(options: Partial<CallOptions>): ClientDuplexStream<DeliverRequest, DeliverResponse>;
   deliver(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<DeliverRequest, DeliverResponse>;
-  /** A state for a node that fell behind the log. Answered when the receiver holds all of it, verified. */
+  /** Sends a snapshot to a lagging node, which responds once it has received and verified all of it. */
   installSnapshot(
     callback: (error: ServiceError | null, response: InstallSnapshotResponse) => void,
   ): ClientWritableStream<InstallSnapshotRequest>;
@@ -2671,7 +2671,7 @@ export const RaftPeerServiceClient = makeGenericClientConstructor(
   serviceName: string;
 };
 
-/** What a follower asks of the leader for its clients. */
+/** Client requests that a follower forwards to the leader. */
 export type MetaForwardServiceService = typeof MetaForwardServiceService;
 export const MetaForwardServiceService = {
   propose: {
