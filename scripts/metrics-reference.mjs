@@ -89,7 +89,7 @@ const EXPLAINED = {
   mqtt_cluster_waiting:
     'Answers to clients that wait for other brokers now, by `for`: `messages` (PUBACK and PUBREC), `filters` (SUBACK), `sessions` (CONNACK).',
   meta_raft_dropped_messages_total:
-    'Messages of peers that were not taken: too many at once, or entries for a full disk.',
+    'Incoming peer messages that were dropped: too many at once, or entries for a full disk.',
   meta_proposals_total: 'Writes, by `outcome`: `applied`, `rejected`, `failed`.',
   meta_peer_lag_entries: 'By `peer`, on the leader: entries that the peer does not have yet.',
   meta_proposal_streams_waiting: 'Proposals taken from streams and not answered; at most 4,096 of each stream.',
@@ -99,7 +99,7 @@ const EXPLAINED = {
   meta_snapshot_seconds: 'By `direction` (`sent`, `received`): how long the last snapshot was on its way.',
   meta_disk_short: '1 while this node is short of space (`meta.disk_reserve_bytes`).',
   meta_log_waiting_bytes: 'Taken by the Raft log and not durable yet; bounded, also while the disk is full.',
-  meta_snapshots_failed_total: 'Snapshots that arrived in part, here or at a peer.',
+  meta_snapshots_failed_total: 'Failed snapshot transfers, here or at a peer.',
   meta_wal_bytes_total: 'Bytes on disk of the frames that became durable.',
   journal_append_bytes_total: 'Bytes of the batches handed to the WAL, by `disk`.',
   journal_batches_total: 'Batches handed to the WAL, by `disk`.',

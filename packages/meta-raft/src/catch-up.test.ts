@@ -42,7 +42,7 @@ it('a node waits for a large state as long as more of it comes, and no longer', 
   await cluster.settled(leader.group.propose(Buffer.from('meanwhile')));
   expect(await cluster.settled(caughtUp)).toBe(301);
   expect(said.length).toBeGreaterThanOrEqual(8);
-  expect(said).toContain('the metadata comes from another node, 0 MiB so far');
+  expect(said).toContain('receiving a metadata snapshot, 0 MiB so far');
 
   await away.kill();
   await cluster.restart(away.id);
@@ -57,5 +57,5 @@ it('a node does not wait for ever where each snapshot breaks off', async () => {
     if (part === 20) throw new Error('the connection is cut');
   });
   const options = { clock: cluster.clock, silenceMsMax: 5_000, readMsMax: 500, signal: undefined, onProgress() {} };
-  await expect(cluster.settled(catchUp([away.group], options))).rejects.toThrow('broke off');
+  await expect(cluster.settled(catchUp([away.group], options))).rejects.toThrow('was aborted');
 });

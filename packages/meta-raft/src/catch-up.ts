@@ -91,10 +91,10 @@ class Position {
 
 function whyNothing(silenceMsMax: number, positions: readonly Position[]): string {
   const broken = positions.reduce((sum, position) => sum + position.broken, 0);
-  if (broken < BROKEN_MAX) return `Nothing came from a leader for ${silenceMsMax} ms.`;
+  if (broken < BROKEN_MAX) return `Nothing was received from a leader for ${silenceMsMax} ms.`;
   return (
-    `The metadata came in part ${broken} times, and broke off. The log of the node that leads says why; this one needs ` +
-    'room on its disk for all of it, and a connection that lasts until it is here.'
+    `The metadata snapshot transfer was aborted ${broken} times. Check the log of the leader. This node needs ` +
+    'enough disk space for the whole snapshot, and a stable connection.'
   );
 }
 
@@ -102,10 +102,10 @@ function howFar(groups: readonly LaggingGroup[]): string | undefined {
   for (const { snapshots } of groups) {
     const { phase, bytes = 0 } = snapshots.incoming ?? {};
     const size = `${Math.round(bytes / MiB)} MiB`;
-    if (phase === 'arrives') return `the metadata comes from another node, ${size} so far`;
-    if (phase === 'is installed') return `the metadata that came from another node is read, ${size} so far`;
+    if (phase === 'arrives') return `receiving a metadata snapshot, ${size} so far`;
+    if (phase === 'is installed') return `installing a metadata snapshot, ${size} so far`;
   }
   if (groups.some((group) => group.status().leader === undefined)) return undefined; // replaying the local log
   const applied = groups.reduce((sum, group) => sum + group.status().appliedIndex, 0);
-  return `changes of the metadata are taken over, ${applied} so far`;
+  return `applying metadata changes, ${applied} so far`;
 }

@@ -19,9 +19,9 @@ import { logDirectoryIn } from './storage/directories.js';
 import { meetOverGrpc, PeerService } from './transport/introductions.js';
 
 const LATE_FOUNDER =
-  'a node with an empty directory came to found a cluster with this one, which has a cluster: it was turned away. To join it needs meta.join = true, and a node_id that was never used';
+  'rejected a node with an empty directory that tried to bootstrap, because this cluster already exists. To join, it needs meta.join = true and a node_id that was never used';
 const STRANGER =
-  'a node of another cluster looked for others of its own here, and was turned away: correct its cluster_name or its meta.peers';
+  'rejected a node of another cluster that tried to bootstrap with this node: correct its cluster_name or its meta.peers';
 
 export interface ClaimedNode {
   readonly file: IdentityFile;
@@ -68,7 +68,7 @@ export async function claimNode(
     else await join(file, learned, { options, deps });
   }
   const { clusterId } = file.identity;
-  if (clusterId === undefined) throw new MetaError('FAILED', `${directory} did not take the id of the cluster.`);
+  if (clusterId === undefined) throw new MetaError('FAILED', `${directory} did not store the cluster id.`);
   return { file, clusterId, learned, peerService };
 }
 
@@ -85,7 +85,7 @@ async function lockDirectory(disk: Disk, directory: string, closing: CloseStack)
 async function refuseLostLog(disk: Disk, directory: string, { identity }: IdentityFile): Promise<void> {
   const log = logDirectoryIn(directory);
   if (!identity.begun || ((await disk.exists(log)) && (await disk.list(log)).length > 0)) return;
-  const message = `The Raft log is gone from ${log}: this node does not know any more what it voted for and acknowledged. Remove the member and add the node under a new id, with meta.join and an empty directory.`;
+  const message = `The Raft log is missing from ${log}: this node has lost its votes and acknowledgements. Remove the member and add the node under a new id, with meta.join and an empty directory.`;
   throw new MetaError('DAMAGED', message);
 }
 
@@ -94,10 +94,7 @@ async function found(founding: Founding, options: ResolvedMetaOptions, deps: Met
   const { clock, logger, signal } = deps;
   refuseLateBootstrap(founding, options);
   if (options.bootstrap && options.founders.length > 1) {
-    logger.warn(
-      { node },
-      'founding a cluster of this node alone, as it was told to bootstrap; the others have to join it',
-    );
+    logger.warn({ node }, 'bootstrapping a single-node cluster as requested; the other nodes must join it');
   }
   await foundCluster({
     founding,
@@ -117,7 +114,7 @@ async function found(founding: Founding, options: ResolvedMetaOptions, deps: Met
 function refuseLateBootstrap(founding: Founding, { bootstrap, node }: ResolvedMetaOptions): void {
   if (!bootstrap || founding.introduction.standing !== 'agreed' || founding.founders.length === 1) return;
   const others = founding.founders.filter((id) => id !== node).join(', ');
-  const message = `Node ${node} has agreed with nodes ${others} to found a cluster with them, and they may have done so. Start it without --bootstrap, or with an empty metadata directory if none of them has ever served.`;
+  const message = `Node ${node} has agreed with nodes ${others} to bootstrap a cluster, which they may already have done. Start it without --bootstrap, or with an empty metadata directory if none of them has ever served requests.`;
   throw new MetaError('ALREADY_FOUNDED', message);
 }
 

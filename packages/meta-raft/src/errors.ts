@@ -1,57 +1,57 @@
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue, type NextStep } from '@robustmq/stdx/coded-error';
 
 export const META_ERRORS = {
-  NOT_LEADER: { next: 'elsewhere', when: 'this node does not lead the group; nothing was done' },
+  NOT_LEADER: { next: 'elsewhere', when: 'this node is not the leader of the group; nothing was done' },
   UNAVAILABLE: {
     next: 'later',
-    when: 'no leader is known, no endpoint can be reached, or the members of the cluster are being changed; nothing was done',
+    when: 'no leader is known, no endpoint is reachable, or a membership change is in progress; nothing was done',
   },
-  DEADLINE: { next: 'unknown', when: 'the time limit passed before an answer; the change may still be applied' },
+  DEADLINE: { next: 'unknown', when: 'the request timed out; the change may still be applied' },
   OUTCOME_UNKNOWN: {
     next: 'unknown',
-    when: 'the connection or the leader was lost before an answer, and whether the change was applied cannot be told',
+    when: 'the connection or the leader was lost before the response; the change may or may not have been applied',
   },
   FORGOTTEN: {
     next: 'unknown',
-    when: 'a repeated write came after what its first attempt did was forgotten; read the state before trying again',
+    when: 'a write was retried after the result of its first attempt was evicted; read the state before trying again',
   },
-  OVERLOADED: { next: 'later', when: 'a queue, byte or request budget is used up; retry after a pause' },
+  OVERLOADED: { next: 'later', when: 'a queue, size or request limit is reached; retry later' },
   NO_SPACE: {
     next: 'later',
-    when: 'the disk of the metadata is full; nothing was done, and writes resume when it has space',
+    when: 'the metadata disk is full; nothing was done, and writes resume when space is freed',
   },
-  COMPACTED: { next: 'never', when: 'the revision is older than the kept history; list again and go on from there' },
-  FUTURE_REVISION: { next: 'never', when: 'the revision has not happened yet' },
-  LEASE_NOT_FOUND: { next: 'never', when: 'the lease expired or was revoked, or never was; grant a new one' },
-  LEASE_EXISTS: { next: 'never', when: 'a lease of that id was granted before' },
-  TTL_TOO_LARGE: { next: 'never', when: 'a lease was asked for longer than any may last' },
-  BAD_TRANSFEREE: { next: 'never', when: 'leadership was to go to a node that is no voting member' },
-  MEMBER_NOT_FOUND: { next: 'never', when: 'a change of the membership names a node that is no member' },
-  MEMBER_EXISTS: { next: 'never', when: 'a node to be added has the id or the address of a member' },
-  NOT_LEARNER: { next: 'never', when: 'a node to be promoted is no learner' },
-  LEARNER_NOT_READY: { next: 'later', when: 'a learner to be promoted has not caught up with the leader' },
+  COMPACTED: { next: 'never', when: 'the revision was compacted; list the keys again and resume from that revision' },
+  FUTURE_REVISION: { next: 'never', when: 'the revision is in the future' },
+  LEASE_NOT_FOUND: { next: 'never', when: 'the lease expired, was revoked or never existed; grant a new one' },
+  LEASE_EXISTS: { next: 'never', when: 'a lease with that id already exists' },
+  TTL_TOO_LARGE: { next: 'never', when: 'the requested lease TTL exceeds the maximum' },
+  BAD_TRANSFEREE: { next: 'never', when: 'the target of a leadership transfer is not a voter' },
+  MEMBER_NOT_FOUND: { next: 'never', when: 'a membership change names a node that is not a member' },
+  MEMBER_EXISTS: { next: 'never', when: 'the node to add has the id or address of an existing member' },
+  NOT_LEARNER: { next: 'never', when: 'the node to promote is not a learner' },
+  LEARNER_NOT_READY: { next: 'later', when: 'the learner to promote has not caught up with the leader' },
   UNHEALTHY: {
     next: 'later',
-    when: 'a change of the membership would need voters that are not alive; nothing was changed',
+    when: 'a membership change would leave no live quorum; nothing was changed',
   },
-  REMOVED: { next: 'never', when: 'the node was removed from the cluster; its id is not used again' },
+  REMOVED: { next: 'never', when: 'the node was removed from the cluster; its id cannot be reused' },
   WRONG_INCARNATION: {
     next: 'never',
-    when: 'a node comes with another data directory than the cluster knows its id by; correct data_path, or when the directory is lost remove the member and add it under a new id',
+    when: 'a node has a different data directory than the cluster expects for its id; correct data_path or, if the directory is lost, remove the member and add it under a new id',
   },
   ALREADY_FOUNDED: {
     next: 'never',
-    when: 'a fresh node is to found a cluster, and a peer belongs to one already; start it with meta.join under a new id',
+    when: 'a fresh node is configured to bootstrap a cluster, but a peer already belongs to one; start it with meta.join under a new id',
   },
   FENCED: { next: 'never', when: 'another process has taken over with a higher epoch; nothing was done' },
   KEY_NOT_FOUND: { next: 'never', when: 'a put that keeps the old value or lease found no such key' },
   DUPLICATE_KEY: { next: 'never', when: 'a transaction changes the same key twice' },
   INVALID: { next: 'never', when: 'a key, value, range, revision, ttl or option is out of its legal range' },
-  TOO_LARGE: { next: 'never', when: 'a request is larger, or has more operations, than the limits allow' },
+  TOO_LARGE: { next: 'never', when: 'a request exceeds the size or operation limit' },
   NOT_SUPPORTED: { next: 'never', when: 'this service does not offer the operation' },
   UNAUTHENTICATED: {
     next: 'never',
-    when: 'the shared secret is missing or wrong; at an etcd, the login is, or its role may not touch the key',
+    when: 'the shared secret is missing or wrong; with etcd, the credentials are wrong or the role has no permission for the key',
   },
   WRONG_CLUSTER: { next: 'never', when: 'the other side belongs to another cluster, or speaks another protocol' },
   DIRECTORY_MISMATCH: {
@@ -60,15 +60,18 @@ export const META_ERRORS = {
   },
   DAMAGED: {
     next: 'never',
-    when: 'log or state on disk fail their checks; repair the directory, or replace this node by one with an empty directory and a new id',
+    when: 'the log or state on disk is corrupt; repair the directory, or replace this node with one that has an empty directory and a new id',
   },
-  FAILED: { next: 'unknown', when: 'storage failed for good (a write or sync error); this node serves no more' },
+  FAILED: {
+    next: 'unknown',
+    when: 'storage failed permanently (a write or fsync error); this node has stopped serving',
+  },
   CLOSED: { next: 'never', when: 'the client or the service was closed' },
 } as const satisfies ErrorCatalogue;
 
 /** Advice appended to errors about damaged files. */
 export const REPAIR_OR_REPLACE =
-  'Repair the directory, or replace this node by one with an empty directory and a new id.';
+  'Repair the directory, or replace this node with one that has an empty directory and a new id.';
 
 export type MetaErrorCode = keyof typeof META_ERRORS;
 

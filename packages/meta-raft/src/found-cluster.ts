@@ -55,7 +55,7 @@ async function ask({ founding, meet, logger }: FoundClusterOptions, peer: NodeId
     } catch (error) {
       if (error instanceof MetaError && (error.code === 'FAILED' || error.code === 'DAMAGED')) throw error;
       if (error instanceof MetaError && isForGood(error)) founding.hearRefusal(peer, error.message);
-      logger.debug({ peer, error: errorMessage(error) }, 'a founder was not met yet');
+      logger.debug({ peer, error: errorMessage(error) }, 'a founder has not been reached yet');
       return;
     }
     if (founding.introduction.standing === said.standing) return;
@@ -72,7 +72,7 @@ function isForGood({ next, code }: MetaError): boolean {
 
 function tooLate({ founding, timeoutMs, addressOf }: FoundClusterOptions): MetaError {
   const all = founding.founders.map((node) => `${node} at ${addressOf(node)}`).join(', ');
-  const message = `The cluster was not founded within ${timeoutMs / 1000} s: this node waits for ${founding.waitingFor().join(', ')}. All founders (${all}) must run with the same meta.peers and secret and reach each other once. To found a cluster of this node alone, start it with --bootstrap, and the others with meta.join.`;
+  const message = `The cluster was not bootstrapped within ${timeoutMs / 1000} s: this node is waiting for ${founding.waitingFor().join(', ')}. All founders (${all}) must run with the same meta.peers and secret and reach each other once. To bootstrap with only this node, start it with --bootstrap, and the other nodes with meta.join.`;
   return new MetaError('UNAVAILABLE', message);
 }
 
@@ -95,7 +95,8 @@ class WaitingLog {
     if (now < this.#againMs && (this.#last === '' || who === this.#last)) return;
     this.#last = who;
     this.#againMs = now + SAID_AGAIN_MS;
-    const text = 'waiting for all founders of the cluster: it begins once all have met. Start those that are missing';
+    const text =
+      'waiting for all founders of the cluster: bootstrap completes once all can reach each other. Start the missing nodes';
     logger.info({ waitingFor: who }, text);
   }
 }

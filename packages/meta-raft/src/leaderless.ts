@@ -21,12 +21,12 @@ export function whyLeaderless({ self, voters, heard, lastLeader }: Leaderless): 
     const wanted =
       voters.length === 1
         ? `${nodes(voters)} has the only vote`
-        : `${majority} of ${nodes(voters)} must run and hear each other`;
-    return `this node hears ${whom}, and ${wanted}. Start ${nodes(unheard)}, or look at the network between them`;
+        : `${majority} of ${nodes(voters)} must be running and reach each other`;
+    return `this node reaches ${whom}, and ${wanted}. Start ${nodes(unheard)}, or check the network between them`;
   }
   if (lastLeader !== undefined && unheard.includes(lastLeader))
-    return `this node hears ${nodes(heardVoters)}, and not node ${lastLeader}, which led the metadata last. If node ${lastLeader} runs, look at the network between nodes ${self} and ${lastLeader}`;
-  return 'no node leads the metadata just now: an election takes some seconds';
+    return `this node reaches ${nodes(heardVoters)}, but not node ${lastLeader}, the last metadata leader. If node ${lastLeader} is running, check the network between nodes ${self} and ${lastLeader}`;
+  return 'there is currently no metadata leader; an election takes a few seconds';
 }
 
 function nodes(ids: readonly NodeId[]): string {

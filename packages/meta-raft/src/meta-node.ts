@@ -116,8 +116,8 @@ export class MetaNode implements MetaService {
     if (short.length === 0) return [];
     const left = guard.freeBytes === undefined ? 'too little' : `${Math.floor(guard.freeBytes / MiB)} MiB`;
     const own = raft.space.own === 'short' ? ` ${options.directory} has ${left} free.` : '';
-    const writes = this.isWritable() ? 'the others go on' : 'writes are refused';
-    return [`the disks of the metadata are short of space on node ${short.join(', ')}; ${writes}.${own}`];
+    const writes = this.isWritable() ? 'the other nodes still accept writes' : 'writes are rejected';
+    return [`the metadata disk is low on space on node ${short.join(', ')}; ${writes}.${own}`];
   }
 
   /** Closes the node. Repeated calls return the same promise. */
@@ -146,7 +146,7 @@ export class MetaNode implements MetaService {
     const { options, deps } = this.#parts;
     await group.handOver({ timeoutMs: options.electionMs }).catch((error: unknown) => {
       // The peers will elect a leader after a timeout instead.
-      deps.logger.debug({ error: errorMessage(error) }, 'leadership was not handed over');
+      deps.logger.debug({ error: errorMessage(error) }, 'leadership transfer failed');
     });
   }
 
@@ -165,7 +165,7 @@ export class MetaNode implements MetaService {
       const message =
         leader === undefined
           ? `No leader of the metadata service was found within ${seconds} s. A majority of the nodes (${peers}) must run and reach each other; check their addresses, the shared secret, and their logs.`
-          : `This node lacks changes of the metadata, and none came from node ${leader}, which leads, for ${seconds} s. Look at the log of that node, and at the network between the two.`;
+          : `This node has not caught up with the metadata, and received nothing from the leader, node ${leader}, for ${seconds} s. Check the log of that node and the network between the two.`;
       throw new MetaError('UNAVAILABLE', [message, ...cluster.movedInWords()].join(' '), { cause: error });
     }
   }

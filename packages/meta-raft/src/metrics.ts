@@ -57,23 +57,29 @@ export class MetaMetrics {
     registerDisk(registry, () => read().disk);
     registerStreams(registry, () => read().proposals);
     registry.gauge(
-      { name: 'meta_raft_log_bytes', help: 'Bytes of the raft log written since it last gave back space' },
+      { name: 'meta_raft_log_bytes', help: 'Bytes written to the Raft log since the last checkpoint' },
       () => read().logBytesSinceCheckpoint,
     );
     registry.counter(
-      { name: 'meta_raft_stalls_total', help: 'Pauses of the process that were longer than a tick' },
+      { name: 'meta_raft_stalls_total', help: 'Event-loop stalls longer than a tick' },
       () => read().stalls,
     );
     registry.counter(
-      { name: 'meta_raft_leader_changes_total', help: 'How often another node, or none, came to lead' },
+      { name: 'meta_raft_leader_changes_total', help: 'Leader changes, including the loss of a leader' },
       () => this.#leaderChanges,
     );
-    registry.counter({ name: 'meta_proposals_total', help: 'Writes by what came of them' }, () =>
+    registry.counter({ name: 'meta_proposals_total', help: 'Writes by outcome' }, () =>
       Object.entries(this.#proposals).map(([outcome, value]) => ({ labels: { outcome }, value })),
     );
     const histogram = (name: string, help: string) => registry.histogram({ name, help, buckets: SECONDS });
-    this.#proposalSeconds = histogram('meta_proposal_seconds', 'From the call to the applied result of a write');
-    this.#readSeconds = histogram('meta_read_barrier_seconds', 'What a linearizable read waited before it was served');
+    this.#proposalSeconds = histogram(
+      'meta_proposal_seconds',
+      'Write latency, from the call until the write is applied',
+    );
+    this.#readSeconds = histogram(
+      'meta_read_barrier_seconds',
+      'Time that linearizable reads waited for the read barrier',
+    );
   }
 
   proposed(outcome: 'applied' | 'rejected' | 'failed', tookMs: number): void {
@@ -93,22 +99,30 @@ export class MetaMetrics {
 type GroupGauge = readonly [name: string, help: string, value: (group: GroupReadings) => number];
 
 const GROUP_GAUGES: readonly GroupGauge[] = [
-  ['meta_raft_term', 'The term this node is in', ({ status }) => status.term],
-  ['meta_raft_leading', '1 while this node leads', ({ status }) => (status.role === 'leader' ? 1 : 0)],
+  ['meta_raft_term', 'The current Raft term', ({ status }) => status.term],
+  ['meta_raft_leading', '1 while this node is the leader', ({ status }) => (status.role === 'leader' ? 1 : 0)],
   ['meta_raft_leader_known', '1 while a leader is known', ({ status }) => (status.leader === undefined ? 0 : 1)],
-  ['meta_raft_failed', '1 when the group can serve no more', ({ status }) => (status.role === 'failed' ? 1 : 0)],
-  ['meta_raft_commit_index', 'The last committed entry', ({ status }) => status.commitIndex],
-  ['meta_raft_applied_index', 'The last applied entry', ({ status }) => status.appliedIndex],
-  ['meta_raft_last_index', 'The last entry of the log', ({ status }) => status.lastLog.index],
-  ['meta_raft_apply_lag', 'Committed and not applied', ({ status }) => status.commitIndex - status.appliedIndex],
-  ['meta_reads_waiting', 'Linearizable reads that wait', ({ waitingReads }) => waitingReads],
-  ['meta_proposals_waiting', 'Writes without an outcome yet', ({ waitingProposals }) => waitingProposals],
-  ['meta_state_pending_bytes', 'Applied and not yet in the database', ({ statePendingBytes }) => statePendingBytes],
-  ['meta_revision', 'The newest revision', ({ state }) => state.versions.revision],
-  ['meta_compacted_revision', 'Where history begins', ({ state }) => state.versions.compactedRevision],
-  ['meta_keys', 'Keys that exist', ({ state }) => state.versions.liveKeys],
-  ['meta_leases', 'Leases that exist', ({ state }) => state.leases.size],
-  ['meta_clients_remembered', 'Clients whose writes can be repeated safely', ({ state }) => state.requests.clients],
+  ['meta_raft_failed', '1 if the group has failed', ({ status }) => (status.role === 'failed' ? 1 : 0)],
+  ['meta_raft_commit_index', 'Index of the last committed entry', ({ status }) => status.commitIndex],
+  ['meta_raft_applied_index', 'Index of the last applied entry', ({ status }) => status.appliedIndex],
+  ['meta_raft_last_index', 'Index of the last log entry', ({ status }) => status.lastLog.index],
+  [
+    'meta_raft_apply_lag',
+    'Entries committed but not yet applied',
+    ({ status }) => status.commitIndex - status.appliedIndex,
+  ],
+  ['meta_reads_waiting', 'Pending linearizable reads', ({ waitingReads }) => waitingReads],
+  ['meta_proposals_waiting', 'Pending writes', ({ waitingProposals }) => waitingProposals],
+  [
+    'meta_state_pending_bytes',
+    'Bytes applied but not yet written to the database',
+    ({ statePendingBytes }) => statePendingBytes,
+  ],
+  ['meta_revision', 'The latest revision', ({ state }) => state.versions.revision],
+  ['meta_compacted_revision', 'The oldest readable revision', ({ state }) => state.versions.compactedRevision],
+  ['meta_keys', 'Number of keys', ({ state }) => state.versions.liveKeys],
+  ['meta_leases', 'Number of leases', ({ state }) => state.leases.size],
+  ['meta_clients_remembered', 'Clients tracked for write deduplication', ({ state }) => state.requests.clients],
   ['meta_watchers', 'Open watches on this node', ({ watchers }) => watchers],
 ];
 
@@ -122,21 +136,21 @@ function registerGroups(registry: MetricsRegistry, read: () => readonly GroupRea
 
 function registerStreams(registry: MetricsRegistry, read: () => ProposalMeasure): void {
   registry.gauge(
-    { name: 'meta_proposal_streams', help: 'Open streams of proposals, of clients and of followers' },
+    { name: 'meta_proposal_streams', help: 'Open proposal streams from clients and followers' },
     () => read().streams,
   );
   registry.gauge(
-    { name: 'meta_proposal_streams_waiting', help: 'Taken from the streams of proposals and not answered' },
+    { name: 'meta_proposal_streams_waiting', help: 'Pending proposals on all proposal streams' },
     () => read().waiting,
   );
   registry.gauge(
-    { name: 'meta_proposal_streams_waiting_bytes', help: 'Bytes of what was taken from the streams and not answered' },
+    { name: 'meta_proposal_streams_waiting_bytes', help: 'Bytes of pending proposals on all proposal streams' },
     () => read().waitingBytes,
   );
   registry.counter(
     {
       name: 'meta_proposal_streams_refused_total',
-      help: 'Proposals refused because the window of their stream was full',
+      help: 'Proposals rejected because the window of their stream was full',
     },
     () => read().refused,
   );
@@ -149,12 +163,12 @@ function registerSnapshots(registry: MetricsRegistry, read: () => readonly Group
     );
   counter(
     'meta_raft_dropped_messages_total',
-    'Messages of peers that were not taken',
+    'Incoming peer messages that were dropped',
     (group) => group.droppedMessages,
   );
-  counter('meta_snapshots_sent_total', 'Snapshots that arrived at a peer', ({ snapshots }) => snapshots.sent);
-  counter('meta_snapshots_received_total', 'Snapshots that arrived here', ({ snapshots }) => snapshots.received);
-  counter('meta_snapshots_failed_total', 'Snapshots that arrived in part', ({ snapshots }) => snapshots.failed);
+  counter('meta_snapshots_sent_total', 'Snapshots sent to peers', ({ snapshots }) => snapshots.sent);
+  counter('meta_snapshots_received_total', 'Snapshots received', ({ snapshots }) => snapshots.received);
+  counter('meta_snapshots_failed_total', 'Failed snapshot transfers', ({ snapshots }) => snapshots.failed);
   const directions = (value: (measure: SnapshotMeasure) => number) => () =>
     read().flatMap(({ name, snapshots }): MetricSample[] => [
       { labels: { group: name, direction: 'sent' }, value: value(snapshots.lastSent) },
@@ -165,26 +179,26 @@ function registerSnapshots(registry: MetricsRegistry, read: () => readonly Group
     directions(({ bytes }) => bytes),
   );
   registry.gauge(
-    { name: 'meta_snapshot_seconds', help: 'How long the last snapshot was on its way' },
+    { name: 'meta_snapshot_seconds', help: 'Duration of the last snapshot transfer' },
     directions(({ tookMs }) => tookMs / 1000),
   );
-  registry.gauge(
-    { name: 'meta_peer_lag_entries', help: 'Entries of this leader that the peer does not have yet' },
-    () =>
-      read().flatMap(({ name, lags }) =>
-        [...lags].map(([peer, value]): MetricSample => ({ labels: { group: name, peer: String(peer) }, value })),
-      ),
+  registry.gauge({ name: 'meta_peer_lag_entries', help: 'Entries by which the peer lags this leader' }, () =>
+    read().flatMap(({ name, lags }) =>
+      [...lags].map(([peer, value]): MetricSample => ({ labels: { group: name, peer: String(peer) }, value })),
+    ),
   );
 }
 
 function registerDisk(registry: MetricsRegistry, read: () => DiskReadings): void {
   const gauge = (name: string, help: string, value: (disk: DiskReadings) => number) =>
     registry.gauge({ name, help }, () => value(read()));
-  gauge('meta_disk_free_bytes', 'Free space where the metadata lies; -1 when unknown', (disk) => disk.freeBytes ?? -1);
-  gauge('meta_disk_short', '1 while this node is short of space', ({ space }) => (space === 'short' ? 1 : 0));
-  gauge('meta_log_waiting_bytes', 'Taken by the raft log and not durable yet', (disk) => disk.logWaitingBytes);
-  gauge('meta_state_waits_for_space', '1 while the state waits in memory for space', (disk) =>
-    disk.stateWaits ? 1 : 0,
+  gauge('meta_disk_free_bytes', 'Free space on the metadata disk; -1 if unknown', (disk) => disk.freeBytes ?? -1);
+  gauge('meta_disk_short', '1 while this node is low on disk space', ({ space }) => (space === 'short' ? 1 : 0));
+  gauge('meta_log_waiting_bytes', 'Bytes accepted by the Raft log but not yet durable', (disk) => disk.logWaitingBytes);
+  gauge(
+    'meta_state_waits_for_space',
+    '1 while state changes are buffered in memory because the disk is full',
+    (disk) => (disk.stateWaits ? 1 : 0),
   );
 }
 
@@ -192,15 +206,15 @@ function registerPeers(registry: MetricsRegistry, read: () => readonly PeerStati
   const samples = (value: (peer: PeerStatistics) => number) => () =>
     read().map((peer): MetricSample => ({ labels: { peer: String(peer.peer) }, value: value(peer) }));
   registry.gauge(
-    { name: 'meta_peer_connected', help: '1 while the stream to the peer stands' },
+    { name: 'meta_peer_connected', help: '1 while the stream to the peer is connected' },
     samples((peer) => (peer.connected ? 1 : 0)),
   );
   registry.gauge(
-    { name: 'meta_peer_queued_bytes', help: 'Bytes the connection to the peer has not taken yet' },
+    { name: 'meta_peer_queued_bytes', help: 'Bytes queued for the peer' },
     samples((peer) => peer.queuedBytes),
   );
   registry.counter(
-    { name: 'meta_peer_sent_total', help: 'Messages handed to the connection to the peer' },
+    { name: 'meta_peer_sent_total', help: 'Messages sent to the peer' },
     samples((peer) => peer.sent),
   );
   registry.counter(

@@ -79,7 +79,7 @@ export class NodeCluster implements ClusterAccess {
 
   async confirm(timeoutMs: number): Promise<void> {
     await this.#group.readBarrier({ timeoutMs }).catch((cause: unknown) => {
-      const message = 'No majority of the members answers this node. Nothing was changed; try again.';
+      const message = 'This node cannot reach a quorum. Nothing was changed; try again.';
       throw new MetaError('UNAVAILABLE', message, { cause });
     });
   }
@@ -97,7 +97,10 @@ export class NodeCluster implements ClusterAccess {
     if (!voters.includes(node) || !isEven(voters.length)) return;
     await this.change([{ change: 'add-learner', node }], timeoutMs);
     const fields = { otherNode: node, voters: this.membership().voters };
-    this.#parts.deps.logger.info(fields, 'a metadata node stops: the others go on, and it votes again when it is back');
+    this.#parts.deps.logger.info(
+      fields,
+      'a stopping metadata node was demoted to learner; it becomes a voter again after its restart',
+    );
   }
 
   progressOf(node: NodeId): 'unheard' | 'behind' | 'caught-up' {
@@ -152,7 +155,7 @@ export class NodeCluster implements ClusterAccess {
       const known = addressIn(this.membership(), node);
       if (known === undefined || known === address) return [];
       const update = `etcdctl --endpoints=HOST:PORT member update ${node.toString(16)} --peer-urls=http://${address}`;
-      return `Node ${node} is at ${address} by meta.peers, and the cluster knows it at ${known}. If it has moved: \`${update}\`.`;
+      return `Node ${node} is at ${address} according to meta.peers, but the cluster has it at ${known}. If it has moved: \`${update}\`.`;
     });
   }
 
@@ -162,7 +165,7 @@ export class NodeCluster implements ClusterAccess {
     const { retired } = this.#everybody();
     transport.setPeers(this.#addresses.peersOf(options.node), retired);
     if (!retired?.includes(options.node)) return;
-    const message = `Node ${options.node} was removed from the cluster. Stop it; to come back it needs an empty directory and a new id.`;
+    const message = `Node ${options.node} was removed from the cluster. Stop it; to rejoin, it needs an empty directory and a new id.`;
     for (const group of [this.#group, ...this.#others]) group.fail(new MetaError('REMOVED', message));
   }
 
@@ -200,7 +203,7 @@ export class NodeCluster implements ClusterAccess {
         return;
       } catch (error) {
         if (this.#closed.signal.aborted) return;
-        deps.logger.warn({ node, error: errorMessage(error) }, 'this node is a learner still');
+        deps.logger.warn({ node, error: errorMessage(error) }, 'this node is still a learner');
         if (error instanceof MetaError && error.next === 'never') return;
       }
     }
@@ -220,7 +223,7 @@ export class NodeCluster implements ClusterAccess {
       const asking = { ...joinOptions(options, deps, this.#closed.signal), members, timeoutMs: GIVE_UP_VOTE_MS };
       await giveUpVote(asking);
     } catch (error) {
-      deps.logger.debug({ error: errorMessage(error) }, 'this node stops, and its vote still counts');
+      deps.logger.debug({ error: errorMessage(error) }, 'this node is stopping without having been demoted');
     }
   }
 

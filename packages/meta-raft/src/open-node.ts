@@ -115,7 +115,7 @@ async function openMachine(
   const { disk, clock, logger, openDatabase = openLevelDatabase, onProgress } = deps;
   const open = () => openDatabase(stateDirectoryIn(options.directory, name));
   const freeBytes = () => disk.freeBytes(options.directory);
-  const onLoaded = (records: number) => onProgress?.(`the metadata on this disk is read, ${records} records so far`);
+  const onLoaded = (records: number) => onProgress?.(`loading metadata from disk, ${records} records so far`);
   const db = await open();
   const reopening = { open, freeBytes, clock, logger };
   const machine = await MetaStateMachine.open(db, clock, reopening, onLoaded).catch(async (error: unknown) => {
@@ -161,7 +161,7 @@ function refuseOtherGroups(
   const missing = begun && !joined ? configured.filter((id) => !recovered.includes(id)) : [];
   if (unwanted.length === 0 && missing.length === 0) return;
   const has = recovered.map((id) => groupNameOf(id) ?? id).join(', ');
-  const message = `${directory} was begun with the groups ${has}, not ${groups.join(', ')}. The groups of a cluster are chosen when it is founded: give it those, or begin with empty directories.`;
+  const message = `${directory} was created with the groups ${has}, not ${groups.join(', ')}. Groups are fixed at bootstrap: configure the original groups, or start with empty directories.`;
   throw new MetaError('DIRECTORY_MISMATCH', message);
 }
 

@@ -156,7 +156,7 @@ export function resolveMetaOptions(given: MetaOptions): ResolvedMetaOptions {
   if (clusterName === '')
     throw new MetaError('INVALID', 'clusterName is empty. Name the cluster: its nodes must agree on it.');
   if (dataDirectory === '')
-    throw new MetaError('INVALID', 'dataDirectory is empty. Say where the node keeps its data.');
+    throw new MetaError('INVALID', 'dataDirectory is empty. Set the directory in which the node stores its data.');
   const addresses = new Map(
     Object.entries(given.peers ?? {}).map(([id, address]) => [nodeId('peers', Number(id)), address]),
   );
@@ -167,10 +167,10 @@ export function resolveMetaOptions(given: MetaOptions): ResolvedMetaOptions {
     );
   }
   if (given.join === true && addresses.size < 2) {
-    throw new MetaError('INVALID', 'join is set, and peers names nobody to join. List the members and this node.');
+    throw new MetaError('INVALID', 'join is set, but peers lists no other node. List the members and this node.');
   }
   if (given.join === true && given.bootstrap === true) {
-    const message = 'join and bootstrap are both set. A fresh node either joins a cluster or founds one of its own.';
+    const message = 'join and bootstrap are both set. A fresh node either joins a cluster or bootstraps a new one.';
     throw new MetaError('INVALID', message);
   }
   const { tickMs, heartbeatTicks, electionTicks } = { ...TIMING, ...given.timing };
@@ -223,10 +223,10 @@ function groupNames(given: readonly string[]): readonly GroupName[] {
   const unknown = given.find((name) => !isGroupName(name));
   if (unknown !== undefined) {
     const known = Object.keys(GROUP_IDS).join(', ');
-    throw new MetaError('INVALID', `groups names "${unknown}". There may be ${known}.`);
+    throw new MetaError('INVALID', `groups names "${unknown}". The valid groups are ${known}.`);
   }
   if (!given.includes('metadata')) {
-    throw new MetaError('INVALID', 'groups does not name metadata, which has the members of the cluster. Add it.');
+    throw new MetaError('INVALID', 'groups does not include metadata, which holds the cluster membership. Add it.');
   }
   return [...new Set(['metadata', ...given])].filter(isGroupName);
 }

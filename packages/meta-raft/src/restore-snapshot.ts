@@ -67,7 +67,7 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
       const restored: RestoredState[] = [];
       for (const { group, chunks } of streams) {
         const name = groupNameOf(group);
-        if (name === undefined) throw new MetaError('DAMAGED', `${path} has a group that is not known here: ${group}.`);
+        if (name === undefined) throw new MetaError('DAMAGED', `${path} contains an unknown group: ${group}.`);
         const { header } = await decodeStateStream(chunks());
         const { index, term } = header.applied;
         const state = stateDirectoryIn(directory, name);

@@ -43,7 +43,7 @@ describe('fresh nodes with one list of peers', () => {
     const early = [nodes.start(one, all, { logger: recording(lines) }), nodes.start(two, all)];
     await until(() => lines.some((line) => line.includes('waiting for all founders')));
     expect(lines.filter((line) => line.includes('waiting for all founders'))).toEqual([
-      expect.stringContaining('node 3 (not met yet)'),
+      expect.stringContaining('node 3 (not reached yet)'),
     ]);
     await Promise.all([...early, nodes.start(three_, all)]);
     expect(one.service?.status().membership).toMatchObject({ voters: [1, 2, 3] });
@@ -59,7 +59,7 @@ describe('fresh nodes with one list of peers', () => {
         status: 'rejected',
         reason: {
           code: 'UNAVAILABLE',
-          message: expect.stringMatching(/waits for.*node 3 \(not met yet\).*--bootstrap/),
+          message: expect.stringMatching(/waiting for.*node 3 \(not reached yet\).*--bootstrap/),
         },
       });
     }
@@ -168,7 +168,7 @@ describe('a node that lost its directory', () => {
     const again = await nodes.node(3, three_.port);
     await expect(nodes.start(again, [one, two, again])).rejects.toMatchObject({
       code: 'DAMAGED',
-      message: expect.stringContaining('The Raft log is gone'),
+      message: expect.stringContaining('The Raft log is missing'),
     });
     await two.service?.client.put('after', Buffer.from('x'));
   }, 30_000);
@@ -274,7 +274,7 @@ describe('a directory from before there were incarnations', () => {
     const lines: string[] = [];
     const options = { logger: recording(lines), startTimeoutMs: 1_500 };
     await expect(nodes.start(forger, [one, two, forger], options)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
-    expect(lines.some((line) => /a peer refuses this node.*another data directory/.test(line))).toBe(true);
+    expect(lines.some((line) => /a peer refuses this node.*different data directory/.test(line))).toBe(true);
     expect(await one.service?.client.get('k')).toMatchObject({ value: Buffer.from('x') });
   }, 60_000);
 });

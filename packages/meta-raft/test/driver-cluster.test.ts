@@ -172,7 +172,7 @@ describe('three nodes', () => {
     const refused = cluster.settled((followers[0] as ClusterNode).group.propose(bytes('x'))); // there are two
     await expect(refused).rejects.toMatchObject({
       code: 'NOT_LEADER',
-      message: expect.stringContaining(`Node ${leader.id}`),
+      message: expect.stringContaining(`is node ${leader.id}`),
     });
   });
 

@@ -72,7 +72,10 @@ describe('founders', () => {
     const [one, two, three_] = (await three('meet')) as [Founder, Founder, Founder];
     await allAsk([one, two], 3);
     expect(states([one, two])).toEqual(['meeting', 'meeting']);
-    expect(one.founding.waitingFor()).toEqual(['node 2 (which has not met all others yet)', 'node 3 (not met yet)']);
+    expect(one.founding.waitingFor()).toEqual([
+      'node 2 (which has not reached all its peers yet)',
+      'node 3 (not reached yet)',
+    ]);
     await allAsk([one, two, three_], 3);
     expect(states([one, two, three_])).toEqual(['founded', 'founded', 'founded']);
     expect(new Set([one, two, three_].map(({ file }) => file.identity.clusterId)).size).toBe(1);
@@ -165,11 +168,11 @@ describe('founders', () => {
     });
     for (let seconds = 0; seconds < 300; seconds++) await clock.advanceAndSettle(1_000);
     expect(lines.length).toBeLessThanOrEqual(11);
-    expect(new Set(lines)).toEqual(new Set(['{"waitingFor":"node 2 (not met yet), node 3 (not met yet)"}']));
+    expect(new Set(lines)).toEqual(new Set(['{"waitingFor":"node 2 (not reached yet), node 3 (not reached yet)"}']));
     reachable = true;
     for (let seconds = 0; seconds < 302; seconds++) await clock.advanceAndSettle(1_000);
     expect(lines.length).toBeLessThanOrEqual(22);
-    expect(lines.at(-1)).toContain('node 2 (which has not met all others yet), node 3 (not met yet)');
+    expect(lines.at(-1)).toContain('node 2 (which has not reached all its peers yet), node 3 (not reached yet)');
     await ended;
   });
 
@@ -195,10 +198,10 @@ describe('founders', () => {
     });
     const ended = expect(waiting).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     for (let seconds = 0; seconds < 3; seconds++) await clock.advanceAndSettle(1_000);
-    expect(lines).toEqual(['{"waitingFor":"node 2 (the shared secret is wrong), node 3 (not met yet)"}']);
+    expect(lines).toEqual(['{"waitingFor":"node 2 (the shared secret is wrong), node 3 (not reached yet)"}']);
     isWrong = false;
     for (let seconds = 0; seconds < 60; seconds++) await clock.advanceAndSettle(1_000);
-    expect(lines[1]).toContain('node 2 (which has not met all others yet)');
+    expect(lines[1]).toContain('node 2 (which has not reached all its peers yet)');
     await ended;
   });
 

@@ -245,7 +245,7 @@ describe('three groups on three nodes', () => {
     const again = await newNode(1);
     await expect(start(again, [again], { groups: ['metadata'] })).rejects.toMatchObject({
       code: 'DIRECTORY_MISMATCH',
-      message: expect.stringContaining('begun with the groups metadata, mqtt, offset, not metadata'),
+      message: expect.stringContaining('created with the groups metadata, mqtt, offset, not metadata'),
     });
     await stop(again);
     const right = await newNode(1);

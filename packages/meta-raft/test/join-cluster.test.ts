@@ -72,6 +72,6 @@ it('a node that was not taken in within the time says what it was told last', as
   const refused = join([await member('UNAVAILABLE', 'UNAVAILABLE')], 400);
   await expect(refused).rejects.toMatchObject({
     code: 'UNAVAILABLE',
-    message: expect.stringMatching(/must run and be reachable\. The last answer: The member says UNAVAILABLE/),
+    message: expect.stringMatching(/must be running and reachable\. Last error: The member says UNAVAILABLE/),
   });
 });

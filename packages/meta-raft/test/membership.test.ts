@@ -206,10 +206,10 @@ describe('a cluster whose members change', () => {
     await expect(join(2, { secret: 'x' })).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
     await expect(join(3, { clusterName: 'others' })).rejects.toMatchObject({
       code: 'WRONG_CLUSTER',
-      message: expect.stringContaining('to join cluster "others", and this is cluster "members"'),
+      message: expect.stringContaining('to join cluster "others", but this is cluster "members"'),
     });
     expect(one.service?.status().membership).toMatchObject({ voters: [1], learners: [] });
-    const turnedAway = warnings.filter((line) => line.includes('a node that was to join was turned away'));
+    const turnedAway = warnings.filter((line) => line.includes('rejected a request to join the cluster'));
     expect(turnedAway).toEqual([expect.stringContaining('secret'), expect.stringContaining('others')]);
   });
 

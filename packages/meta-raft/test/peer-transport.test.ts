@@ -467,7 +467,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     three.transport.send(2, [heartbeat(3, 2, 1)]);
     await three.until(() => three.unreachable.includes(2));
     await expect(three.transport.sendSnapshot(1, { ...install, from: 3 }, snapshotOf([]))).rejects.toMatchObject({
-      message: expect.stringContaining('another data directory (incarnation lost)'),
+      message: expect.stringContaining('different data directory (incarnation lost)'),
     });
     expect(two.received).toEqual([]);
     expect(two.snapshots).toEqual([]);

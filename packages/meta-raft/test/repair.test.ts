@@ -80,7 +80,7 @@ describe('the repair of a lost quorum', () => {
     const ended = nodes.start(back, [one, two, three], { startTimeoutMs: 20_000 });
     await expect(ended).rejects.toMatchObject({
       code: 'REMOVED',
-      message: expect.stringContaining('start it without the role meta, and empty nothing'),
+      message: expect.stringContaining('empty nothing and start it without the role meta'),
     });
     expect(survivor.service?.status().membership.voters).toEqual([2]);
 
@@ -107,7 +107,7 @@ describe('the repair of a lost quorum', () => {
       code: 'DIRECTORY_MISMATCH',
     });
     await expect(planRepair({ ...repairOf(one), dataDirectory: nodes.directory }, deps)).rejects.toMatchObject({
-      message: expect.stringContaining('no metadata directory'),
+      message: expect.stringContaining('not a metadata directory'),
     });
   }, 30_000);
 

@@ -87,7 +87,7 @@ describe('three nodes on simulated disks', () => {
     expect(await cluster.leader()).not.toBe(full);
     await cluster.put('k', 'after');
     expect(cluster.service(full).warnings()).toEqual([
-      expect.stringContaining(`short of space on node ${full}; the others go on`),
+      expect.stringContaining(`low on space on node ${full}; the other nodes still accept writes`),
     ]);
     expect(cluster.failures.size).toBe(0);
   }, 30_000);

@@ -62,7 +62,7 @@ describe('a node whose disk is full', () => {
     const outcomes = Promise.allSettled(waiting);
     const refused = await refusal(node);
     expect(refused).toMatchObject({ code: 'NO_SPACE' });
-    expect(node.warnings()).toEqual([expect.stringContaining('short of space on node 1; writes are refused')]);
+    expect(node.warnings()).toEqual([expect.stringContaining('low on space on node 1; writes are rejected')]);
     expect(node.status().role).toBe('leader');
     expect(await node.client.get('kept')).toMatchObject({ value: Buffer.from('1') });
     disk.capacityBytes = Number.POSITIVE_INFINITY;

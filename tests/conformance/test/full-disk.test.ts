@@ -81,9 +81,9 @@ class Writer {
     await until(() => writer.acknowledged.length >= before + 50);
     await writer.stop();
     // It looks at its disk now and then, and another may have led for another reason.
-    await until(async () => (await healthOf(cluster, full)).text.includes(`short of space on node ${full}`));
+    await until(async () => (await healthOf(cluster, full)).text.includes(`low on space on node ${full}`));
     rmSync(fillerOf(full));
-    await until(async () => !(await healthOf(cluster, full)).text.includes('short of space'));
+    await until(async () => !(await healthOf(cluster, full)).text.includes('low on space'));
     await expectAll(cluster, writer.acknowledged);
   }, 180_000);
 

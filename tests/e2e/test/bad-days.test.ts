@@ -158,11 +158,11 @@ it('processes that do not belong there: each is told why, and the cluster as wel
     await Promise.all([isTold, saidByOne(cluster, NODES, stranger.said)]);
     await server.end('SIGKILL');
   };
-  const wrongPeer = /looks for node 1 at the address of node 2: correct its list of peers/;
+  const wrongPeer = /expects node 1 at the address of node 2: correct its list of peers/;
   await Promise.all([
     turnsAway(3, {
-      told: /Node 3 comes with another data directory .* give this one a node_id of its own/,
-      said: /"caller":3.*a node with an empty directory came to found a cluster with this one/,
+      told: /Node 3 has a different data directory .* give this node its own node_id/,
+      said: /"caller":3.*rejected a node with an empty directory that tried to bootstrap/,
     }),
     turnsAway(4, {
       set: { 'grpc.secret': 'the secret of another one' },
@@ -171,8 +171,8 @@ it('processes that do not belong there: each is told why, and the cluster as wel
     }),
     turnsAway(5, {
       set: { cluster_name: 'elsewhere' },
-      told: /to join cluster "elsewhere", and this is cluster "robustmq"/,
-      said: /to join cluster .*elsewhere.*a node that was to join was turned away/,
+      told: /to join cluster "elsewhere", but this is cluster "robustmq"/,
+      said: /to join cluster .*elsewhere.*rejected a request to join the cluster/,
     }),
     turnsAway(6, { set: { 'meta.peers.1': cluster.grpcOf(2) }, told: wrongPeer, said: wrongPeer }),
   ]);

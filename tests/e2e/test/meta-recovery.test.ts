@@ -48,7 +48,7 @@ describe('start --bootstrap', () => {
     const peers = { 'meta.peers.1': first, 'meta.peers.2': second };
     const waiting = start(1, { ...peers, 'grpc.bind': first });
     const said = await waiting.waitFor(({ msg }) => msg.startsWith('waiting for all founders'));
-    expect(said['waitingFor']).toBe('node 2 (not met yet)');
+    expect(said['waitingFor']).toBe('node 2 (not reached yet)');
     await waiting.end();
 
     const alone = start(1, { ...peers, 'grpc.bind': first }, ['--bootstrap']);

@@ -46,7 +46,7 @@ class LimitedCredentials extends ChannelCredentials {
         connected = socket;
         socket.setTimeout(ANSWER_MS_MAX, () => {
           socket.setTimeout(0);
-          if (isSilent(socket)) socket.destroy(new Error(`no answer within ${ANSWER_MS_MAX} ms of connecting`));
+          if (isSilent(socket)) socket.destroy(new Error(`no response within ${ANSWER_MS_MAX} ms of connecting`));
         });
         return connector.connect(socket);
       },

@@ -112,10 +112,10 @@ export function resolveEtcdOptions(given: ConnectEtcdOptions): ResolvedEtcdOptio
   });
   const schemes = new Set(endpoints.map(({ scheme }) => scheme));
   if (schemes.size > 1)
-    throw new MetaError('INVALID', 'Some endpoints of etcd are https, others are not. Use one kind.');
+    throw new MetaError('INVALID', 'Some etcd endpoints use https and others do not. Use the same scheme for all.');
   const encrypted = schemes.has('https');
   if (given.tls && !encrypted) {
-    throw new MetaError('INVALID', 'Certificates for etcd are given, and its endpoints are not https://host:port.');
+    throw new MetaError('INVALID', 'Certificates for etcd are given, but its endpoints are not https://host:port.');
   }
   if ((given.tls?.cert === undefined) !== (given.tls?.key === undefined)) {
     throw new MetaError('INVALID', 'A client certificate for etcd needs both cert and key.');

@@ -77,7 +77,7 @@ export class Endpoints {
     for (const address of options.addresses) {
       const port = Number(ADDRESS.exec(address)?.[2] ?? 0);
       if (port < 1 || port > 65_535) {
-        throw new MetaError('INVALID', `The endpoint ${JSON.stringify(address)} is no host:port.`);
+        throw new MetaError('INVALID', `The endpoint ${JSON.stringify(address)} is not a valid host:port.`);
       }
     }
     const { secret, login, headers, channelOptions } = options;

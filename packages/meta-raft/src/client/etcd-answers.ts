@@ -89,6 +89,6 @@ function answerFromWire({ response }: ResponseOp): OperationAnswer {
       return { op: 'transact', branch: succeeded ? 'then' : 'otherwise', answers: responses.map(answerFromWire) };
     }
     default:
-      throw new MetaError('FAILED', 'The service answered an operation with something we did not ask for.');
+      throw new MetaError('FAILED', 'The service returned an unexpected operation result.');
   }
 }

@@ -79,7 +79,7 @@ export class EtcdLogin {
   expired(error: unknown, shown: string | undefined): MetaError | undefined {
     if (!(error instanceof MetaError) || error.code !== 'UNAUTHENTICATED') return undefined;
     if (!this.refused(errorMessage(error.cause), shown)) return undefined;
-    return new MetaError('UNAVAILABLE', 'The login at etcd has expired; nothing was done.', { cause: error });
+    return new MetaError('UNAVAILABLE', 'The etcd auth token has expired; nothing was done.', { cause: error });
   }
 
   /** Returns whether etcd rejected only the token, so that the call can be retried after ready(). */
@@ -103,7 +103,10 @@ export class EtcdLogin {
         if (!failure) {
           resolve({ kind: 'in', token: response.token });
         } else if (failure.code === status.FAILED_PRECONDITION && failure.details === NOT_ENABLED) {
-          logger.warn({ endpoint: address, user: user.name }, 'etcd asks for no login: everybody may read and write');
+          logger.warn(
+            { endpoint: address, user: user.name },
+            'etcd has authentication disabled: anyone can read and write',
+          );
           resolve({ kind: 'not wanted' });
         } else {
           reject(asLogin(fromRpcFailure(failure, address, 'etcd')));
@@ -116,5 +119,5 @@ export class EtcdLogin {
 /** Converts a login failure into a retryable error, because the caller's request was never sent. */
 function asLogin(error: MetaError): MetaError {
   if (error.next !== 'unknown') return error;
-  return new MetaError('UNAVAILABLE', `The login at etcd was not answered: ${error.message}`, { cause: error });
+  return new MetaError('UNAVAILABLE', `etcd did not respond to the login: ${error.message}`, { cause: error });
 }

@@ -107,12 +107,12 @@ export function queryToWire(query: RangeQuery): RangeRequest {
 
 export function putFromWire(message: PutRequest): StateOperation {
   if (message.ignoreValue && message.value.length > 0) {
-    throw new MetaError('INVALID', 'A put that keeps the value of the key must not bring one.', {
+    throw new MetaError('INVALID', 'A put that keeps the value of the key must not provide one.', {
       cause: 'etcdserver: value is provided',
     });
   }
   if (message.ignoreLease && message.lease !== NO_LEASE) {
-    throw new MetaError('INVALID', 'A put that keeps the lease of the key must not bring one.', {
+    throw new MetaError('INVALID', 'A put that keeps the lease of the key must not provide one.', {
       cause: 'etcdserver: lease is provided',
     });
   }
@@ -215,7 +215,7 @@ function conditionFromWire(message: Compare): Condition {
     case Compare_CompareTarget.LEASE:
       return { range, is, target: 'lease', than: union?.$case === 'lease' ? leaseFromWire(union.value) : undefined };
     default:
-      throw new MetaError('INVALID', `What to compare, ${message.target}, is not known.`);
+      throw new MetaError('INVALID', `The comparison target ${message.target} is not known.`);
   }
 }
 

@@ -28,7 +28,7 @@ const TEXTS: Readonly<Record<string, EtcdText>> = {
     code: 'NO_SPACE',
     hint: 'Compact and defragment etcd, or raise --quota-backend-bytes, then disarm its alarm.',
   },
-  'etcdserver: user name is empty': { code: 'UNAUTHENTICATED', hint: 'This etcd wants a user and a password.' },
+  'etcdserver: user name is empty': { code: 'UNAUTHENTICATED', hint: 'This etcd requires a user and a password.' },
   'etcdserver: authentication failed, invalid user ID or password': {
     code: 'UNAUTHENTICATED',
     hint: 'The user is unknown or the password is wrong.',

@@ -103,12 +103,12 @@ export class FencedMetaClient implements MetaClient {
 
   async #change(operation: Operation, options: CallOptions | undefined): Promise<TransactionResult> {
     const result = await this.transact({ when: [], then: [operation] }, options);
-    assert(result.succeeded, 'a change without a condition of its own is refused by the fence alone');
+    assert(result.succeeded, 'an unconditional write fails only on the fence');
     return result;
   }
 }
 
 function overtaken({ key, epoch }: Fence, standing: KeyValue | undefined): MetaError {
   const found = standing ? `epoch ${standing.value.toString()}` : 'nothing';
-  return new MetaError('FENCED', `${found} stands under ${key}, not ${epoch}: another process has taken over`);
+  return new MetaError('FENCED', `${key} holds ${found}, not ${epoch}: another process has taken over`);
 }

@@ -115,7 +115,7 @@ export class GrpcCalls {
     const limitMs = this.limitMs(attempt);
     return new Promise((resolve, reject) => {
       const timer = this.#init.clock.setTimer(limitMs, () => {
-        reject(new MetaError('DEADLINE', `No answer from ${endpoint.address} within ${Math.round(limitMs)} ms.`));
+        reject(new MetaError('DEADLINE', `No response from ${endpoint.address} within ${Math.round(limitMs)} ms.`));
       });
       this.#inFlight.add(reject);
       answer.then(resolve, reject).finally(() => {

@@ -205,7 +205,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
       this.fail(
         new MetaError(
           'COMPACTED',
-          `The changes from revision ${this.#nextRevision ?? 0} on are no longer kept; history begins at ${response.compactRevision}. ` +
+          `The changes from revision ${this.#nextRevision ?? 0} onward were compacted; history begins at ${response.compactRevision}. ` +
             'List the keys again and watch from the revision of that list plus one.',
         ),
       );
@@ -218,7 +218,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
       this.#init.endpoints.login.forget(token);
       this.#phase = { phase: 'logging in', endpoint };
       call.cancel();
-      this.#retry(endpoint, new MetaError('UNAVAILABLE', `The login at etcd may have expired: ${cancelReason}.`));
+      this.#retry(endpoint, new MetaError('UNAVAILABLE', `The etcd auth token may have expired: ${cancelReason}.`));
       return;
     }
     this.fail(new MetaError(denied ? 'UNAUTHENTICATED' : 'INVALID', `The watch was refused: ${cancelReason}.`));
@@ -238,7 +238,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     const { clock, endpoints, logger } = this.#init;
     endpoints.moveOn(endpoint);
     const delayMs = this.#backoff.nextDelayMs();
-    logger.debug({ delayMs, fromRevision: this.#nextRevision, reason: error.message }, 'a watch is connected again');
+    logger.debug({ delayMs, fromRevision: this.#nextRevision, reason: error.message }, 'reconnecting a watch');
     const timer = clock.setTimer(delayMs, () => {
       this.#phase = this.#begin();
     });

@@ -85,7 +85,7 @@ export class LocalWatch implements AsyncIterableIterator<WatchBatch> {
 function compacted(watcher: Watcher, taken: Extract<WatchTake, { readonly take: 'compacted' }>): MetaError {
   return new MetaError(
     'COMPACTED',
-    `The changes from revision ${watcher.nextRevision} on are no longer kept; history begins at ${taken.compactedRevision}. ` +
+    `The changes from revision ${watcher.nextRevision} onward were compacted; history begins at ${taken.compactedRevision}. ` +
       'List the keys again and watch from the revision of that list plus one.',
   );
 }

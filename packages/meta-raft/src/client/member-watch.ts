@@ -62,7 +62,7 @@ export class MemberWatch {
       const addresses = members.flatMap(({ clientURLs: [address] }) => (address === undefined ? [] : [address]));
       if (header && addresses.length > 0) await this.#learn({ clusterId: header.clusterId, addresses });
     } catch (error) {
-      logger.debug(`${asked.address} did not say who the members are: ${errorMessage(error)}`);
+      logger.debug(`${asked.address} did not return the member list: ${errorMessage(error)}`);
       if (isOutOfReach(error)) {
         nextMs = SEARCH_MS;
         if (this.#known) await this.#tryOut(this.#known);

@@ -109,7 +109,7 @@ export class ProposalStream {
   submit(command: Buffer, { timeoutMs, signal, read, keepAlive = '' }: SubmitOptions): Promise<CommandResult> {
     if (this.#end) return Promise.reject(notSent(this.#end));
     if (this.#queue.length >= this.#init.queuedMax && keepAlive === '') {
-      const message = `${this.#queue.length} writes wait for ${this.#init.address} already; nothing was done. Send fewer at a time.`;
+      const message = `${this.#queue.length} writes are already queued for ${this.#init.address}; nothing was done. Send fewer at a time.`;
       return Promise.reject(new MetaError('OVERLOADED', message));
     }
     if (signal?.aborted) return Promise.reject(signal.reason);
@@ -194,10 +194,10 @@ export class ProposalStream {
       return;
     }
     try {
-      if (!outcome) throw new RangeError('an answer without an outcome');
+      if (!outcome) throw new RangeError('a response without an outcome');
       proposal.resolve(decodeResult(outcome.value));
     } catch (error) {
-      const message = `${this.#init.address} gave an answer that cannot be read; the change may have been made.`;
+      const message = `${this.#init.address} sent a malformed response; the change may have been made.`;
       proposal.reject(new MetaError('OUTCOME_UNKNOWN', message, { cause: error }));
     }
   }
@@ -234,7 +234,7 @@ export class ProposalStream {
         continue;
       }
       const next = proposal.state === 'sent' ? 'unknown' : 'later';
-      const message = `No answer from ${this.#init.address} within ${Math.round(proposal.timeoutMs)} ms.`;
+      const message = `No response from ${this.#init.address} within ${Math.round(proposal.timeoutMs)} ms.`;
       this.#fail(proposal, new MetaError('DEADLINE', message, { next }));
     }
     if (nextMs < Number.POSITIVE_INFINITY) this.#sweepBy(nextMs);
@@ -264,7 +264,7 @@ function notSent(error: MetaError): MetaError {
 
 /** Returns the error for a proposal without a response, which may have been applied. */
 function unanswered(error: MetaError): MetaError {
-  const message = `The stream ended before the answer, and the change may have been made: ${error.message}`;
+  const message = `The stream ended before the response, and the change may have been made: ${error.message}`;
   return new MetaError('OUTCOME_UNKNOWN', message, { cause: error });
 }
 

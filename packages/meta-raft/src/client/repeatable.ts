@@ -33,6 +33,6 @@ function changes(operation: Change, key: string): boolean {
 export function unclearRepeat(): MetaError {
   return new MetaError(
     'OUTCOME_UNKNOWN',
-    'The answer to a transaction was lost, and when it was sent again its conditions no longer held: it was applied, or somebody else was faster. Read the keys to find out.',
+    'The response to a transaction was lost, and its conditions failed on retry: either it was applied, or another client changed the keys first. Read the keys to find out.',
   );
 }

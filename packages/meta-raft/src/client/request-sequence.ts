@@ -32,7 +32,7 @@ export class RequestSequence {
     if (this.#outstanding.size >= REQUESTS_PER_CLIENT_MAX) {
       throw new MetaError(
         'OVERLOADED',
-        `${REQUESTS_PER_CLIENT_MAX} writes of this client are under way already. Wait for some of them.`,
+        `${REQUESTS_PER_CLIENT_MAX} writes of this client are already in flight. Wait for some to complete.`,
       );
     }
     const sequence = this.#next++;

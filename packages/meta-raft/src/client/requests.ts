@@ -119,7 +119,10 @@ export function toTtlMs(ttlMs: number): number {
 
 export function toLeaseId(id: LeaseId): LeaseId {
   if (!isLeaseId(id)) {
-    throw new MetaError('INVALID', `${JSON.stringify(id)} is no lease id: it is decimal text from 1 to 2^63 - 1.`);
+    throw new MetaError(
+      'INVALID',
+      `${JSON.stringify(id)} is not a lease id: it must be a decimal number from 1 to 2^63 - 1.`,
+    );
   }
   return id;
 }
@@ -134,7 +137,7 @@ export function accepted<Kind extends CommandResult['kind']>(
   kind: Kind,
 ): Extract<CommandResult, { readonly kind: Kind }> {
   if (result.kind === 'rejected') throw new MetaError(result.code, result.message);
-  if (result.kind !== kind) throw new MetaError('FAILED', `A ${kind} was asked for and a ${result.kind} came back.`);
+  if (result.kind !== kind) throw new MetaError('FAILED', `Expected a ${kind} result but got ${result.kind}.`);
   return result as Extract<CommandResult, { readonly kind: Kind }>; // checked above
 }
 
@@ -182,7 +185,7 @@ function toOperationResult(answer: OperationAnswer): OperationResult {
     case 'range':
       return { get: { kvs: answer.kvs.map(toKeyValue) } };
     default:
-      throw new MetaError('FAILED', 'A transaction inside a transaction was answered, and none was asked for.');
+      throw new MetaError('FAILED', 'The service returned an unexpected nested transaction result.');
   }
 }
 
@@ -215,7 +218,7 @@ function toPutOperation(
  */
 function longestList({ when, then, otherwise }: StateTransaction, depth: number): number {
   if (depth > TRANSACTION_DEPTH_MAX) {
-    const message = `Transactions lie more than ${TRANSACTION_DEPTH_MAX} deep in one another. Flatten them.`;
+    const message = `Transactions are nested more than ${TRANSACTION_DEPTH_MAX} levels deep. Flatten them.`;
     throw new MetaError('TOO_LARGE', message);
   }
   let inside = 0;
@@ -258,7 +261,7 @@ function checkedKey(key: string, limits: RequestLimits): KeyBytes {
   if (LONE_SURROGATE.test(key)) {
     throw new MetaError(
       'INVALID',
-      'The key has half of a surrogate pair, which UTF-8 cannot hold. Give well-formed text.',
+      'The key contains an unpaired surrogate, which UTF-8 cannot encode. Give well-formed text.',
     );
   }
   const bytes = keyFromText(key);
@@ -273,7 +276,7 @@ function checkKeySize(key: KeyBytes, limits: RequestLimits): void {
 
 function wholeNumber(value: number, what: string): number {
   if (!Number.isSafeInteger(value) || value < 0) {
-    throw new MetaError('INVALID', `${what} is ${value}. It must be a whole number from 0 on.`);
+    throw new MetaError('INVALID', `${what} is ${value}. It must be a non-negative integer.`);
   }
   return value;
 }

@@ -151,7 +151,7 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
       if (NEVER_PICKED.test(failure.details)) {
         return new MetaError('UNAVAILABLE', `${endpoint} cannot be reached; nothing was done.`, { cause: failure });
       }
-      return new MetaError('DEADLINE', `No answer from ${endpoint} within the time limit. ${advice.majority}`, {
+      return new MetaError('DEADLINE', `No response from ${endpoint} within the time limit. ${advice.majority}`, {
         cause: failure,
       });
     case status.CANCELLED:
@@ -189,7 +189,7 @@ function whyNot(details: string, backend: Backend): string {
   const last = /SSL routines:[^:]*:([^:]*):/.exec(said)?.[1] ?? said;
   if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(last)) return ` (${last}): ${ADVICE[backend].certificate}`;
   if (last.startsWith('Failed to connect'))
-    return ` (the connection ended before it spoke gRPC: the other side stands still, or ${ADVICE[backend].tls})`;
+    return ` (the connection closed before the gRPC handshake: the server is stalled, or ${ADVICE[backend].tls})`;
   return last === '' ? '' : ` (${last})`;
 }
 

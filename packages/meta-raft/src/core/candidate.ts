@@ -34,7 +34,7 @@ export function preCampaign(state: RaftState): void {
  * active leader.
  */
 export function campaign(state: RaftState, reason: 'election' | 'transfer'): void {
-  assert(state.role.kind !== 'leader', 'a leader has won already');
+  assert(state.role.kind !== 'leader', 'a leader does not campaign');
   state.enterTerm(state.term + 1);
   state.voteFor(state.id);
   // The node's own vote counts only once it is durable (handleOwnVote), so that a crash cannot lead to a second vote.

@@ -19,7 +19,7 @@ export interface RaftConfig {
 
 export function checkConfig(config: RaftConfig): RaftConfig {
   for (const [name, value] of Object.entries({ ...config, ...config.inflight, inflight: 1 })) {
-    assert(Number.isSafeInteger(value) && value > 0, 'a setting of Raft is a positive whole number', name);
+    assert(Number.isSafeInteger(value) && value > 0, 'a Raft setting is a positive integer', name);
   }
   // Otherwise one lost heartbeat would depose a leader.
   assert(config.electionTicks > 2 * config.heartbeatTicks, 'an election waits for more than two heartbeats');

@@ -37,8 +37,8 @@ export class Inflights {
   }
 
   add(lastIndex: LogIndex, bytes: number): void {
-    assert(!this.isFull, 'nothing is sent into a full window');
-    assert(lastIndex > (this.#messages.at(-1)?.lastIndex ?? 0), 'indexes in flight rise');
+    assert(!this.isFull, 'the in-flight window is not full');
+    assert(lastIndex > (this.#messages.at(-1)?.lastIndex ?? 0), 'in-flight indexes increase');
     this.#messages.push({ lastIndex, bytes });
     this.#bytes += bytes;
   }
@@ -54,7 +54,7 @@ export class Inflights {
     if (freed > 0) this.#messages.splice(0, freed);
     assert(
       this.#bytes >= 0 && (this.#messages.length > 0 || this.#bytes === 0),
-      'the bytes are those of the messages in flight',
+      'the byte count matches the in-flight messages',
     );
   }
 }

@@ -169,8 +169,8 @@ export function takeRead(state: RaftState, leader: Leader, request: ReadRequest,
 }
 
 export function transferTo(state: RaftState, leader: Leader, to: NodeId): TransferOutcome {
-  if (to === state.id) return { outcome: 'refused', reason: 'this node leads already' };
-  if (!state.membership.voters.includes(to)) return { outcome: 'refused', reason: `node ${to} is no voter` };
+  if (to === state.id) return { outcome: 'refused', reason: 'this node is already the leader' };
+  if (!state.membership.voters.includes(to)) return { outcome: 'refused', reason: `node ${to} is not a voter` };
   if (leader.transfer?.to !== to) leader.transfer = { to, elapsed: 0 };
   sendTimeoutNowWhenCaughtUp(state, leader);
   return { outcome: 'started' };
@@ -246,7 +246,7 @@ function trackMembers(state: RaftState, leader: Leader): void {
     peers.set(node, leader.peers.get(node) ?? newProgress(state));
   }
   leader.peers = peers;
-  assert(leader.uncommittedBytes >= 0, 'what is uncommitted is counted');
+  assert(leader.uncommittedBytes >= 0, 'the uncommitted size is not negative');
 }
 
 function newProgress(state: RaftState): Progress {

@@ -35,7 +35,7 @@ export function encodeMembershipChange(change: MembershipChange): Buffer {
   const changes = Math.max(0, ...steps.map((step) => CHANGES.indexOf(step.change) + 1));
   const kinds = KINDS.indexOf(kind) + 1;
   const version = VERSIONS.findIndex((known) => changes <= known.changes && kinds <= known.kinds) + 1;
-  assert(version > 0, 'a version knows every change that is written');
+  assert(version > 0, 'some version supports the change');
   writer.u8(version).u8(kinds).u16(steps.length);
   for (const step of steps) {
     writer.u8(CHANGES.indexOf(step.change) + 1).u64(step.node);

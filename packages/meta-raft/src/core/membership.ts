@@ -77,7 +77,7 @@ function found(
     incarnations = [],
   }: { readonly voters: readonly NodeId[]; readonly incarnations?: readonly MemberIncarnation[] },
 ): MembershipOutcome {
-  if (current.voters.length > 0) return illegal('the cluster has been founded before');
+  if (current.voters.length > 0) return illegal('the cluster is already bootstrapped');
   if (voters.length === 0) return illegal('a cluster needs at least one voter');
   return changed(incarnations.reduce(name, { ...NO_MEMBERSHIP, voters: sorted(voters) }));
 }
@@ -169,7 +169,7 @@ function name(from: Membership, { node, incarnation }: MemberIncarnation): Membe
   return { ...from, incarnations: all.sort((a, b) => a.node - b.node) };
 }
 
-const ID_USED = 'the id was used by a node that was removed; give the new node another one';
+const ID_USED = 'the id was used by a node that was removed; give the new node another id';
 
 function revives({ retired = [] }: Membership, steps: readonly MembershipStep[]): boolean {
   return steps.some(({ change, node }) => change.startsWith('add-') && retired.includes(node));

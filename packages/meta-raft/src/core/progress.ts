@@ -113,7 +113,7 @@ export class Progress {
   }
 
   sent(entries: number, bytes: number, commitIndex: LogIndex): void {
-    assert(this.#state.kind !== 'snapshot', 'nothing is appended while a snapshot is on its way');
+    assert(this.#state.kind !== 'snapshot', 'no append is sent while a snapshot is in flight');
     this.sentCommit = Math.max(this.sentCommit, commitIndex);
     this.probeDue = false;
     if (this.#state.kind === 'probe') {
@@ -189,6 +189,6 @@ export class Progress {
   }
 
   #check(): void {
-    assert(this.#match < this.#next, 'what is sent next lies beyond what is known to be there');
+    assert(this.#match < this.#next, 'the next index is above the match index');
   }
 }

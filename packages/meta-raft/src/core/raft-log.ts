@@ -50,10 +50,7 @@ export class RaftLog {
     this.#applied = restored.appliedIndex;
     let previous: LogPosition = this.#base;
     for (const entry of this.#entries) {
-      assert(
-        entry.index === previous.index + 1 && entry.term >= previous.term,
-        'the entries of a log follow one another',
-      );
+      assert(entry.index === previous.index + 1 && entry.term >= previous.term, 'log entries are consecutive');
       previous = entry;
     }
     this.#check();
@@ -126,12 +123,12 @@ export class RaftLog {
 
   /** Returns the entries in [from, through], up to bytesMax. The first entry is included regardless of its size. */
   slice(from: LogIndex, through: LogIndex, bytesMax: number): Entry[] {
-    assert(from >= this.firstIndex && through <= this.lastIndex, 'a slice lies within the log');
+    assert(from >= this.firstIndex && through <= this.lastIndex, 'a slice is within the log');
     const slice: Entry[] = [];
     let bytes = 0;
     for (let i = from - this.firstIndex; i <= through - this.firstIndex; i++) {
       const entry = this.#entries[i];
-      assert(entry, 'a slice lies within the log');
+      assert(entry, 'a slice is within the log');
       bytes += entryBytes(entry);
       if (slice.length > 0 && bytes > bytesMax) break;
       slice.push(entry);
@@ -178,7 +175,7 @@ export class RaftLog {
 
   commitTo(index: LogIndex): void {
     if (index <= this.#commit) return;
-    assert(index <= this.lastIndex, 'the commit index lies within the log', index);
+    assert(index <= this.lastIndex, 'the commit index is within the log', index);
     this.#commit = index;
   }
 
@@ -222,7 +219,7 @@ export class RaftLog {
   }
 
   appliedTo(index: LogIndex): void {
-    assert(index >= this.#applied && index <= this.#applying, 'what is applied was handed out for it');
+    assert(index >= this.#applied && index <= this.#applying, 'applied entries were submitted for applying');
     this.#applied = index;
   }
 
@@ -284,14 +281,11 @@ export class RaftLog {
   }
 
   #check(): void {
-    assert(this.#commit <= this.lastIndex && this.#base.index <= this.#commit, 'commit lies within the log');
-    assert(
-      this.#durable <= this.#written && this.#written <= this.lastIndex,
-      'what is durable was written, and what was written is in the log',
-    );
-    assert(this.#applied <= this.#applying && this.#applying <= this.#commit, 'what is applied was committed');
+    assert(this.#commit <= this.lastIndex && this.#base.index <= this.#commit, 'the commit index is within the log');
+    assert(this.#durable <= this.#written && this.#written <= this.lastIndex, 'durable <= written <= last');
+    assert(this.#applied <= this.#applying && this.#applying <= this.#commit, 'applied <= applying <= commit');
     if (this.#snapshot) return;
-    assert(this.#base.index <= this.#applied, 'what is compacted is applied');
-    assert(this.#applying <= this.#durable, 'what is applied is durable');
+    assert(this.#base.index <= this.#applied, 'compacted entries are applied');
+    assert(this.#applying <= this.#durable, 'applied entries are durable');
   }
 }

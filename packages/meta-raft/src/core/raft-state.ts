@@ -105,7 +105,7 @@ export class RaftState {
   }
 
   enterTerm(term: Term): void {
-    assert(term >= this.#term, 'the term never falls (Raft §5.2)');
+    assert(term >= this.#term, 'the term never decreases (Raft §5.2)');
     if (term === this.#term) return;
     this.#term = term;
     this.#votedFor = undefined;

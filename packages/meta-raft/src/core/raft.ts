@@ -152,7 +152,7 @@ export class Raft {
   }
 
   step(message: Message): void {
-    assert(message.to === this.#state.id, 'a node is given the messages that are for it', message.to);
+    assert(message.to === this.#state.id, 'a message is addressed to this node', message.to);
     takeMessage(this.#state, message);
   }
 
@@ -184,7 +184,7 @@ export class Raft {
 
   transferLeadership(to: NodeId): leading.TransferOutcome {
     const { role } = this.#state;
-    if (role.kind !== 'leader') return { outcome: 'refused', reason: 'this node does not lead' };
+    if (role.kind !== 'leader') return { outcome: 'refused', reason: 'this node is not the leader' };
     return leading.transferTo(this.#state, role, to);
   }
 
@@ -294,7 +294,7 @@ export class Raft {
 
   /** Records that the slice is applied. Its membership changes take effect now. */
   applied(slice: CommittedSlice): void {
-    assert(slice === this.#applying, 'what is applied is the slice that was handed out');
+    assert(slice === this.#applying, 'the applied slice is the outstanding one');
     this.#applying = undefined;
     this.#log.appliedTo(slice.entries.at(-1)?.index ?? 0);
     // A pending snapshot has already set a newer membership.

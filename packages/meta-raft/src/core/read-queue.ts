@@ -47,7 +47,7 @@ export class ReadQueue {
    * term.
    */
   hold(request: ReadRequest): void {
-    assert(!this.isFull, 'a read is refused when too many wait');
+    assert(!this.isFull, 'the read queue is not full');
     this.#waiting.push(request);
   }
 

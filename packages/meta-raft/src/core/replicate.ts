@@ -42,10 +42,10 @@ export function advanceCommit(state: RaftState, leader: Leader): boolean {
   if (reached <= log.commitIndex || log.termAt(reached) !== state.term) return false;
   for (let index = Math.max(log.commitIndex + 1, leader.firstIndex); index <= reached; index++) {
     const entry = log.entryAt(index);
-    assert(entry, 'what is committed now was not compacted before');
+    assert(entry, 'a newly committed entry is not compacted');
     leader.uncommittedBytes -= entryBytes(entry);
   }
-  assert(leader.uncommittedBytes >= 0, 'what is committed was counted when it was proposed');
+  assert(leader.uncommittedBytes >= 0, 'the uncommitted size is not negative');
   log.commitTo(reached);
   return true;
 }
@@ -95,7 +95,7 @@ function sendSnapshot(state: RaftState, peer: NodeId, progress: Progress): false
   if (!progress.isSnapshotDue(ticks, config.electionTicks)) return false;
   const index = log.appliedIndex;
   const term = log.termAt(index);
-  assert(term !== undefined, 'what is applied last is never compacted away from its term');
+  assert(term !== undefined, 'the term of the last applied entry is known');
   state.send({
     type: 'install-snapshot',
     from: state.id,

@@ -46,7 +46,7 @@ export class WriteQueue {
   /** Records that the oldest write is durable, and releases the messages that waited for it. */
   written(write: StorageWrite): void {
     const head = this.#inFlight.shift();
-    assert(head?.write === write, 'writes become durable in the order they were handed out');
+    assert(head?.write === write, 'writes become durable in submission order');
     this.#state.messages.push(...head.promises);
   }
 

@@ -38,7 +38,7 @@ export class Call<Value> {
   expire(nowMs: number, what: string): boolean {
     if (this.#settle && nowMs >= this.deadlineMs) {
       this.reject(
-        new MetaError('DEADLINE', `The time limit passed before ${what}. Is a majority of the nodes running?`),
+        new MetaError('DEADLINE', `The request timed out before ${what}. Is a majority of the nodes running?`),
       );
     }
     return this.isSettled;

@@ -65,7 +65,9 @@ export class Founding {
         const complaint = this.#complaints.get(founder);
         if (complaint !== undefined) return `node ${founder} (${complaint})`;
         const isMet = this.#file.identity.founders.has(founder);
-        return isMet ? `node ${founder} (which has not met all others yet)` : `node ${founder} (not met yet)`;
+        return isMet
+          ? `node ${founder} (which has not reached all its peers yet)`
+          : `node ${founder} (not reached yet)`;
       });
   }
 
@@ -111,7 +113,7 @@ export class Founding {
   #complaintAbout({ cluster, node, founders, standing }: Introduction): string | undefined {
     const own = this.#file.identity;
     if (cluster !== own.cluster)
-      return `it is of cluster "${cluster}", not "${own.cluster}": cluster_name must be the same on every node`;
+      return `it belongs to cluster "${cluster}", not "${own.cluster}": cluster_name must be the same on every node`;
     if (standing === 'member') return undefined;
     if (!this.#founders.includes(node)) return 'it is not among the founders';
     if (JSON.stringify(founders) !== JSON.stringify(this.#founders))
@@ -134,7 +136,7 @@ export class Founding {
       this.#refusal = wrongIncarnation(node, { expected, incarnation });
       return;
     }
-    const message = `Node ${node} has an empty metadata directory and is to found a cluster, but node ${member} belongs to one already. To join that one, start this node with meta.join = true, under an id that was never used in it.`;
+    const message = `Node ${node} has an empty metadata directory and is configured to bootstrap a cluster, but node ${member} already belongs to one. To join that cluster, start this node with meta.join = true and an id that was never used in it.`;
     this.#refusal = new MetaError('ALREADY_FOUNDED', message);
   }
 
@@ -145,12 +147,12 @@ export class Founding {
     if (other.standing === 'agreed' && ofMe !== undefined && ofMe !== incarnation) {
       const lost = wrongIncarnation(node, { expected: ofMe, incarnation });
       const advice =
-        'If the cluster never served, empty the metadata directories of all founders and start them again.';
+        'If the cluster never served requests, empty the metadata directories of all founders and restart them.';
       this.#refusal = new MetaError('WRONG_INCARNATION', `${lost.message} ${advice}`);
     } else if (known !== other.incarnation) {
-      this.#complain(other.node, 'it comes with another data directory than the one all founders have met');
+      this.#complain(other.node, 'its data directory differs from the one that the founders agreed on');
     } else if (agreed && other.standing === 'agreed' && !isEqual(other.met, founders)) {
-      const message = `The founders of "${cluster}" have met different directories of the same nodes, as one was emptied meanwhile; nothing was founded. Empty the metadata directory of every founder, and start them again.`;
+      const message = `The founders of "${cluster}" saw different directories for the same node, because one was emptied during bootstrap; no cluster was created. Empty the metadata directory of every founder, and restart them.`;
       this.#refusal = new MetaError('WRONG_INCARNATION', message);
     } else if (agreed && other.standing === 'agreed') {
       this.#complaints.delete(other.node);

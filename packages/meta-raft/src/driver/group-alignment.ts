@@ -95,7 +95,7 @@ export class GroupAlignment {
     const { membership: before, node: self } = first.status();
     const leadsAll = () => [first, ...others].every(isLedHere);
     await this.#until(leadsAll, timeoutMs, () =>
-      unavailable('This node does not lead all groups of the metadata just now'),
+      unavailable('This node is not currently the leader of all metadata groups'),
     );
     const change = { kind: 'simple', steps } as const;
     const outcome = changeMembership(before, change);
@@ -105,12 +105,12 @@ export class GroupAlignment {
     // A newly elected leader may not have had a response from every peer yet.
     if (`${after.voters}` !== `${before.voters}`) await this.#until(() => lives(first, after), 2 * retryMs, unhealthy);
     const leaving = others.length === 0 ? [] : allMembers(before).filter((node) => !isMember(after, node));
-    if (leaving.includes(self)) throw unavailable(`Node ${self} leads, and no other node can yet`);
+    if (leaving.includes(self)) throw unavailable(`Node ${self} is the leader, and no other node can take over yet`);
     for (const node of leaving) this.#leaving.add(node);
     try {
       const areGone = () => leadsAll() && !others.some((group) => leaving.some((node) => has(group, node)));
       await this.#until(areGone, timeoutMs, () =>
-        unavailable(`Not all groups of the metadata can do without node ${leaving.join(', ')} yet`),
+        unavailable(`A metadata group still needs node ${leaving.join(', ')}`),
       );
       const made = await first.changeMembership(change, {
         basis: before,
@@ -124,7 +124,7 @@ export class GroupAlignment {
         await this.#until(
           () => !votesElsewhere(),
           Math.max(1, untilMs - clock.now()),
-          () => unavailable(`Node ${demoted.join(', ')} votes in other groups still`),
+          () => unavailable(`Node ${demoted.join(', ')} is still a voter in other groups`),
         );
       return made;
     } finally {
@@ -182,7 +182,7 @@ export class GroupAlignment {
       await group.transferLeadership(leader);
       return 'done';
     } catch (error) {
-      logger.debug({ group: group.group, error: errorMessage(error) }, 'a group is to be aligned again');
+      logger.debug({ group: group.group, error: errorMessage(error) }, 'group alignment failed; will retry');
       return 'later';
     }
   }
@@ -214,7 +214,7 @@ export class GroupAlignment {
       const steps = nextSteps(membership, wanted, (node) => hasCaughtUp(group, node));
       if (steps.length === 0) return nextSteps(membership, wanted, () => true).length === 0 ? 'done' : 'later';
       await group.changeMembership({ kind: 'simple', steps });
-      logger.info({ group: group.group, steps }, 'the members of a group follow those of the cluster');
+      logger.info({ group: group.group, steps }, 'group membership aligned with the cluster');
     }
   }
 }
@@ -234,7 +234,7 @@ function lives(group: AlignedGroup, membership: Membership): boolean {
 
 function unhealthy(): MetaError {
   const message =
-    'Too many voters are not alive: after this change no majority would be. Nothing was changed. Remove the dead ones first, or start them.';
+    'Too many voters are down: the cluster would have no quorum after this change. Nothing was changed. Start or remove the failed voters first.';
   return new MetaError('UNHEALTHY', message);
 }
 

@@ -67,11 +67,12 @@ export class GroupSpace {
     const { isFull } = this;
     if (this.ofQuorum === 'short') {
       if (!isFull && effect === 'frees') return undefined;
-      const message = 'The disks of the metadata are full. Nothing was done; writes resume when they have space.';
+      const message = 'The metadata disks are full. Nothing was done; writes resume when space is freed.';
       return new MetaError('NO_SPACE', message);
     }
     if (!isFull) return undefined;
-    const message = 'The disk of the leader is full; another node will lead. Nothing was done. Retry in a moment.';
+    const message =
+      'The disk of the leader is full; leadership will move to another node. Nothing was done. Retry in a moment.';
     return new MetaError('UNAVAILABLE', message);
   }
 
@@ -81,7 +82,7 @@ export class GroupSpace {
     if (takes) this.#entries = 'taken';
     else if (this.#entries === 'taken') {
       this.#entries = 'refused';
-      logger.warn({ group }, 'the disk is full and enough waits for it: entries are not taken');
+      logger.warn({ group }, 'the disk is full and the write buffer is at its limit; dropping entries');
     }
     return takes;
   }
@@ -101,7 +102,7 @@ export class GroupSpace {
     this.#yieldAtMs = nowMs + YIELD_AGAIN_MS;
     const to = raft.successorAmong((peer) => disk.space.of(peer) === 'enough');
     if (to === undefined) return;
-    logger.warn({ group, to }, 'the disk of this leader is short of space: another node is to lead');
+    logger.warn({ group, to }, 'this leader is low on disk space; transferring leadership');
     raft.transferLeadership(to);
   }
 }

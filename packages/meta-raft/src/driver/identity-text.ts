@@ -62,10 +62,10 @@ export function decodeIdentity(path: string, text: string): NodeIdentity {
   const fields = parse(path, text);
   const { format } = fields;
   if (typeof format === 'number' && format !== FORMAT && format !== FORMAT_WITHOUT_INCARNATION) {
-    const advice = 'Start the version of the program that wrote it, or give this one a directory of its own';
+    const advice = 'Start the version that wrote it, or give this node its own directory';
     throw new MetaError(
       'DIRECTORY_MISMATCH',
-      `${path} says format ${format}; this program knows formats ${FORMAT_WITHOUT_INCARNATION} and ${FORMAT}. ${advice}.`,
+      `${path} has format ${format}; this version supports formats ${FORMAT_WITHOUT_INCARNATION} and ${FORMAT}. ${advice}.`,
     );
   }
   const { cluster, cluster_id: clusterId, node, incarnation = '', former_ids: formerIds = [] } = fields;
@@ -114,6 +114,6 @@ function incarnationsIn(path: string, given: unknown): Incarnations {
 }
 
 function unreadable(path: string, cause?: unknown): MetaError {
-  const message = `${path} does not say whose directory this is. ${REPAIR_OR_REPLACE}`;
+  const message = `${path} is unreadable, so the directory's owner is unknown. ${REPAIR_OR_REPLACE}`;
   return new MetaError('DAMAGED', message, { cause });
 }

@@ -46,7 +46,9 @@ export class LeadershipTransfer {
     this.#current = undefined;
     if (role.kind !== 'leader') call.resolve();
     else
-      call.reject(new MetaError('UNAVAILABLE', 'The other node did not take over in time; this one goes on leading.'));
+      call.reject(
+        new MetaError('UNAVAILABLE', 'The target node did not take over in time; this node remains the leader.'),
+      );
   }
 
   expire(nowMs: number): void {
@@ -61,10 +63,10 @@ export class LeadershipTransfer {
   #begin(to: NodeId, call: Call<void>): void {
     const outcome = this.#raft.transferLeadership(to);
     if (outcome.outcome === 'started') {
-      this.#current?.reject(new MetaError('UNAVAILABLE', `Leadership goes to node ${to} instead.`));
+      this.#current?.reject(new MetaError('UNAVAILABLE', `Leadership is being transferred to node ${to} instead.`));
       this.#current = call;
     } else if (this.#raft.role.kind === 'leader') {
-      call.reject(new MetaError('INVALID', `Leadership stays here: ${outcome.reason}.`));
+      call.reject(new MetaError('INVALID', `Leadership was not transferred: ${outcome.reason}.`));
     } else {
       call.reject(notLeader(this.#raft.leader));
     }

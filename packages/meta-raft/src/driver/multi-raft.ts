@@ -159,8 +159,8 @@ export class MultiRaft implements GroupHost {
     const isLate = oldestMs !== undefined && nowMs - oldestMs > diskStallMs;
     const disk = isLate && !this.isFull() ? 'stalled' : 'healthy';
     if (disk !== this.#disk) {
-      if (disk === 'stalled') logger.warn('the disk of the Raft log hangs; this node stands still until it answers');
-      else logger.info('the disk of the Raft log answers again');
+      if (disk === 'stalled') logger.warn('the Raft log disk is stalled; this node is paused until the disk responds');
+      else logger.info('the Raft log disk is responding again');
       this.#disk = disk;
     }
     if (disk === 'healthy') for (const group of this.#groups.values()) group.tick(nowMs);
@@ -247,9 +247,9 @@ export class MultiRaft implements GroupHost {
         await this.#groups.get(group)?.receiveSnapshot(message, chunks);
       },
       removed: (by) => {
-        const message = `Node ${node} was removed from the cluster, says node ${by}. Stop it; to come back it needs an empty directory and a new id.`;
+        const message = `Node ${node} was removed from the cluster, according to node ${by}. Stop it; to rejoin, it needs an empty directory and a new id.`;
         const exception =
-          'Unless `recover` said that this node keeps its messages: then start it without the role meta, and empty nothing.';
+          'If `recover` reported that this node keeps its messages, empty nothing and start it without the role meta instead.';
         this.#failAll(new MetaError('REMOVED', `${message} ${exception}`));
       },
       disconnected: (peer) => {

@@ -47,7 +47,10 @@ export class PeerIncarnations {
     await this.#file.change(({ peers }) => {
       if (peers.has(peer)) return undefined;
       if (peers.size >= PEERS_MAX)
-        throw new MetaError('OVERLOADED', `Node ${peer} is a stranger, and ${PEERS_MAX} are known already.`);
+        throw new MetaError(
+          'OVERLOADED',
+          `Node ${peer} is unknown, and the limit of ${PEERS_MAX} known peers is reached.`,
+        );
       return { peers: new Map([...peers, [peer, incarnation]]) };
     });
     this.isKnown(peer, incarnation);
@@ -58,6 +61,6 @@ export function wrongIncarnation(
   peer: NodeId,
   { expected, incarnation }: { readonly expected: Incarnation; readonly incarnation: Incarnation },
 ): MetaError {
-  const message = `Node ${peer} comes with another data directory (incarnation ${incarnation}) than the one this cluster knows it by (${expected}). If data_path of node ${peer} was changed or its disk is not mounted, put that right. If node ${peer} runs elsewhere, give this one a node_id of its own. If its directory is lost, its votes and acknowledgements are too: remove member ${peer}, and add the node under a new id with meta.join and an empty directory.`;
+  const message = `Node ${peer} has a different data directory (incarnation ${incarnation}) than this cluster expects (${expected}). If data_path of node ${peer} was changed or its disk is not mounted, correct that. If node ${peer} runs elsewhere, give this node its own node_id. If the directory is lost, so are its votes and acknowledgements: remove member ${peer}, and add the node under a new id with meta.join and an empty directory.`;
   return new MetaError('WRONG_INCARNATION', message);
 }

@@ -49,7 +49,7 @@ export class Proposals<Result> {
 
   enqueue(proposal: QueuedProposal<Result>): void {
     if (this.waiting >= this.#max) {
-      const message = `${this.#max} proposals wait already; nothing was done. Send fewer at a time, or retry after a pause.`;
+      const message = `${this.#max} proposals are already pending; nothing was done. Send fewer at a time, or retry later.`;
       proposal.call.reject(new MetaError('OVERLOADED', message));
       return;
     }
@@ -108,7 +108,7 @@ export class Proposals<Result> {
     for (const [index, proposal] of this.#appended) {
       if (proposal.call.expire(nowMs, 'the command was committed')) this.#appended.delete(index);
     }
-    for (const proposal of this.#queued) proposal.call.expire(nowMs, 'the command was taken');
+    for (const proposal of this.#queued) proposal.call.expire(nowMs, 'the command was accepted');
   }
 
   /** Rejects all proposals. Queued ones had no effect, but appended ones may have been replicated. */
@@ -136,14 +136,14 @@ export class Proposals<Result> {
 
   #giveMembership(raft: Raft, { change, basis, call }: RequestedChange<Result>): void {
     if (basis && basis !== raft.membership) {
-      call.reject(changesMeanwhile('another change came first'));
+      call.reject(changesMeanwhile('a concurrent change was applied first'));
       return;
     }
     const outcome = raft.proposeMembership(change);
     if (outcome.outcome === 'appended') {
       this.#appended.set(outcome.firstIndex, { term: outcome.term, call });
     } else if (outcome.outcome === 'illegal') {
-      call.reject(new MetaError('INVALID', `The membership stays: ${outcome.reason}.`));
+      call.reject(new MetaError('INVALID', `The membership was not changed: ${outcome.reason}.`));
     } else if (outcome.outcome === 'not-yet') {
       call.reject(changesMeanwhile(outcome.reason));
     } else {
@@ -170,8 +170,8 @@ function changesMeanwhile(reason: string): MetaError {
 }
 
 export function notLeader(leader: NodeId | undefined): MetaError {
-  const where = leader === undefined ? 'No leader is known now' : `Node ${leader} leads`;
-  return new MetaError('NOT_LEADER', `This node does not lead the group; nothing was done. ${where}.`);
+  const where = leader === undefined ? 'No leader is known now' : `The leader is node ${leader}`;
+  return new MetaError('NOT_LEADER', `This node is not the leader of the group; nothing was done. ${where}.`);
 }
 
 type Refusal = Exclude<ReturnType<Raft['propose']>, { readonly outcome: 'appended' }>;
@@ -179,12 +179,9 @@ type Refusal = Exclude<ReturnType<Raft['propose']>, { readonly outcome: 'appende
 function refusal(refused: Refusal): MetaError {
   switch (refused.outcome) {
     case 'overloaded':
-      return new MetaError(
-        'OVERLOADED',
-        'Too much is proposed and not yet committed; nothing was done. Retry after a pause.',
-      );
+      return new MetaError('OVERLOADED', 'Too many proposals are uncommitted; nothing was done. Retry later.');
     case 'transferring':
-      return new MetaError('UNAVAILABLE', 'Leadership is being handed over; nothing was done. Retry in a moment.');
+      return new MetaError('UNAVAILABLE', 'A leadership transfer is in progress; nothing was done. Retry in a moment.');
     case 'not-leader':
       return notLeader(refused.leader);
   }

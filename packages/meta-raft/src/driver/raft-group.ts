@@ -319,7 +319,7 @@ export class RaftGroup<Result> implements Replication<Result> {
   /** Stops the group after a failure. It sends no further votes, acknowledgements or results. */
   fail(cause: unknown): void {
     if (this.#phase.kind !== 'running') return;
-    const message = `Group ${this.group} of this node failed and serves no more: ${errorMessage(cause)}. Restart the node.`;
+    const message = `Group ${this.group} failed on this node and has stopped: ${errorMessage(cause)}. Restart the node.`;
     const error = cause instanceof MetaError ? cause : new MetaError('FAILED', message, { cause });
     this.#end({ kind: 'failed', error });
     this.#options.host.failed(this.group, error);
@@ -328,7 +328,7 @@ export class RaftGroup<Result> implements Replication<Result> {
   /** Rejects new calls. Resolves when the pending proposals are settled or the timeout expires. */
   async drain(timeoutMs: number): Promise<void> {
     if (this.#phase.kind !== 'running') return;
-    this.#refusal ??= new MetaError('CLOSED', 'The node is closing; it takes no more calls.');
+    this.#refusal ??= new MetaError('CLOSED', 'The node is shutting down and accepts no more calls.');
     if (this.waitingProposals === 0) return;
     const drained = new AbortController();
     this.#drained = () => drained.abort();

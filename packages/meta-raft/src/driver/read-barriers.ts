@@ -60,7 +60,7 @@ export class ReadBarriers {
 
   enqueue(call: Call<void>, pace: ReadPace = 'at once'): void {
     if (this.#waiting.length + this.#deferred.length >= this.#max) {
-      call.reject(new MetaError('OVERLOADED', `${this.#max} reads wait already. Retry after a pause.`));
+      call.reject(new MetaError('OVERLOADED', `${this.#max} reads are already pending. Retry later.`));
       return;
     }
     if (pace === 'with heartbeats') this.#deferred.push({ call, since: undefined, ticks: 0 });
@@ -131,7 +131,8 @@ export class ReadBarriers {
 
   /** Rejects the reads that wait for a stalled state machine, so that clients retry on another member. */
   refuseBehind(): void {
-    const message = 'The disk of this node is full, and its state is behind. Nothing was read; ask another member.';
+    const message =
+      'The disk of this node is full, and its state is out of date. Nothing was read; try another member.';
     for (const { calls } of this.#confirmed.splice(0))
       for (const call of calls) call.reject(new MetaError('UNAVAILABLE', message, { next: 'elsewhere' }));
   }

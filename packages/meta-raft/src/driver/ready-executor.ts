@@ -117,7 +117,7 @@ export class ReadyExecutor<Result> {
     const { snapshot } = write;
     assert(snapshot, 'only a write with a snapshot installs one');
     const spooled = this.#snapshots.take(snapshot);
-    assert(spooled, 'the core asks for a snapshot it was given, whose state is here');
+    assert(spooled, 'the snapshot to install was received');
     this.#held = [write];
     this.#apply.add(async () => {
       await stateMachine.restore(snapshot, spooled.chunks());
@@ -135,7 +135,7 @@ export class ReadyExecutor<Result> {
     else
       this.#options.logger.warn(
         {},
-        'closed while the disk was full: the log gives the state the rest at the next start',
+        'closed while the disk was full; the remaining entries will be replayed at startup',
       );
   }
 

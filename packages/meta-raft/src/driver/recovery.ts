@@ -75,7 +75,7 @@ async function reconcile(options: RecoveryOptions, log: RecoveredLog): Promise<R
   const { group, applied } = options;
   if (applied.index < log.base.index) {
     throw damaged(
-      `group ${group} has its log from index ${log.base.index} on, but a state of index ${applied.index} only`,
+      `group ${group} has a log that starts at index ${log.base.index}, but its state is only at index ${applied.index}`,
     );
   }
   const { index, term } = applied;

@@ -76,7 +76,7 @@ export class SnapshotExchange {
       ended(message.to, 'installed');
     } catch (error) {
       this.#count({ failed: this.#statistics.failed + 1 });
-      logger.warn({ ...startedFor, error: errorMessage(error) }, 'snapshot could not be sent; it will be tried again');
+      logger.warn({ ...startedFor, error: errorMessage(error) }, 'failed to send a snapshot; will retry');
       ended(message.to, 'failed');
     }
   }

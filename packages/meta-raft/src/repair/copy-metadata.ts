@@ -18,7 +18,7 @@ export async function copyMetadata(
   { disk }: { readonly disk: Disk },
 ): Promise<void> {
   if (!(await disk.exists(`${from}/${IDENTITY_FILE}`)))
-    throw new MetaError('DIRECTORY_MISMATCH', `${from} is no metadata directory: it has no ${IDENTITY_FILE}.`);
+    throw new MetaError('DIRECTORY_MISMATCH', `${from} is not a metadata directory: it has no ${IDENTITY_FILE}.`);
   try {
     await copyFiles(disk, { from, to, only: [IDENTITY_FILE] });
     await copyFiles(disk, { from: logDirectoryIn(from), to: logDirectoryIn(to) });

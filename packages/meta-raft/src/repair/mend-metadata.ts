@@ -112,14 +112,14 @@ class Mending {
       this.#files.push({ path: stateDirectoryIn(dataDirectory, name), why });
       const restored = await this.#restoreState(name, log);
       if (restored === 'impossible')
-        return `the state of the metadata in ${stateDirectoryIn(dataDirectory, name)} is damaged, and the log does not go back far enough to make it again`;
+        return `the state of the metadata in ${stateDirectoryIn(dataDirectory, name)} is damaged, and the log does not go back far enough to rebuild it`;
       memberships.push(restored);
     }
     if (logs && hasIdentity) return undefined;
     const known = memberships.flatMap((membership) => membership ?? []);
     const others = known.flatMap(allMembers).filter((member) => member !== nodeId);
     if (others.length > 0)
-      return `${logs ? 'its identity' : 'its log'} is damaged, and it is a member of a cluster with node ${[...new Set(others)].sort((a, b) => a - b).join(', ')}: it may have promised them what it does not know any more`;
+      return `${logs ? 'its identity' : 'its log'} is damaged, and it is a member of a cluster with node ${[...new Set(others)].sort((a, b) => a - b).join(', ')}: it may have lost votes or acknowledgements that they rely on`;
     if (salvaged) await this.#renewLog(states, salvaged);
     if (!hasIdentity) await this.#renewIdentity(known[0]);
     return undefined;
@@ -134,7 +134,7 @@ class Mending {
     } catch (error) {
       if (!(error instanceof MetaError) || error.code !== 'DAMAGED') throw error;
     }
-    this.#files.push({ path, why: 'it does not say any more whose directory this is' });
+    this.#files.push({ path, why: 'it no longer identifies the node that owns this directory' });
     return false;
   }
 
@@ -148,11 +148,11 @@ class Mending {
           async (machine) => {
             const { applied } = machine;
             await machine.close();
-            return { name, applied, why: 'it lacks changes that the log has given up' };
+            return { name, applied, why: 'it lacks changes that were compacted from the log' };
           },
           (error: unknown) => {
             if (!(error instanceof MetaError) || error.code !== 'DAMAGED') throw error;
-            return { name, applied: undefined, why: 'the database of the state is damaged' };
+            return { name, applied: undefined, why: 'the state database is damaged' };
           },
         ),
       );

@@ -51,7 +51,7 @@ export function readForRepair({ node, log, applied }: FoundOnDisk): {
     );
   }
   const membership = membershipAfter(log, applied);
-  if (!isMember(membership, node)) throw nothingToRepair(`Node ${node} is no member of its cluster`);
+  if (!isMember(membership, node)) throw nothingToRepair(`Node ${node} is not a member of its cluster`);
   return { log, last, membership };
 }
 

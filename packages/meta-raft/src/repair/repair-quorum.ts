@@ -67,7 +67,10 @@ async function underLock<Result>(
   work: () => Promise<Result>,
 ): Promise<Result> {
   if (!(await disk.exists(`${dataDirectory}/${IDENTITY_FILE}`))) {
-    throw new MetaError('DIRECTORY_MISMATCH', `${dataDirectory} is no metadata directory: it has no ${IDENTITY_FILE}.`);
+    throw new MetaError(
+      'DIRECTORY_MISMATCH',
+      `${dataDirectory} is not a metadata directory: it has no ${IDENTITY_FILE}.`,
+    );
   }
   const lock = await disk.lock(dataDirectory).catch((error: unknown) => {
     const message = `The metadata directory is in use: ${errorMessage(error)}. Stop the node first.`;

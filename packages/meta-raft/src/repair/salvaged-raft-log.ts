@@ -29,7 +29,7 @@ export class SalvagedRaftLog {
     for await (const step of salvageLog(disk, directory)) {
       if (step.kind === 'frame') for (const part of decodeLogParts(step.frame.payload)) log.#take(part);
       else if (step.kind === 'no-checkpoint')
-        log.damaged.push({ path: step.path, why: 'it does not say any more where the log begins' });
+        log.damaged.push({ path: step.path, why: 'it no longer records where the log starts' });
       else if (step.kind === 'cut') {
         log.damaged.push({ path: step.path, why: step.why });
         log.isCut = true;

@@ -23,7 +23,7 @@ export async function answerAlarm(
   metadata: Metadata,
 ): Promise<AlarmResponse> {
   if (request.action === AlarmRequest_AlarmAction.ACTIVATE) {
-    throw new MetaError('NOT_SUPPORTED', 'An alarm is raised by the member it is about, and by nobody else.');
+    throw new MetaError('NOT_SUPPORTED', 'Alarms cannot be activated manually; each member raises its own.');
   }
   const header = responseHeader(context);
   if (request.action === AlarmRequest_AlarmAction.DEACTIVATE) {

@@ -74,7 +74,7 @@ export function createClusterService(context: ServiceContext): ClusterServer {
       const node = memberNamed(cluster, call.request.ID);
       if (isRepeated && isVoter(cluster.membership(), node)) return answer();
       if (!cluster.membership().learners.includes(node)) {
-        throw new MetaError('NOT_LEARNER', `Node ${node} is no learner; there is nothing to promote it to.`);
+        throw new MetaError('NOT_LEARNER', `Node ${node} is not a learner, so it cannot be promoted.`);
       }
       if (cluster.progressOf(node) !== 'caught-up') {
         const why = `Node ${node} has not caught up with the leader. Start it, wait, and try again.`;
@@ -122,12 +122,12 @@ function refuseStranger({ clusterName, secret }: ServiceContext, { metadata }: C
   const wanted = metadata.get(CLUSTER_KEY)[0]?.toString();
   if (wanted === undefined) return;
   if (wanted !== clusterName) {
-    const message = `The node is to join cluster "${wanted}", and this is cluster "${clusterName}". Give it the cluster_name of this one, or the addresses of the other.`;
+    const message = `The node is configured to join cluster "${wanted}", but this is cluster "${clusterName}". Correct its cluster_name or its peer addresses.`;
     throw new MetaError('WRONG_CLUSTER', message);
   }
   if (secret === undefined && metadata.get('authorization').length > 0) {
     const message =
-      'The node has a shared secret, and this cluster has none, so that it could not be reached. Start all nodes with the same secret, or all without.';
+      'The node has a shared secret, but this cluster has none and could not connect to it. Start all nodes with the same secret, or all without.';
     throw new MetaError('UNAUTHENTICATED', message);
   }
 }
@@ -141,7 +141,7 @@ function idToAdd(context: ServiceContext, { call, isRepeated }: Served, address:
   const { retired = [], learners } = membership;
   const given = call.metadata.get(NODE_ID_KEY)[0]?.toString();
   const node = given === undefined ? 1 + Math.max(0, ...allMembers(membership), ...retired) : Number(given);
-  if (!Number.isSafeInteger(node) || node < 1) throw new MetaError('INVALID', `"${given}" is no node id.`);
+  if (!Number.isSafeInteger(node) || node < 1) throw new MetaError('INVALID', `"${given}" is not a node id.`);
   if (retired.includes(node)) {
     throw new MetaError('REMOVED', `Node ${node} was removed from this cluster. Give the new node another id.`);
   }
@@ -149,7 +149,7 @@ function idToAdd(context: ServiceContext, { call, isRepeated }: Served, address:
   const joinsAgain = given === undefined ? isRepeated : holder === node;
   if (joinsAgain && holder !== undefined && learners.includes(holder)) return holder;
   if (isMember(membership, node)) {
-    const why = `Node ${node} is a member already. A node that lost its directory comes back under a new id.`;
+    const why = `Node ${node} is a member already. A node that lost its directory must rejoin with a new id.`;
     throw new MetaError('MEMBER_EXISTS', why);
   }
   if (holder !== undefined) throw addressTaken(address, holder);

@@ -67,7 +67,7 @@ export function mountEtcdGroups(contexts: ReadonlyMap<string, ServiceContext>, m
 }
 
 function idOf(name: string): GroupId {
-  assert(isGroupName(name), 'only groups that have a number are served');
+  assert(isGroupName(name), 'a served group has an id');
   return GROUP_IDS[name];
 }
 

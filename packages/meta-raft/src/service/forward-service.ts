@@ -192,7 +192,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
     const { addressOf, credentials } = this.#deps;
     const address = addressOf(leader);
     if (address === undefined) {
-      throw new MetaError('UNAVAILABLE', `Node ${leader} leads, and its address is not known here.`);
+      throw new MetaError('UNAVAILABLE', `Node ${leader} is the leader, but its address is unknown.`);
     }
     const known = this.#connections.get(address);
     if (known && !this.#isStuck(known)) return known;
@@ -249,7 +249,7 @@ export class GrpcLeaderCalls implements LeaderCalls {
   }
 
   #elsewhere(leader: number): MetaError {
-    return new MetaError('NOT_LEADER', `Node ${leader} does not lead any more. Nothing was done.`);
+    return new MetaError('NOT_LEADER', `Node ${leader} is no longer the leader. Nothing was done.`);
   }
 }
 

@@ -113,7 +113,7 @@ export class HistoryCompactor {
         const command = encodeCommand({ timeMs: 0, identity: undefined, body });
         await replication.propose(command, { onlyInTerm: this.#term, effect: 'frees' });
       } catch (error) {
-        logger.debug({ err: error }, 'history was not compacted; it is tried again later');
+        logger.debug({ err: error }, 'history compaction failed; will retry');
         return;
       }
       if (versions().compactedRevision <= from) return; // rejected, so a retry would not help

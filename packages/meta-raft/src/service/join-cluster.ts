@@ -65,7 +65,7 @@ export async function joinCluster(
       addresses: new Map(addresses.filter(([, address]) => address !== '')),
     };
   }
-  throw new MetaError('WRONG_CLUSTER', 'A member answered without the id of its cluster. Is it a metadata node?');
+  throw new MetaError('WRONG_CLUSTER', 'A member responded without a cluster id. Is it a metadata node?');
 }
 
 /** Resolves when this node is a voter. */
@@ -124,7 +124,7 @@ async function ask<Answer>(
         const error = fromRpcFailure(failure as ServiceError, address); // grpc-js only rejects with ServiceError
         if (error.code === 'NOT_SUPPORTED') strangers++;
         else if (error.next === 'never' && error.code !== 'CLOSED') throw error;
-        logger.debug({ address, error: errorMessage(error) }, 'a member did not grant it yet');
+        logger.debug({ address, error: errorMessage(error) }, 'a member has not accepted the request yet');
         last = error;
       } finally {
         client.close();
@@ -133,6 +133,6 @@ async function ask<Answer>(
     if (strangers === members.length) throw last;
     await pause(clock, PAUSE_MS, signal);
   } while (clock.now() < untilMs);
-  const message = `No member (${members.join(', ')}) let node ${options.node} join within ${timeoutMs / 1000} s. A majority of them must run and be reachable. The last answer: ${errorMessage(last)}`;
+  const message = `No member (${members.join(', ')}) let node ${options.node} join within ${timeoutMs / 1000} s. A majority of them must be running and reachable. Last error: ${errorMessage(last)}`;
   throw new MetaError('UNAVAILABLE', message, { cause: last });
 }

@@ -33,7 +33,7 @@ export function createKvService(context: ServiceContext): KVServer {
   const one = async (operation: StateOperation, requested: Requested) => {
     const result = await transact({ when: [], then: [operation], otherwise: [] }, requested);
     const [answer] = result.answers;
-    if (!answer) throw new MetaError('FAILED', 'The operation has no answer.');
+    if (!answer) throw new MetaError('FAILED', 'The operation returned no result.');
     return { answer, revision: result.revision };
   };
   return {
@@ -91,7 +91,7 @@ function isReadOnly(transaction: StateTransaction): boolean {
 }
 
 function expectAnswer<Op extends OperationAnswer['op']>(answer: OperationAnswer, op: Op): OperationAnswer {
-  if (answer.op !== op) throw new MetaError('FAILED', `A ${op} was answered as a ${answer.op}.`);
+  if (answer.op !== op) throw new MetaError('FAILED', `A ${op} returned the result of a ${answer.op}.`);
   return answer;
 }
 
@@ -99,6 +99,6 @@ function responseOf<U extends { readonly $case: string; readonly value: unknown 
   union: U | undefined,
   wanted: Case,
 ): Extract<U, { readonly $case: Case }>['value'] {
-  if (union?.$case !== wanted) throw new MetaError('FAILED', `A ${wanted} was expected and ${union?.$case} came.`);
+  if (union?.$case !== wanted) throw new MetaError('FAILED', `Expected a ${wanted} but got ${union?.$case}.`);
   return union.value as Extract<U, { readonly $case: Case }>['value']; // checked above
 }

@@ -16,9 +16,10 @@ export function createMaintenanceService(context: ServiceContext, groups: readon
     hash: unary(async () => ({ header: responseHeader(context), hash: hashOf(context, 0).hash })),
     moveLeader: unary(async ({ targetID }) => {
       const { leader, memberId, members } = context.view();
-      if (leader !== memberId) throw new MetaError('NOT_LEADER', 'Only the leader hands leadership over. Ask it.');
+      if (leader !== memberId)
+        throw new MetaError('NOT_LEADER', 'Only the leader can transfer leadership. Send the request to the leader.');
       if (!members.some(({ id, role }) => id === Number(targetID) && role === 'voter')) {
-        throw new MetaError('BAD_TRANSFEREE', `Node ${targetID} is no voting member, so that it cannot lead.`);
+        throw new MetaError('BAD_TRANSFEREE', `Node ${targetID} is not a voter, so it cannot become the leader.`);
       }
       await context.transferLeadership(Number(targetID));
       return { header: responseHeader(context) };

@@ -45,7 +45,8 @@ export function onLeader<Request, Response>(
 ): handleUnaryCall<Request, Response> {
   return unary(async (_request, call) => {
     const { cluster, clock, prng } = context;
-    if (!cluster) throw new MetaError('NOT_SUPPORTED', 'This node is alone for good: it has no address for others.');
+    if (!cluster)
+      throw new MetaError('NOT_SUPPORTED', 'This node is standalone: it has no address at which peers could reach it.');
     const isForwarded = call.metadata.get(FORWARDED_KEY).length > 0;
     const serve = async ({ ambiguous, remainingMs }: Attempt): Promise<Response> => {
       const leader = cluster.leader();
@@ -55,10 +56,7 @@ export function onLeader<Request, Response>(
       if (leader !== undefined && !isForwarded) {
         return forward(leader, { method, call, isRepeated, deadline: clock.wallTime() + remainingMs + ANSWER_MS });
       }
-      throw new MetaError(
-        'UNAVAILABLE',
-        'No leader that can be reached is known here; nothing was changed. Try again.',
-      );
+      throw new MetaError('UNAVAILABLE', 'This node knows no reachable leader; nothing was changed. Try again.');
     };
     if (method === 'memberList') {
       // `linearizable` is the only field of this request.
@@ -70,14 +68,14 @@ export function onLeader<Request, Response>(
     const isRetryable = (error: MetaError) => mayPass(error) && (!isForwarded || cluster.leader() === 'here');
     const given = Number(call.getDeadline()) - clock.wallTime() - ANSWER_MS;
     const cancelled = new AbortController();
-    call.once('cancelled', () => cancelled.abort(new MetaError('CLOSED', 'The caller waits no longer.')));
+    call.once('cancelled', () => cancelled.abort(new MetaError('CLOSED', 'The caller cancelled the request.')));
     const options = { clock, prng, timeoutMs: Math.min(CHANGE_MS, given), signal: cancelled.signal, isRetryable };
     return retrying(options, serve).catch((error: unknown) => {
       const isRefused = method === 'memberAdd' && error instanceof MetaError && error.next === 'never';
       if (isRefused && !isForwarded)
         context.refusals?.say(
           { caller: call.getPeer(), reason: error.message },
-          'a node that was to join was turned away',
+          'rejected a request to join the cluster',
         );
       throw error;
     });

@@ -107,7 +107,7 @@ export class ProposalReceiver {
       (this.#waiting > 0 && this.#waitingBytes + command.length > window.bytesMax);
     if (full) {
       this.#deps.measure.refused++;
-      return new MetaError('OVERLOADED', 'The window of this stream is used up; nothing was done.');
+      return new MetaError('OVERLOADED', 'The window of this stream is full; nothing was done.');
     }
     return read === ReadConsistency.UNSPECIFIED ? legalCommand(command, limits) : legalRead(command);
   }

@@ -91,7 +91,7 @@ export class ReplicatedStateAccess implements StateAccess {
       stoodStill: (standstillMs, leases) =>
         deps.logger.warn(
           { standstillMs: Math.round(standstillMs), leases },
-          'no lease could be renewed for a while; those that may have missed a renewal begin anew',
+          'lease renewals were stalled; the affected leases were reset to their full TTL',
         ),
     });
     this.#unsubscribe = [
@@ -253,7 +253,7 @@ export class ReplicatedStateAccess implements StateAccess {
     const { leader } = this.#deps.replication.status();
     if (leader === undefined) return; // runs again when a leader is elected
     for (const { leader: asked, giveUp } of this.#asked) {
-      const message = `Node ${asked} was asked as the leader and did not answer; node ${leader} leads now.`;
+      const message = `Node ${asked} did not respond before it lost leadership; the leader is now node ${leader}.`;
       if (asked !== leader) giveUp(new MetaError('OUTCOME_UNKNOWN', message));
     }
   }
@@ -283,7 +283,7 @@ export class ReplicatedStateAccess implements StateAccess {
     while (this.#revision.value < revision && !replication.isFull) {
       const leftMs = untilMs - clock.now();
       if (leftMs <= 0)
-        throw new MetaError('DEADLINE', 'The change was made; this node has not seen it within the time limit.');
+        throw new MetaError('DEADLINE', 'The change was committed, but this node did not apply it before the timeout.');
       await this.#reaches(revision, Math.min(leftMs, SPACE_CHECK_MS));
     }
   }
@@ -319,7 +319,7 @@ export class ReplicatedStateAccess implements StateAccess {
     try {
       await replication.propose(command, { onlyInTerm: term, effect: 'frees' });
     } catch (error) {
-      logger.debug({ lease: id, term, err: error }, 'a lease has run out and its expiry was not accepted');
+      logger.debug({ lease: id, term, err: error }, 'a lease expired, but the expiry proposal was not accepted');
     }
   }
 }
@@ -362,7 +362,7 @@ function leaderless(error: unknown): never {
 }
 
 function notLeading(): MetaError {
-  return new MetaError('NOT_LEADER', 'This node does not lead. Ask the leader.');
+  return new MetaError('NOT_LEADER', 'This node is not the leader. Send the request to the leader.');
 }
 
 function noLease(id: LeaseId): MetaError {

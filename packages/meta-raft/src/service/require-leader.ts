@@ -77,5 +77,5 @@ function watchLeader(context: ServiceContext, call: AnyCall): void {
 }
 
 function noLeader(): object {
-  return toRpcFailure(new MetaError('UNAVAILABLE', 'This member knows no leader, and the call asks for one.'));
+  return toRpcFailure(new MetaError('UNAVAILABLE', 'This member has no leader, and the call requires one.'));
 }

@@ -24,7 +24,7 @@ export function identityOf(call: ServerUnaryCall<unknown, unknown>): { readonly 
   const number = (key: string) => {
     const value = Number(read(key));
     if (Number.isSafeInteger(value) && value >= 0) return value;
-    throw new MetaError('INVALID', `The metadata ${key} of the request is no whole number.`);
+    throw new MetaError('INVALID', `The metadata ${key} of the request is not a non-negative integer.`);
   };
   return {
     identity: {

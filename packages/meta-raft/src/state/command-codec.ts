@@ -149,7 +149,7 @@ function writeTransaction(out: ByteWriter, { when, then, otherwise }: StateTrans
 }
 
 function readTransaction(read: ByteReader, depth: number): StateTransaction {
-  if (depth > TRANSACTION_DEPTH_MAX) throw new RangeError('transactions too deep in one another');
+  if (depth > TRANSACTION_DEPTH_MAX) throw new RangeError('transactions are nested too deeply');
   const operation = (from: ByteReader) => readOperation(from, depth);
   return {
     when: readList(read, readCondition),
@@ -240,7 +240,8 @@ function readQuery(read: ByteReader): RangeQuery {
   const order = flag(read) ? 'descending' : 'ascending';
   const modRevision = { min: read.u64(), max: read.u64() };
   const createRevision = { min: read.u64(), max: read.u64() };
-  if (returns === undefined || sortCode > SORT_TARGETS.length) throw new RangeError('an unknown way to return a range');
+  if (returns === undefined || sortCode > SORT_TARGETS.length)
+    throw new RangeError('an unknown range return or sort mode');
   const by = SORT_TARGETS[sortCode - 1];
   const sort = by === undefined ? {} : { sort: { by, order } as const };
   return { range, revision, limit, returns, modRevision, createRevision, ...sort };
@@ -279,12 +280,12 @@ function readList<T>(read: ByteReader, item: (read: ByteReader) => T): T[] {
 function choice<T>(read: ByteReader, of: readonly T[]): T {
   const code = read.u8();
   const chosen = of[code - 1];
-  if (chosen === undefined) throw new RangeError(`code ${code} where 1 to ${of.length} are known`);
+  if (chosen === undefined) throw new RangeError(`code ${code}, expected 1 to ${of.length}`);
   return chosen;
 }
 
 function flag(read: ByteReader): boolean {
   const code = read.u8();
-  if (code > 1) throw new RangeError(`${code} where 0 or 1 is known`);
+  if (code > 1) throw new RangeError(`flag ${code}, expected 0 or 1`);
   return code === 1;
 }

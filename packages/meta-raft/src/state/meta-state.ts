@@ -82,7 +82,7 @@ export class MetaState {
     const { identity } = command;
     if (identity) {
       if (identity.attempt === 0 && !isEmpty(command.body)) {
-        return rejected('INVALID', 'An introduction of a client must not change anything.');
+        return rejected('INVALID', 'A client registration must not change anything.');
       }
       const known = this.requests.find(identity);
       if (known.kind === 'applied') return decodeResult(known.result);
@@ -160,7 +160,7 @@ export class MetaState {
 
   #grantLease(id: LeaseId, ttlMs: number, index: number): CommandResult {
     if (!isLeaseId(id))
-      return rejected('INVALID', `The lease id ${JSON.stringify(id.slice(0, 40))} is no number from 1 to 2^63 - 1.`);
+      return rejected('INVALID', `The lease id ${JSON.stringify(id.slice(0, 40))} is not a number from 1 to 2^63 - 1.`);
     if (ttlMs < 1 || ttlMs > LEASE_TTL_MS_MAX) {
       return rejected('INVALID', `A ttl of ${ttlMs} ms is out of range: it is from 1 to ${LEASE_TTL_MS_MAX} ms.`);
     }
@@ -183,13 +183,10 @@ export class MetaState {
   #compact(revision: number): CommandResult {
     const { versions } = this;
     if (revision > versions.revision) {
-      return rejected(
-        'FUTURE_REVISION',
-        `Revision ${revision} has not happened yet; the newest is ${versions.revision}.`,
-      );
+      return rejected('FUTURE_REVISION', `Revision ${revision} is in the future; the latest is ${versions.revision}.`);
     }
     if (revision <= versions.compactedRevision) {
-      return rejected('COMPACTED', `History begins at revision ${versions.compactedRevision} already.`);
+      return rejected('COMPACTED', `History is already compacted to revision ${versions.compactedRevision}.`);
     }
     versions.compact(revision);
     return { kind: 'compacted', revision: versions.revision };

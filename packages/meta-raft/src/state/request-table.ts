@@ -50,7 +50,8 @@ export class RequestTable {
   find(identity: RequestIdentity): RememberedRequest {
     if (!CLIENT_ID.test(identity.client)) return { kind: 'invalid', why: 'the client id is malformed' };
     if (identity.settledBelow > identity.sequence) return { kind: 'invalid', why: 'the request settles itself' };
-    if (identity.sequence >= Number.MAX_SAFE_INTEGER) return { kind: 'invalid', why: 'no request could follow' };
+    if (identity.sequence >= Number.MAX_SAFE_INTEGER)
+      return { kind: 'invalid', why: 'the sequence number is too large' };
     const entry = this.#clients.get(identity.client);
     const known = entry?.requests.get(identity.sequence);
     if (known) return { kind: 'applied', result: known.result };

@@ -68,7 +68,7 @@ export function checkQuery(versions: VersionStore, query: RangeQuery): Rejection
   if (query.revision > versions.revision) {
     return rejected(
       'FUTURE_REVISION',
-      `Revision ${query.revision} has not happened yet; the newest is ${versions.revision}. Read without a revision.`,
+      `Revision ${query.revision} is in the future; the latest is ${versions.revision}. Read without a revision.`,
     );
   }
   if (query.revision > 0 && query.revision < versions.compactedRevision) {

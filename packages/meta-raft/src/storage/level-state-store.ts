@@ -294,7 +294,7 @@ export class LevelStateStore implements RecordSink {
       if (error instanceof MetaError) this.#failure = error; // already descriptive
       this.#failure ??= new MetaError(
         'FAILED',
-        'Writing the metadata state failed, and nothing more is written. See the cause, mend the disk, restart the node.',
+        'Writing the metadata state failed, and nothing more is written. Check the cause, repair the disk, and restart the node.',
         { cause: error },
       );
       throw this.#failure;
@@ -322,7 +322,7 @@ export class LevelStateStore implements RecordSink {
       yield* rows;
     } catch (error) {
       if (!this.#db.isFull && this.#db.current === db) throw error;
-      throw new MetaError('NO_SPACE', 'The disk of the metadata state became full, and the reading ended.', {
+      throw new MetaError('NO_SPACE', 'The read was aborted because the metadata disk became full.', {
         cause: error,
       });
     }

@@ -71,8 +71,7 @@ export class LogMirror {
   #append(entries: readonly Entry[], first: Entry, sequence: number): void {
     const from = this.#entries[0]?.index ?? (this.#base ? this.#base.index + 1 : first.index);
     let keep = first.index - from;
-    if (keep < 0 && this.#base)
-      throw new RangeError(`entry ${first.index} lies before the log, which begins at ${from}`);
+    if (keep < 0 && this.#base) throw new RangeError(`entry ${first.index} precedes the log, which starts at ${from}`);
     if (keep > this.#entries.length) {
       if (this.#phase === 'open')
         throw new RangeError(`entry ${first.index} follows entry ${from + this.#entries.length - 1}`);
@@ -80,7 +79,7 @@ export class LogMirror {
       keep = 0;
     }
     this.#cut(Math.max(0, keep));
-    assert((this.#sequences.at(-1) ?? 0) <= sequence, 'a later entry lies in a later frame');
+    assert((this.#sequences.at(-1) ?? 0) <= sequence, 'frame sequences do not decrease');
     for (const entry of entries) {
       this.#entries.push(entry);
       this.#sequences.push(sequence);

@@ -150,7 +150,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     if (index !== metadata.index || term !== metadata.term) {
       throw new MetaError(
         'DAMAGED',
-        `The snapshot says it is of index ${index}, term ${term}, and was announced as of index ${metadata.index}, term ${metadata.term}.`,
+        `The snapshot has index ${index}, term ${term}, but was announced with index ${metadata.index}, term ${metadata.term}.`,
       );
     }
     const applied: AppliedState = { index, term, membership: metadata.membership };
@@ -221,7 +221,7 @@ function finishLoading(state: MetaState, header: StoredHeader): void {
   if (records !== header.digest.records || sum !== header.digest.sum) {
     throw new MetaError(
       'DAMAGED',
-      `The state holds ${records} records where ${header.digest.records} were written, or others than were written. ` +
+      `The state holds ${records} records where ${header.digest.records} were written, or their checksums differ. ` +
         `It cannot be trusted. ${REPAIR_OR_REPLACE}`,
     );
   }

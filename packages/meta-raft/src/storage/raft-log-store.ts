@@ -176,7 +176,7 @@ export class RaftLogStore implements LogStore {
     } catch (error) {
       // A full disk only leaves the log longer. The next compaction reclaims the space.
       if (!(error instanceof WalError) || error.code !== 'DISK_FULL') throw this.#fail(error);
-      this.#logger.warn({ err: error }, 'the raft log could not give back space');
+      this.#logger.warn({ err: error }, 'the raft log could not reclaim space');
     }
   }
 
@@ -190,7 +190,7 @@ export class RaftLogStore implements LogStore {
     } catch (error) {
       // `next` is used only while the disk is full, in which case a queued frame determines it.
       if (error instanceof WalError && error.code === 'OVERLOADED') {
-        throw new MetaError('OVERLOADED', `The raft log does not take more: ${error.message}`, { cause: error });
+        throw new MetaError('OVERLOADED', `The raft log is overloaded: ${error.message}`, { cause: error });
       }
       throw this.#fail(error);
     }
@@ -242,7 +242,7 @@ export class RaftLogStore implements LogStore {
   #fail(error: unknown): MetaError {
     this.#failure ??= new MetaError(
       error instanceof WalError && error.code === 'CLOSED' ? 'CLOSED' : 'FAILED',
-      `The raft log takes no more: ${errorMessage(error)}.`,
+      `The raft log has stopped accepting writes: ${errorMessage(error)}.`,
       { cause: error },
     );
     return this.#failure;
@@ -258,7 +258,7 @@ function basePart(
   { compacted, through }: { readonly compacted: LogMirror; readonly through: LogPosition },
 ): LogPart {
   const { group, hardState } = mirror;
-  assert(mirror.base !== undefined, 'a log knows where it begins once it is open');
+  assert(mirror.base !== undefined, 'an open log has a base');
   if (mirror === compacted) return { group, reset: undefined, base: through, entries: [], hardState };
   if (mirror.bytes > REWRITTEN_BYTES_MAX) return { group, reset: undefined, base: mirror.base, entries: [], hardState };
   // Use a reset instead of a base, because a replay that starts after this group's first entries has seen only later

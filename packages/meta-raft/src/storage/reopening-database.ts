@@ -115,7 +115,7 @@ export class ReopeningDatabase {
     const { logger } = reopening;
     logger.error(
       { error: errorMessage(cause) },
-      'the disk of the metadata state is full; what is applied waits in memory',
+      'the disk of the metadata state is full; buffering applied changes in memory',
     );
     const stopped = new Promise<never>((_, reject) => {
       this.#space = { kind: 'waiting', stop: reject };
@@ -123,7 +123,7 @@ export class ReopeningDatabase {
     stopped.catch(() => {}); // raced below
     for (const told of this.#whoIsTold.splice(0)) told();
     await this.#db.close().catch((error: unknown) => {
-      logger.debug({ error: errorMessage(error) }, 'the database on the full disk did not close in order');
+      logger.debug({ error: errorMessage(error) }, 'the database on the full disk did not close cleanly');
     });
     for (;;) {
       await this.#pause(reopening.clock, stopped);
@@ -131,7 +131,7 @@ export class ReopeningDatabase {
       if (!opened) continue;
       this.#db = opened;
       if (this.#space.kind === 'waiting') this.#space = { kind: 'enough' };
-      logger.info({}, 'the disk of the metadata state has space again; nothing was lost, and it goes on');
+      logger.info({}, 'the disk of the metadata state has space again; writes resumed and nothing was lost');
       return;
     }
   }
@@ -166,5 +166,5 @@ export class ReopeningDatabase {
 }
 
 function noSpace(): MetaError {
-  return new MetaError('NO_SPACE', 'The disk of the metadata state is full. It goes on when there is space.');
+  return new MetaError('NO_SPACE', 'The disk of the metadata state is full. Writes resume when space is freed.');
 }

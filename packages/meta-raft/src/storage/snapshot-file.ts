@@ -74,7 +74,7 @@ export async function* encodeSnapshotFile(streams: readonly GroupStream[]): Asyn
 export async function openSnapshotFile(file: DiskFile): Promise<readonly GroupStream[]> {
   const size = await file.size();
   if (size < BLOCK_BYTES + SHA_BYTES || size % BLOCK_BYTES !== SHA_BYTES)
-    throw damaged(file, `it has ${size} bytes, which no snapshot has`);
+    throw damaged(file, `it has ${size} bytes, which is not a valid snapshot size`);
   const hashed = size - SHA_BYTES;
   const sha = createHash('sha256');
   for await (const chunk of read(file, 0, hashed)) sha.update(chunk);
@@ -103,12 +103,12 @@ async function* read(file: DiskFile, from: number, to: number): AsyncGenerator<B
   for (let at = from; at < to; ) {
     const chunk = Buffer.alloc(Math.min(CHUNK_BYTES, to - at));
     const got = await file.read(chunk, at);
-    assert(got === chunk.length, 'a file that was just measured is as long as it was');
+    assert(got === chunk.length, 'the file size did not change');
     at += got;
     yield chunk;
   }
 }
 
 function damaged(file: DiskFile, why: string): MetaError {
-  return new MetaError('DAMAGED', `${file.path} is no snapshot that can be used: ${why}. Take another one.`);
+  return new MetaError('DAMAGED', `${file.path} is not a usable snapshot: ${why}. Take another one.`);
 }

@@ -84,7 +84,7 @@ export class SpaceGuard {
       if (this.#space === 'enough')
         logger.error(
           { directory, freeBytes, reserveBytes },
-          'the disk is short of space: free some, or writes are refused',
+          'the disk is low on space: free some, or writes will be rejected',
         );
       this.#space = 'short';
     } else if (this.#space === 'short' && freeBytes > (await this.#resumeBytes())) {
@@ -112,14 +112,14 @@ export class SpaceGuard {
       this.#freeBytes = await disk.freeBytes(directory);
     } catch (error) {
       this.#freeBytes = undefined;
-      logger.debug({ directory, error: errorMessage(error) }, 'the free space cannot be told');
+      logger.debug({ directory, error: errorMessage(error) }, 'the free space cannot be determined');
     }
     return this.#freeBytes;
   }
 
   async #giveBallastUp(): Promise<void> {
     const { directory } = this.#options;
-    this.#deps.logger.warn({ directory, bytes: this.#ballast.bytes }, 'the disk is full: the ballast is given up');
+    this.#deps.logger.warn({ directory, bytes: this.#ballast.bytes }, 'the disk is full: releasing the ballast file');
     await this.#ballast.giveUp();
     await this.#look();
   }

@@ -59,7 +59,7 @@ export interface DecodedStateStream {
 export async function decodeStateStream(chunks: AsyncIterable<Buffer>): Promise<DecodedStateStream> {
   const source = new ChunkSource(chunks[Symbol.asyncIterator]());
   const header = await source.next((read) => {
-    if (read.u32() !== MAGIC) throw damaged('it does not begin like one');
+    if (read.u32() !== MAGIC) throw damaged('its magic number is wrong');
     const format = read.u8();
     if (format !== FORMAT) throw damaged(`its format is ${format}, this version reads ${FORMAT}`);
     return Buffer.from(read.bytes());
@@ -102,7 +102,7 @@ class ChunkSource {
     for (;;) {
       const parsed = this.tryNext(parse);
       if (parsed !== undefined) return parsed;
-      if (this.#buffered.length - this.#at > RECORD_BYTES_MAX) throw damaged('a record is larger than any can be');
+      if (this.#buffered.length - this.#at > RECORD_BYTES_MAX) throw damaged('a record exceeds the maximum size');
       const chunk = await this.#chunks.next();
       if (chunk.done) throw damaged('it ends early');
       this.#buffered = Buffer.concat([this.#buffered.subarray(this.#at), chunk.value]);

@@ -88,7 +88,7 @@ export async function reading<T>(read: Promise<T>): Promise<T> {
 function lost(why: string): MetaError {
   return new MetaError(
     'FAILED',
-    `The metadata state lost writes when its disk was full: ${why}. Restart the node: the log gives it what is missing.`,
+    `The metadata state lost writes when its disk was full: ${why}. Restart the node to replay them from the log.`,
   );
 }
 

@@ -19,7 +19,7 @@ const UNANSWERED_MAX_SLOW = 4 * UNANSWERED_MAX;
 /** Versions without this feature acknowledge only once, on connecting. */
 const ANSWERS_MIN = 2;
 
-assert(UNANSWERED_MAX * LOOK_MS > 2 * ANSWERED_EVERY_MS, 'one answer may come late');
+assert(UNANSWERED_MAX * LOOK_MS > 2 * ANSWERED_EVERY_MS, 'one late acknowledgement is tolerated');
 
 /** One instance per peer, shared by its successive connections. */
 export class AnswerWatch {

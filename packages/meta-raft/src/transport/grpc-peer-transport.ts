@@ -149,9 +149,9 @@ export class GrpcPeerTransport implements PeerTransport {
   async sendSnapshot(group: GroupId, message: InstallSnapshot, snapshot: StateSnapshot): Promise<void> {
     const { to } = message;
     const address = this.#streams.get(to)?.dialled;
-    if (address === undefined) throw new MetaError('UNAVAILABLE', `Node ${to} is no peer of this node.`);
+    if (address === undefined) throw new MetaError('UNAVAILABLE', `Node ${to} is not a peer of this node.`);
     if (this.#options.incarnations.expected(to) === undefined)
-      throw new MetaError('UNAVAILABLE', `Node ${to} was not met yet.`);
+      throw new MetaError('UNAVAILABLE', `Node ${to} has not connected yet.`);
     // Use a dedicated connection, so that a large snapshot does not block heartbeats.
     const options = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 };
     const client = new RaftPeerServiceClient(address, this.#credentials, options);
@@ -201,7 +201,7 @@ export class GrpcPeerTransport implements PeerTransport {
         else resolve();
       });
       const stall = new StallTimer(this.#deps.clock, snapshotStallMs, () => {
-        reject(new MetaError('DEADLINE', `Nothing of the snapshot to node ${to} moved for ${snapshotStallMs} ms.`));
+        reject(new MetaError('DEADLINE', `The snapshot transfer to node ${to} stalled for ${snapshotStallMs} ms.`));
         call.cancel();
       });
       writeSnapshot(call, snapshot, () => stall.alive()).catch((error: unknown) => {
@@ -216,7 +216,7 @@ export class GrpcPeerTransport implements PeerTransport {
   #deliver(call: DeliverCall): void {
     const peer = checkHandshake(this.#options, call.metadata);
     if ('code' in peer) {
-      this.#refusals.say({ caller: call.getPeer(), reason: peer.details }, 'a caller was turned away');
+      this.#refusals.say({ caller: call.getPeer(), reason: peer.details }, 'rejected a peer connection');
       call.emit('error', peer);
       return;
     }
@@ -235,7 +235,7 @@ export class GrpcPeerTransport implements PeerTransport {
     } catch (error) {
       if (this.#strangers.get(from) !== incarnation) {
         this.#strangers.set(from, incarnation);
-        this.#deps.logger.error({ peer: from, error: errorMessage(error) }, 'a node was turned away');
+        this.#deps.logger.error({ peer: from, error: errorMessage(error) }, 'rejected a node');
       }
       throw error;
     }

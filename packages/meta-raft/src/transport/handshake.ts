@@ -74,16 +74,16 @@ export function checkHandshake(self: PeerIdentity, metadata: Metadata): Caller |
   if (cluster !== self.cluster) return refuse(`belongs to cluster "${cluster}", this node to "${self.cluster}"`);
   const to = Number(read(KEYS.to));
   if (to !== self.node)
-    return refuse(`looks for node ${to} at the address of node ${self.node}: correct its list of peers`);
+    return refuse(`expects node ${to} at the address of node ${self.node}: correct its list of peers`);
   const from = Number(read(KEYS.from));
   if (!Number.isSafeInteger(from) || from < 1) return refuse('names no node id');
-  if (from === self.node) return refuse(`calls itself node ${from}, as this one does: give each node an id of its own`);
+  if (from === self.node) return refuse(`has the same id ${from} as this node: give each node a unique id`);
   const incarnation = read(KEYS.fromIncarnation);
   if (incarnation === '') return refuse('names no incarnation');
   const meant = read(KEYS.toIncarnation);
   if (meant !== '' && meant !== self.incarnations.own)
     return refuse(
-      `knows node ${to} by another data directory (incarnation ${meant}) than the one it has now (${self.incarnations.own}): remove member ${to}, and add this node under a new id with meta.join and an empty directory`,
+      `expects node ${to} to have a different data directory (incarnation ${meant}) than its current one (${self.incarnations.own}): remove member ${to}, and add this node under a new id with meta.join and an empty directory`,
     );
   const address = read(KEYS.fromAddress);
   return { from, incarnation, address: ADDRESS.test(address) ? address : undefined };

@@ -36,17 +36,18 @@ export function introductionToWire(introduction: Introduction, to: NodeId): Wire
 
 /** Decodes an introduction. Throws MetaError WRONG_CLUSTER if it is for another node or protocol version. */
 export function introductionFromWire(wire: WireIntroduction | undefined, self: NodeId): Introduction {
-  if (wire === undefined) throw mistaken('A node introduces itself without a word');
+  if (wire === undefined) throw mistaken('A node sent an empty introduction');
   const { protocol, cluster, from, to, incarnation, founders, met, clusterId } = wire;
   if (protocol !== PROTOCOL)
     throw mistaken(`Node ${from} speaks protocol ${protocol}, node ${self} ${PROTOCOL}: run the same version on both`);
   if (to !== self)
-    throw mistaken(`Node ${from} looks for node ${to} at the address of node ${self}: correct its list of peers`);
-  if (from === self) throw mistaken(`Two nodes call themselves ${self}: give each node an id of its own`);
+    throw mistaken(`Node ${from} expects node ${to} at the address of node ${self}: correct its list of peers`);
+  if (from === self) throw mistaken(`Two nodes have the id ${self}: give each node a unique id`);
   const standing = Object.entries(STANDINGS).find(([, code]) => code === wire.standing)?.[0] as
     | Introduction['standing'] // a key of STANDINGS
     | undefined;
-  if (from < 1 || incarnation === '' || standing === undefined) throw mistaken(`Node ${from} does not say who it is`);
+  if (from < 1 || incarnation === '' || standing === undefined)
+    throw mistaken(`Node ${from} sent an incomplete identity`);
   return {
     cluster,
     node: from,
@@ -77,7 +78,7 @@ export interface MeetOptions {
 export function meetOverGrpc({ self, addresses, credentials, secret, clock }: MeetOptions): Meet {
   return async (peer, introduction) => {
     const address = addresses.get(peer);
-    if (address === undefined) throw new MetaError('INVALID', `Where node ${peer} is is not known.`);
+    if (address === undefined) throw new MetaError('INVALID', `The address of node ${peer} is unknown.`);
     const options = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 };
     const client = new RaftPeerServiceClient(address, credentials, options);
     const metadata = new Metadata();

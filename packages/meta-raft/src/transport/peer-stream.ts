@@ -135,7 +135,10 @@ export class PeerStream {
    */
   takes(): boolean {
     if (this.#phase.phase === 'connected' && this.#answers.isOneWay(this.#init.clock.now()))
-      this.#giveUp(this.#phase.call, 'its messages come, and it answers nothing: data passes in one direction only');
+      this.#giveUp(
+        this.#phase.call,
+        'its messages arrive, but it acknowledges nothing: data passes in one direction only',
+      );
     return this.#answers.isHeard;
   }
 
@@ -146,7 +149,7 @@ export class PeerStream {
   connectNow(): void {
     const answeredAt = this.#answeredAt ?? this.#dialled;
     if (this.#phase.phase === 'connecting' && this.#dialled !== answeredAt)
-      this.#giveUp(this.#phase.call, 'no answer before the peer connected to this node');
+      this.#giveUp(this.#phase.call, 'no response before the peer connected to this node');
     if (this.#phase.phase !== 'waiting') return;
     this.#phase.timer.cancel();
     this.#backoff.reset();
@@ -184,7 +187,7 @@ export class PeerStream {
     call.on('end', () => this.#lost(call, undefined));
     const isKnown = self.incarnations.expected(peer) !== undefined;
     const timer = this.#init.clock.setTimer(CONNECT_MS_MAX, () =>
-      this.#giveUp(call, `no answer within ${CONNECT_MS_MAX} ms`),
+      this.#giveUp(call, `no response within ${CONNECT_MS_MAX} ms`),
     );
     return { phase: 'connecting', call, peer: isKnown ? 'known' : 'stranger', timer };
   }

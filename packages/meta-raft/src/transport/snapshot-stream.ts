@@ -59,7 +59,7 @@ async function* chunksOf(parts: AsyncIterator<InstallSnapshotRequest>): AsyncGen
     }
     if (part?.$case !== 'end') throw damaged('a part of it is unknown');
     if (part.value.bytes !== bytes || part.value.checksum !== checksum)
-      throw damaged('not all of it arrived as it was sent');
+      throw damaged('its length or checksum does not match');
     return;
   }
   throw damaged('it ends early');

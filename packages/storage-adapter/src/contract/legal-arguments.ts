@@ -24,7 +24,7 @@ export function parseShardId(name: string): ShardId {
   if (!SHARD_NAME.test(name)) {
     throw new StorageError(
       'INVALID_ARGUMENT',
-      `"${name}" is no shard name: 1 to 255 of A-Z a-z 0-9 . _ / -, no slash at the ends`,
+      `"${name}" is not a valid shard name: 1 to 255 of A-Z a-z 0-9 . _ / -, no slash at the ends`,
     );
   }
   return name as ShardId; // checked above
@@ -37,7 +37,7 @@ export function parseOffset(value: number): Offset {
 
 export function findProblem(records: readonly AppendRecord[]): StorageError | undefined {
   const { batchRecordsMax, recordBytesMax, keyBytesMax, tagsMax, tagBytesMax } = STORAGE_LIMITS;
-  if (records.length === 0) return new StorageError('INVALID_ARGUMENT', 'an append carries at least one record');
+  if (records.length === 0) return new StorageError('INVALID_ARGUMENT', 'an append must contain at least one record');
   if (records.length > batchRecordsMax)
     return new StorageError('RECORD_TOO_LARGE', `${records.length} records in one append, at most ${batchRecordsMax}`);
   for (const { payload, key, tags } of records) {
@@ -58,8 +58,8 @@ export function findProducerProblem(producer: Producer | undefined, records: num
   const { producerIdBytesMax } = STORAGE_LIMITS;
   if (!isName(id, producerIdBytesMax)) return noName('the id of a producer', producerIdBytesMax);
   if (isCount(epoch) && isCount(sequence) && isCount(sequence + records)) return undefined;
-  const text = `producer ${id} of epoch ${epoch}, sequence ${sequence}: both are whole numbers from 0 to 2^53 - 1`;
-  return new StorageError('INVALID_ARGUMENT', `${text}, and so is the sequence that follows`);
+  const text = `producer ${id} of epoch ${epoch}, sequence ${sequence}: both must be whole numbers from 0 to 2^53 - 1`;
+  return new StorageError('INVALID_ARGUMENT', `${text}, and so must the next sequence`);
 }
 
 /** Returns whether the text is well-formed Unicode and fits the byte limit in UTF-8. */
@@ -69,14 +69,14 @@ export function isName(text: string, bytesMax: number): boolean {
 }
 
 export const noName = (what: string, bytesMax: number) =>
-  new StorageError('INVALID_ARGUMENT', `${what} is well-formed text of at most ${bytesMax} bytes in UTF-8`);
+  new StorageError('INVALID_ARGUMENT', `${what} must be well-formed text of at most ${bytesMax} bytes in UTF-8`);
 
 export const noOffset = (value: number) =>
-  new StorageError('INVALID_ARGUMENT', `${value} is no offset: a whole number from 0 to 2^53 - 1`);
+  new StorageError('INVALID_ARGUMENT', `${value} is not an offset: expected a whole number from 0 to 2^53 - 1`);
 
 export function assertEpoch(epoch: number): void {
   if (!Number.isSafeInteger(epoch) || epoch < 1)
-    throw new StorageError('INVALID_ARGUMENT', `${epoch} is no epoch: a whole number from 1 to 2^53 - 1`);
+    throw new StorageError('INVALID_ARGUMENT', `${epoch} is not an epoch: expected a whole number from 1 to 2^53 - 1`);
 }
 
 export const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;

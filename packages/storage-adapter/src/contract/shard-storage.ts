@@ -143,10 +143,10 @@ export abstract class ShardStorage implements AsyncDisposable {
     if (!SHARD_NAME.test(writer))
       throw new StorageError(
         'INVALID_ARGUMENT',
-        `"${writer}" is no name of a writer: it is written like that of a shard`,
+        `"${writer}" is not a valid writer name: the rules for shard names apply`,
       );
     assertEpoch(epoch);
-    if (!this.capabilities.manyWriters) throw unsupported('several writers side by side');
+    if (!this.capabilities.manyWriters) throw unsupported('multiple concurrent writers');
   }
 
   /**
@@ -223,7 +223,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   /** Returns the first offset appended at or after the time, or the log end if there is none. */
   async offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
     this.#assertOpen();
-    if (Number.isNaN(timestampMs)) throw new StorageError('INVALID_ARGUMENT', 'NaN is no time');
+    if (Number.isNaN(timestampMs)) throw new StorageError('INVALID_ARGUMENT', 'NaN is not a valid time');
     // Record timestamps are non-negative whole milliseconds.
     const wholeMs = Math.min(Math.max(0, Math.ceil(timestampMs)), Number.MAX_SAFE_INTEGER);
     return await this._offsetAtTime(shard, wholeMs);
@@ -344,11 +344,11 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   /** Like _fence() and `ifEnd`, used only with capabilities.manyWriters. */
   protected async _claimAs(_claim: WriterClaim): Promise<void> {
-    throw unsupported('several writers side by side');
+    throw unsupported('multiple concurrent writers');
   }
 
   protected async _fence(_claim: WriterClaim): Promise<void> {
-    throw unsupported('several writers side by side');
+    throw unsupported('multiple concurrent writers');
   }
 
   protected _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
@@ -396,7 +396,7 @@ function assertGroup(group: string): void {
 function readable({ from, maxRecords, maxBytes }: ReadOptions): ReadOptions {
   parseOffset(from);
   if (!(maxRecords >= 1) || !(maxBytes >= 1))
-    throw new StorageError('INVALID_ARGUMENT', 'a read asks for at least one record and one byte');
+    throw new StorageError('INVALID_ARGUMENT', 'a read must request at least one record and one byte');
   return { from, maxRecords: Math.floor(maxRecords), maxBytes: Math.ceil(maxBytes) };
 }
 

@@ -47,7 +47,7 @@ export function withClaim(claimed: ClaimedEpochs, claim: Claim): ClaimedEpochs {
   if (!Object.hasOwn(claims, writer) && Object.keys(claims).length >= WRITERS_MAX)
     throw new StorageError(
       'INVALID_ARGUMENT',
-      `${WRITERS_MAX} writers have claimed the storage, the most it knows: a writer that starts again keeps its name`,
+      `${WRITERS_MAX} writers have claimed the storage, which is the limit: a restarted writer must reuse its name`,
     );
   return { ...(claimedEpoch === undefined ? {} : { claimedEpoch }), claims: { ...claims, [writer]: epoch } };
 }

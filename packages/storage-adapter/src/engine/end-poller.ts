@@ -74,7 +74,7 @@ export class EndPoller {
         this.#listeners.grew(shard, now);
       }
     } catch (error) {
-      this.#logger.debug({ engine: this.#engine.name }, `ends could not be asked for: ${errorMessage(error)}`);
+      this.#logger.debug({ engine: this.#engine.name }, `polling log ends failed: ${errorMessage(error)}`);
     }
   }
 }

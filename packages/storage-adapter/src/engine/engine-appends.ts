@@ -129,7 +129,9 @@ export class EngineAppends {
         firstOffset = Math.min(firstOffset, outcome.result.firstOffset);
         resolve(outcome.result);
       } else
-        reject(outcome?.error ?? new StorageError('FAILED', `${this.#deps.engine.name} left an append unanswered`));
+        reject(
+          outcome?.error ?? new StorageError('FAILED', `${this.#deps.engine.name} returned no result for an append`),
+        );
     });
     if (end >= 0) this.#deps.onAppended({ sequence: this.#sequence, firstOffset, end });
   }
@@ -163,7 +165,7 @@ function mayPass(error: unknown): boolean {
 /** Returns the error for unsent appends that were queued after one with an unknown outcome. */
 function asNotDone(error: unknown): unknown {
   if (!(error instanceof StorageError) || error.next !== 'unknown') return error;
-  return new StorageError('UNAVAILABLE', `the append before it was not answered: ${error.message}`, { cause: error });
+  return new StorageError('UNAVAILABLE', `the preceding append got no response: ${error.message}`, { cause: error });
 }
 
 /** Returns whether the backend did not respond, so that the attempt can be retried. */
@@ -173,9 +175,13 @@ function isSilence(error: unknown): error is StorageError {
 
 /** Returns the error for a rejected retry whose earlier attempt may have succeeded. */
 function stillUnknown(error: StorageError): StorageError {
-  return new StorageError('UNKNOWN_OUTCOME', `the append may have been done before it was refused: ${error.message}`, {
-    cause: error,
-  });
+  return new StorageError(
+    'UNKNOWN_OUTCOME',
+    `an earlier attempt of this rejected append may have succeeded: ${error.message}`,
+    {
+      cause: error,
+    },
+  );
 }
 
 function givenUp(last: {
@@ -185,8 +191,8 @@ function givenUp(last: {
   readonly isUnknown: boolean;
 }): StorageError {
   const { engine, error, giveUpMs, isUnknown } = last;
-  const text = `${engine.name} has not answered for ${giveUpMs} ms: ${errorMessage(error)}`;
+  const text = `${engine.name} has not responded for ${giveUpMs} ms: ${errorMessage(error)}`;
   return isUnknown
-    ? new StorageError('UNKNOWN_OUTCOME', `${text}; the append may have been done`, { cause: error })
+    ? new StorageError('UNKNOWN_OUTCOME', `${text}; the append may have succeeded`, { cause: error })
     : new StorageError('UNAVAILABLE', text, { cause: error });
 }

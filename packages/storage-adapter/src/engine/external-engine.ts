@@ -62,7 +62,10 @@ export interface RollbackSupport {
  * previous one is settled.
  */
 export function lateAttempt({ sequence }: Attempt): StorageError {
-  return new StorageError('FAILED', `group ${sequence} of appends came when a later one had been done: it was refused`);
+  return new StorageError(
+    'FAILED',
+    `group ${sequence} of appends was rejected, because a later group was already applied`,
+  );
 }
 
 export type AppendOutcome =

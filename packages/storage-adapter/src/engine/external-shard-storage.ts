@@ -115,7 +115,7 @@ export class ExternalShardStorage extends ShardStorage {
   async probe(timeoutMs: number): Promise<void> {
     let timer: Timer | undefined;
     const late = new Promise<never>((_, reject) => {
-      const text = `${this.#engine.name} did not answer within ${timeoutMs} ms`;
+      const text = `${this.#engine.name} did not respond within ${timeoutMs} ms`;
       timer = this.#clock.setTimer(timeoutMs, () => reject(new StorageError('UNAVAILABLE', text)));
     });
     try {
@@ -178,7 +178,7 @@ export class ExternalShardStorage extends ShardStorage {
     for (const { payload } of records) bytes += payload.length + RECORD_OVERHEAD_BYTES;
     const { pendingBytesMax } = this.#options;
     if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > pendingBytesMax) {
-      const text = `${this.#pendingBytes} bytes wait for ${this.#engine.name}, at most ${pendingBytesMax}`;
+      const text = `${this.#pendingBytes} bytes are pending for ${this.#engine.name}; the limit is ${pendingBytesMax}`;
       return Promise.reject(new StorageError('OVERLOADED', text));
     }
     this.#pendingBytes += bytes;
@@ -285,7 +285,7 @@ export class ExternalShardStorage extends ShardStorage {
     try {
       await this.#engine.housekeep();
     } catch (error) {
-      this.#logger.warn({ engine: this.#engine.name }, `retention waits for the next round: ${errorMessage(error)}`);
+      this.#logger.warn({ engine: this.#engine.name }, `retention failed and will be retried: ${errorMessage(error)}`);
     }
   }
 }

@@ -15,7 +15,7 @@ it.each([
   ['a password with #', 'postgres://u:p#ss@127.0.0.1/db', /write %23 for #/],
   ['a password that is a number up to its #', 'redis://u:12#ss@127.0.0.1/0', /write %23 for #/],
   ['a password with /', 'redis://:p/ss@127.0.0.1/0', /%2F for \//],
-  ['a name for a database of Redis', 'redis://127.0.0.1/robustmq', /"robustmq": those of Redis are numbers/],
+  ['a name for a database of Redis', 'redis://127.0.0.1/robustmq', /"robustmq": Redis databases are numbered/],
   ['several hosts', 'postgres://u:p@a,b/db', /names several hosts/],
   ['several hosts with ports', 'postgres://u:p@a:5432,b:5432/db', /names several hosts/],
 ])('%s is refused, and the text says how to write it', (_, url, wanted) => {

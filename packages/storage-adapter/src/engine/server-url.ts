@@ -8,17 +8,17 @@ export function checkServerUrl(url: string, { hasSentinels = false }: { readonly
   const full = url.replace('@/', '@localhost/'); // pg accepts an empty host
   const parts = URL.canParse(full) ? new URL(full) : undefined;
   if (parts?.hostname.includes(',') || /@[^/?]*,/.test(url))
-    throw invalidArgument('the url names several hosts: name the primary, or a host name that leads to it');
+    throw invalidArgument('the url names several hosts: name the primary, or a host name that resolves to it');
   if (parts === undefined || parts.hash !== '')
     throw invalidArgument(
       'the url cannot be read: its form is scheme://user:password@host:port/database. In user and password write %23 for #, %2F for /, %3F for ?, %40 for @ and %25 for %',
     );
   if (/^redis/.test(url) && !/^\/?\d*$/.test(parts.pathname))
     throw invalidArgument(
-      `the url names the database "${parts.pathname.slice(1)}": those of Redis are numbers from 0 on`,
+      `the url names the database "${parts.pathname.slice(1)}": Redis databases are numbered from 0`,
     );
   if (hasSentinels && (parts.port !== '' || full !== url))
     throw invalidArgument(
-      'with Sentinels the url has the name of the master in place of host and port: redis://mymaster/0',
+      'with Sentinels, the url must have the name of the master instead of host and port: redis://mymaster/0',
     );
 }

@@ -40,7 +40,10 @@ export class LevelCatalogue {
     const version = await this.#database.get(VERSION_KEY);
     if (version && decodeNumber(version) !== VERSION) {
       const found = decodeNumber(version);
-      throw new StorageError('FAILED', `the database has format version ${found}; this program knows only ${VERSION}`);
+      throw new StorageError(
+        'FAILED',
+        `the database has format version ${found}; this version supports only ${VERSION}`,
+      );
     }
     if (!version)
       await this.#database.write([{ type: 'put', key: VERSION_KEY, value: encodeNumber(VERSION) }], 'durable');

@@ -112,7 +112,10 @@ export class LevelCommitQueue {
       work.reject(this.#failure);
     } else if (this.#pendingBytes > 0 && this.#pendingBytes + work.bytes > pendingBytesMax) {
       work.reject(
-        new StorageError('OVERLOADED', `${this.#pendingBytes} bytes wait for the disk, at most ${pendingBytesMax}`),
+        new StorageError(
+          'OVERLOADED',
+          `${this.#pendingBytes} bytes are pending for the disk; the limit is ${pendingBytesMax}`,
+        ),
       );
     } else {
       this.#queue.push(work);

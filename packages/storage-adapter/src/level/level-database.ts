@@ -45,7 +45,7 @@ export class LevelDatabase {
     const chosen = levelClass ?? (await loadLevel());
     // LevelDB would create a world-readable directory.
     await mkdir(options.directory, { recursive: true, mode: 0o750 }).catch((error: unknown) => {
-      throw storageErrorOf(error, `the directory ${options.directory} cannot be made`);
+      throw storageErrorOf(error, `the directory ${options.directory} cannot be created`);
     });
     const database = new LevelDatabase(options, clock, chosen); // starts opening immediately
     await database.#open();

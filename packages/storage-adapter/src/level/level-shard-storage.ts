@@ -219,10 +219,7 @@ export class LevelShardStorage extends ShardStorage {
       try {
         await this.#trimming.enforce(shard, this.#clock.wallTime());
       } catch (error) {
-        this.#logger.warn(
-          { shard: shard.name, err: error },
-          'level storage: retention failed, the next tick tries again',
-        );
+        this.#logger.warn({ shard: shard.name, err: error }, 'level storage: retention failed; will retry');
       }
     }
   }

@@ -18,7 +18,7 @@ export interface LevelShard {
 
 /** Sets a shard's head. Call it after the head is written. */
 export function moveHead(shard: LevelShard, head: ShardHead): void {
-  assert(head.end >= shard.head.end && head.logStart >= shard.head.logStart, 'neither end of a shard goes down');
+  assert(head.end >= shard.head.end && head.logStart >= shard.head.logStart, 'log start and log end never decrease');
   shard.head = head;
 }
 

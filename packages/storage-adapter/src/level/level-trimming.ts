@@ -52,7 +52,10 @@ export class LevelTrimming {
   /** Deletes the records below logStart in the background. */
   sweepLater(shard: LevelShard): void {
     const sweep = this.#sweep(shard).catch((error: unknown) => {
-      this.#logger.warn({ shard: shard.name, err: error }, 'level storage: sweeping failed, the next tick tries again');
+      this.#logger.warn(
+        { shard: shard.name, err: error },
+        'level storage: deleting trimmed records failed; will retry',
+      );
     });
     this.#sweeps.add(sweep);
     void sweep.then(() => this.#sweeps.delete(sweep));

@@ -187,7 +187,7 @@ async function commit(client: PoolClient): Promise<void> {
 const LATER = /^(40|53|57P03|55P03|57014|25006|25P0[34])/;
 const READ_ONLY = '25006';
 export const READ_ONLY_TEXT =
-  'postgres takes no writes: it is a standby, or was made read-only. Name the primary; during a failover it is waited for';
+  'postgres accepts no writes: it is a standby, or was made read-only. Point the url at the primary; during a failover, writes are retried';
 
 /** Maps a pg error by its SQLSTATE. An error without one is a connection failure, and gets the code `lost`. */
 export function meaningOf(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME'): StorageError {
@@ -200,7 +200,7 @@ export function meaningOf(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME
     return new StorageError('UNAVAILABLE', text, { cause });
   if (LATER.test(state)) return new StorageError('UNAVAILABLE', text, { cause });
   if (/^(28|3D|42501)/.test(state))
-    return new StorageError('ENGINE_UNFIT', `${text}. Check user, password, database and rights`, { cause });
+    return new StorageError('ENGINE_UNFIT', `${text}. Check user, password, database and privileges`, { cause });
   if (state === '' || /^(08|57P)/.test(state)) return new StorageError(lost, text, { cause });
   return new StorageError('FAILED', text, { cause });
 }
@@ -214,7 +214,7 @@ function stateOf(cause: unknown): string {
 }
 
 const CERTIFICATE_ADVICE =
-  '. The certificate of the server is checked with every sslmode but no-verify: name its authority with sslrootcert=FILE';
+  '. The server certificate is verified with every sslmode except no-verify: set its CA with sslrootcert=FILE';
 
 /** Returns whether an error has a TLS code, such as DEPTH_ZERO_SELF_SIGNED_CERT or UNABLE_TO_VERIFY_LEAF_SIGNATURE. */
 function isCertificate(cause: unknown): boolean {

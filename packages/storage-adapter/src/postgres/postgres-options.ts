@@ -27,7 +27,7 @@ export interface ResolvedPostgresStorageOptions extends ResolvedExternalStorageO
 
 export function resolvePostgresStorageOptions(given: PostgresStorageOptions): ResolvedPostgresStorageOptions {
   const { url, schema = 'robustmq', connectionsMax = 4 } = given;
-  if (!/^postgres(ql)?:\/\/.+/.test(url)) throw invalidArgument('the url of a PostgreSQL begins with postgres://');
+  if (!/^postgres(ql)?:\/\/.+/.test(url)) throw invalidArgument('a PostgreSQL url must start with postgres://');
   checkServerUrl(url);
   // The name is interpolated into SQL.
   if (!/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/.test(schema))

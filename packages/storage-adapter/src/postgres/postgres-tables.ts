@@ -99,7 +99,7 @@ export async function createWriterClaim(connections: PostgresConnections, schema
     });
   } catch (cause) {
     if (!(cause instanceof StorageError) || cause.code !== 'ENGINE_UNFIT') throw cause;
-    const text = `processes that write side by side need the table ${schema}.${WRITER_CLAIM.name}, which this user may not create: GRANT CREATE ON SCHEMA "${schema}" to it`;
+    const text = `concurrent writers need the table ${schema}.${WRITER_CLAIM.name}, which this user may not create: GRANT CREATE ON SCHEMA "${schema}" to it`;
     throw new StorageError('ENGINE_UNFIT', text, { cause });
   }
 }
@@ -130,14 +130,13 @@ export async function judgeServer(connections: PostgresConnections): Promise<Dur
   if (settings.get('recovery') === 'true') throw new StorageError('UNAVAILABLE', READ_ONLY_TEXT);
   for (const name of ['fsync', 'full_page_writes'])
     if (settings.get(name) !== 'on')
-      throw unfit(
-        `${name} is ${settings.get(name)}: a loss of power would lose or damage what was committed; set it to on`,
-      );
+      throw unfit(`${name} is ${settings.get(name)}: a power loss could lose or corrupt committed data; set it to on`);
   if (settings.get('synchronous_commit') !== 'on')
     throw unfit(
-      `synchronous_commit cannot be set to on; something in between changes it to ${settings.get('synchronous_commit')}`,
+      `synchronous_commit cannot be set to on; a proxy or pooler changes it to ${settings.get('synchronous_commit')}`,
     );
   return settings.get('synchronous_standby_names') === '' ? 'single-fsync' : 'replicated-fsync';
 }
 
-const unfit = (text: string) => new StorageError('ENGINE_UNFIT', `this PostgreSQL cannot keep records: ${text}`);
+const unfit = (text: string) =>
+  new StorageError('ENGINE_UNFIT', `this PostgreSQL cannot store records safely: ${text}`);

@@ -18,7 +18,7 @@ const LATER = /^(LOADING|READONLY|MASTERDOWN|TRYAGAIN|BUSY|CLUSTERDOWN|NOREPLICA
 const FULL = /^(OOM|MISCONF)/;
 const DENIED = /^(NOAUTH|WRONGPASS)/;
 const RIGHTS_ADVICE =
-  'Give the user its rights: ACL SETUSER NAME ~PREFIX* +@read +@write +@scripting +@connection +info +config|get';
+  'Grant the user the required permissions: ACL SETUSER NAME ~PREFIX* +@read +@write +@scripting +@connection +info +config|get';
 /** The two errors of SELECT. */
 const NO_SUCH_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed)/;
 /** The ioredis error for a command that was never written to a socket. */
@@ -102,7 +102,7 @@ export class RedisConnection {
         throw new StorageError('ENGINE_UNFIT', NAMES_SENTINEL, { cause });
       const error = meaningOf(cause);
       if (error.code === 'ENGINE_UNFIT') throw error;
-      const text = `redis at ${withoutPassword(options.url)} does not answer: ${errorMessage(cause)}. Is it running, is storage.redis.url right?`;
+      const text = `redis at ${withoutPassword(options.url)} does not answer: ${errorMessage(cause)}. Check that it is running and that storage.redis.url is correct`;
       throw new StorageError('UNAVAILABLE', text, { cause });
     }
     return new RedisConnection(redis, trouble, clock);
@@ -213,7 +213,7 @@ function sentinelFailure({ url }: ResolvedRedisStorageOptions, cause: unknown): 
 export const takesWrites = (info: string): boolean => /^role:master\r?$/m.test(info);
 
 export const REPLICA_TEXT =
-  'redis is a replica, which takes no writes. Put the master in the url, or set storage.redis.sentinels to follow failovers';
+  'redis is a replica, which accepts no writes. Put the master in the url, or set storage.redis.sentinels to follow failovers';
 
 export const SENTINEL_ADVICE =
   'list the Sentinels in storage.redis.sentinels, and write the name of the master as the host of the url';

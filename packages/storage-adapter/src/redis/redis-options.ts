@@ -38,7 +38,7 @@ export interface ResolvedRedisStorageOptions extends ResolvedExternalStorageOpti
 
 export function resolveRedisStorageOptions(given: RedisStorageOptions): ResolvedRedisStorageOptions {
   const { url, sentinel, prefix = 'robustmq:', settingsCheck = 'required' } = given;
-  if (!/^rediss?:\/\/.+/.test(url)) throw invalidArgument('the url of a redis begins with redis:// or rediss://');
+  if (!/^rediss?:\/\/.+/.test(url)) throw invalidArgument('a Redis url must start with redis:// or rediss://');
   checkServerUrl(url, { hasSentinels: sentinel !== undefined });
   if (sentinel?.addresses.length === 0) throw invalidArgument('the list of Sentinels is empty');
   return { ...resolveExternalStorageOptions(given), sentinel, url, prefix, settingsCheck };

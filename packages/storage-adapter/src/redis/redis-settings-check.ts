@@ -33,19 +33,17 @@ export async function checkServer(connection: RedisConnection): Promise<void> {
 export async function checkSettings(connection: RedisConnection, logger: Logger): Promise<void> {
   const policy = await setting(connection, 'maxmemory-policy');
   if (policy !== 'noeviction')
-    throw unfit(
-      `maxmemory-policy is ${policy}: it would throw records away when memory runs short; set it to noeviction`,
-    );
+    throw unfit(`maxmemory-policy is ${policy}: it would evict records when memory is low; set it to noeviction`);
   const appendOnly = await setting(connection, 'appendonly');
   if (appendOnly !== 'yes')
     throw unfit(`appendonly is ${appendOnly}: a restart would lose minutes of records; set it to yes`);
   const sync = await setting(connection, 'appendfsync');
   if (sync !== 'always' && sync !== 'everysec')
-    throw unfit(`appendfsync is ${sync}: nobody knows when records reach the disk; set it to always or everysec`);
+    throw unfit(`appendfsync is ${sync}: records are flushed at unpredictable times; set it to always or everysec`);
   const loss =
     sync === 'always'
       ? 'a failover may lose what a replica has not received'
-      : 'a loss of power may lose two seconds of acknowledged records, a failover what a replica has not received';
+      : 'a power loss may lose two seconds of acknowledged records, and a failover may lose what a replica has not received';
   logger.warn({ engine: 'redis', appendfsync: sync }, `storage in redis is of class bounded-loss: ${loss}`);
 }
 
@@ -73,4 +71,4 @@ function infoValue(info: string, name: string): string | undefined {
 }
 
 const unfit = (text: string, cause?: unknown) =>
-  new StorageError('ENGINE_UNFIT', `this redis cannot keep records: ${text}`, { cause });
+  new StorageError('ENGINE_UNFIT', `this redis cannot store records safely: ${text}`, { cause });

@@ -190,5 +190,5 @@ export class RoutedShardStorage extends ShardStorage {
 const otherPlace = (shard: ShardId, is: string, wanted: string) =>
   new StorageError(
     'SHARD_EXISTS',
-    `shard ${shard} exists ${is}, not ${wanted}: delete it first, or keep it where it is`,
+    `shard ${shard} exists ${is}, not ${wanted}: delete it first, or keep its durability`,
   );

@@ -186,8 +186,8 @@ export class S3Bucket {
     const message = errorMessage(error) === NO_MESSAGE ? '' : `: ${errorMessage(error)}`;
     const text =
       status === undefined
-        ? `the object store does not answer for bucket ${this.#bucket}${message}`
-        : `the object store answered ${name} (${status}) for bucket ${this.#bucket}${message}`;
+        ? `the object store does not respond for bucket ${this.#bucket}${message}`
+        : `the object store returned ${name} (${status}) for bucket ${this.#bucket}${message}`;
     const advice = adviceFor(name, status);
     if (advice) return new StorageError('ENGINE_UNFIT', `${text}; ${advice}`, { cause: error });
     if (UNFIT_KEY.includes(name))
@@ -266,6 +266,6 @@ function adviceFor(name: string, status: number | undefined): string | undefined
   if (name === 'NoSuchBucket') return 'create it, or correct its name';
   if (status === 401 || status === 403)
     return 'check the credentials, and that they may read, write, list and delete objects there';
-  if (status === 301) return 'set region to that of the bucket, or endpoint to the store that is meant';
-  return status === 501 ? 'this store cannot do what is needed; use another one' : undefined;
+  if (status === 301) return 'set region to that of the bucket, or endpoint to the intended store';
+  return status === 501 ? 'this store lacks a required feature; use another one' : undefined;
 }

@@ -103,8 +103,8 @@ export function decodeSummary(bytes: Buffer, key: string): LogObjectSummary {
   const reader = new ByteReader(bytes, MAGIC.length);
   const version = reader.u32();
   if (version !== VERSION) {
-    const text = `the object ${key} has format version ${version}, and this program knows ${VERSION}`;
-    throw new StorageError('FAILED', `${text}: a newer one wrote it; run that`);
+    const text = `the object ${key} has format version ${version}, but this version supports ${VERSION}`;
+    throw new StorageError('FAILED', `${text}: run the newer version that wrote it`);
   }
   const base = reader.u64() as Offset;
   return { base, count: reader.u64(), lastTimestampMs: reader.u64(), payloadBytes: reader.u64() };
@@ -159,6 +159,6 @@ function decodeRecord(reader: ByteReader): StoredRecord {
 }
 
 function corrupt(key: string, cause?: unknown): StorageError {
-  const text = `the object ${key} is damaged: its checksum does not fit. Restore it from a version or a copy of the bucket`;
+  const text = `the object ${key} is damaged: its checksum does not match. Restore it from an earlier version or a backup of the bucket`;
   return new StorageError('FAILED', text, cause === undefined ? {} : { cause });
 }

@@ -39,7 +39,7 @@ export class S3Objects {
     const kept = await this.read(key);
     await this.delete([key]);
     if (kept?.toString() !== 'probe')
-      throw new StorageError('ENGINE_UNFIT', 'the object store does not give back what was stored; use another one');
+      throw new StorageError('ENGINE_UNFIT', 'the object store does not return what was stored; use another one');
   }
 
   /** Stores an object, unless it already exists. */

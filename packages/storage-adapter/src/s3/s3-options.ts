@@ -44,12 +44,12 @@ export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3Stor
   const { bucket, endpoint, prefix = 'robustmq/', credentials, silenceMs = SILENCE_MS } = given;
   const region = given.region ?? (endpoint === undefined ? undefined : USUAL_REGION);
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket))
-    throw invalidArgument(`"${bucket}" is no bucket: 3 to 63 of a-z 0-9 . -`);
+    throw invalidArgument(`"${bucket}" is not a valid bucket name: 3 to 63 of a-z 0-9 . -`);
   // S3 Express buckets, for which Amazon reserves this suffix, list objects unordered, but the driver needs key order.
   if (bucket.endsWith('--x-s3') && (endpoint === undefined || /\bamazonaws\./.test(endpoint)))
     throw invalidArgument(`"${bucket}" is a directory bucket; a general purpose bucket is needed`);
   if (endpoint !== undefined && !/^https?:\/\/.+/.test(endpoint))
-    throw invalidArgument('the endpoint of an object store begins with http:// or https://');
+    throw invalidArgument('the endpoint of an object store must start with http:// or https://');
   inRange('silenceMs', silenceMs, { low: 1, high: Number.MAX_SAFE_INTEGER }, invalidArgument);
   const common = { pollEveryMs: POLL_EVERY_MS, retentionEveryMs: RETENTION_EVERY_MS, ...given };
   return { ...resolveExternalStorageOptions(common), bucket, endpoint, region, prefix, credentials, silenceMs };

@@ -17,6 +17,6 @@ export async function probeConditionalPut(bucket: S3Bucket, prefix: string): Pro
   if (outcome === 'taken' && kept === 'first') return;
   throw new StorageError(
     'ENGINE_UNFIT',
-    'the object store does not honour If-None-Match: *, so it cannot decide between two writers, and messages would be lost. Use one that does: Amazon S3, Ceph RGW from 16 on, MinIO',
+    'the object store does not honour If-None-Match: *, so it cannot arbitrate between two writers, and messages would be lost. Use one that does: Amazon S3, Ceph RGW from 16 on, MinIO',
   );
 }

@@ -28,7 +28,10 @@ export function decodeProducers(bytes: Buffer, key: string): Map<string, Produce
   const crcAt = bytes.length - CRC_BYTES;
   const isWhole = crcAt >= MAGIC.length && crc32(bytes.subarray(0, crcAt)) === bytes.readUInt32BE(crcAt);
   if (!isWhole || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
-    throw new StorageError('FAILED', `the object ${key} is damaged: its checksum does not fit. Restore it from a copy`);
+    throw new StorageError(
+      'FAILED',
+      `the object ${key} is damaged: its checksum does not match. Restore it from a backup`,
+    );
   const reader = new ByteReader(bytes.subarray(0, crcAt), MAGIC.length);
   const version = reader.u32();
   if (version !== VERSION)
@@ -37,7 +40,7 @@ export function decodeProducers(bytes: Buffer, key: string): Map<string, Produce
     return readProducers(reader);
   } catch (cause) {
     if (cause instanceof UnexpectedEnd)
-      throw new StorageError('FAILED', `the object ${key} ends too early. Restore it from a copy`, { cause });
+      throw new StorageError('FAILED', `the object ${key} is truncated. Restore it from a backup`, { cause });
     throw cause;
   }
 }

@@ -138,7 +138,7 @@ export class S3ShardLog {
       this.#seenAt = LONG_AGO;
       throw new StorageError(
         'UNKNOWN_OUTCOME',
-        `the object store took the object ${key} after more than ${TRUST_MS} ms`,
+        `the object store acknowledged the object ${key} after more than ${TRUST_MS} ms`,
       );
     }
     // cache a copy, because the caller may reuse its buffers
