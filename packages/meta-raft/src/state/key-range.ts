@@ -16,8 +16,8 @@ export interface KeyRange {
   readonly end: KeyBytes;
 }
 
-export const SINGLE = '' as KeyBytes;
-export const UNBOUNDED = '\0' as KeyBytes;
+export const SINGLE = '' as KeyBytes; // one char per byte
+export const UNBOUNDED = '\0' as KeyBytes; // one char per byte
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: the range is "all ASCII", control characters included
 const ASCII = /^[\x00-\x7f]*$/;

@@ -9,6 +9,7 @@ const OPENING_BYTES = 8 * MiB;
 /** Returns whether the error indicates a full disk. LevelDB reports that only as text, wrapped in other errors. */
 export function isNoSpace(error: unknown): boolean {
   if (typeof error !== 'object' || error === null) return false;
+  // Any value may be thrown.
   const { message, cause } = error as { readonly message?: unknown; readonly cause?: unknown };
   return isDiskFull(error) || TEXT.test(String(message)) || isNoSpace(cause);
 }

@@ -258,5 +258,5 @@ function asFailure(reason: StorageError): StorageError {
 }
 
 function endOf(shard: LevelShard) {
-  return shard.head.end as Offset;
+  return shard.head.end as Offset; // a valid offset
 }

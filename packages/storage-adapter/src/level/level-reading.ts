@@ -62,7 +62,7 @@ export async function readTagged(database: LevelDatabase, shard: LevelShard, que
 /** Returns the log end. Throws OFFSET_OUT_OF_RANGE if `from` is outside the shard. */
 function endFor({ name, head }: LevelShard, from: number): Offset {
   const { logStart, end } = head;
-  if (from >= logStart && from <= end) return end as Offset;
+  if (from >= logStart && from <= end) return end as Offset; // a valid offset
   throw new StorageError('OFFSET_OUT_OF_RANGE', `offset ${from} of shard ${name}, which holds ${logStart} to ${end}`);
 }
 
@@ -94,5 +94,5 @@ export async function findOffsetAtTime(
     if (!record || record.timestampMs >= timestampMs) high = middle;
     else low = record.offset + 1;
   }
-  return (await firstFrom(low))?.offset ?? (end as Offset);
+  return (await firstFrom(low))?.offset ?? (end as Offset); // a valid offset
 }

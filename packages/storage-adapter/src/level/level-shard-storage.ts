@@ -124,7 +124,7 @@ export class LevelShardStorage extends ShardStorage {
 
   protected override async _describeShard(shard: ShardId): Promise<ShardDescription> {
     const { config, head } = this.#shard(shard);
-    return { shard, config, logStart: head.logStart as Offset, end: head.end as Offset };
+    return { shard, config, logStart: head.logStart as Offset, end: head.end as Offset }; // valid offsets
   }
 
   protected override _append(

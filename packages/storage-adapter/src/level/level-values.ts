@@ -49,7 +49,7 @@ export function encodeOffset(value: number): Buffer {
 }
 
 export function decodeOffset(bytes: Buffer): Offset {
-  return new ByteReader(bytes).u64() as Offset;
+  return new ByteReader(bytes).u64() as Offset; // a valid offset
 }
 
 export function encodeShard({ number, config }: ShardEntry): Buffer {

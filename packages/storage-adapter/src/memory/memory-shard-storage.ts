@@ -130,7 +130,7 @@ export class MemoryShardStorage extends ShardStorage {
 
   protected override async _describeShard(shard: ShardId): Promise<ShardDescription> {
     const { config, logStart, end } = this.#shard(shard);
-    return { shard, config, logStart: logStart as Offset, end: end as Offset };
+    return { shard, config, logStart: logStart as Offset, end: end as Offset }; // valid offsets
   }
 
   protected override _append(
@@ -152,7 +152,7 @@ export class MemoryShardStorage extends ShardStorage {
       target.lastTimestampMs = Math.max(target.lastTimestampMs, this.#clock.wallTime());
       for (const record of records) this.#push(target, record);
       this.#enforceRetention(target);
-      for (const listener of target.listeners) listener(target.end as Offset);
+      for (const listener of target.listeners) listener(target.end as Offset); // a valid offset
       return Promise.resolve(appendResult(first, records.length));
     } catch (error) {
       return Promise.reject(error);
@@ -160,7 +160,7 @@ export class MemoryShardStorage extends ShardStorage {
   }
 
   #push(target: MemoryShard, { key, tags, payload }: AppendRecord): void {
-    const offset = target.end++ as Offset;
+    const offset = target.end++ as Offset; // a valid offset
     // Copy the payload, because the caller's buffer may be reused or be a view of a large one.
     target.records.push({
       offset,
@@ -256,12 +256,12 @@ export class MemoryShardStorage extends ShardStorage {
       found.push(record);
       bytes += record.payload.length;
     }
-    return { records: found, next: next as Offset, end: end as Offset };
+    return { records: found, next: next as Offset, end: end as Offset }; // valid offsets
   }
 
   protected override async _offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
     const { records, end } = this.#shard(shard);
-    return records.find((record) => record.timestampMs >= timestampMs)?.offset ?? (end as Offset);
+    return records.find((record) => record.timestampMs >= timestampMs)?.offset ?? (end as Offset); // a valid offset
   }
 
   protected override async _readByKey(shard: ShardId, { key }: KeyQuery): Promise<StoredRecord | undefined> {

@@ -209,7 +209,7 @@ export const isMissingTable = (error: unknown): boolean => error instanceof Erro
 
 /** Returns an error's SQLSTATE, or '' for errors that are not from the server, such as EPIPE. */
 function stateOf(cause: unknown): string {
-  const { code } = (cause ?? {}) as { code?: unknown };
+  const { code } = (cause ?? {}) as { code?: unknown }; // any value may be thrown
   return typeof code === 'string' && /^(?!E)[0-9A-Z]{5}$/.test(code) ? code : '';
 }
 
@@ -218,5 +218,5 @@ const CERTIFICATE_ADVICE =
 
 /** Returns whether an error has a TLS code, such as DEPTH_ZERO_SELF_SIGNED_CERT or UNABLE_TO_VERIFY_LEAF_SIGNATURE. */
 function isCertificate(cause: unknown): boolean {
-  return /CERT|SIGNATURE/.test(String((cause as { code?: unknown }).code));
+  return /CERT|SIGNATURE/.test(String((cause as { code?: unknown }).code)); // any value may be thrown
 }

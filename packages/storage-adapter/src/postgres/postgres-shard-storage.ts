@@ -168,7 +168,7 @@ class PostgresEngine implements ExternalEngine {
   async describeShard(shard: ShardId): Promise<ShardDescription> {
     const [row] = await this.#connections.ask(`SELECT * FROM ${this.#schema}.shard WHERE name = $1`, [shard]);
     const { config, logStart, next } = shardOf(shard, row);
-    return { shard, config, logStart: logStart as Offset, end: next as Offset };
+    return { shard, config, logStart: logStart as Offset, end: next as Offset }; // valid offsets
   }
 
   async appendGroup(
@@ -229,7 +229,7 @@ class PostgresEngine implements ExternalEngine {
     const last = records.at(-1);
     if (last !== undefined) await this.#confirm(shard, last.offset);
     const isCut = last !== undefined && (records.length >= maxRecords || bytes >= maxBytes);
-    return { records, next: (isCut ? last.offset + 1 : end) as Offset, end: end as Offset };
+    return { records, next: (isCut ? last.offset + 1 : end) as Offset, end: end as Offset }; // valid offsets
   }
 
   /**
@@ -270,7 +270,7 @@ class PostgresEngine implements ExternalEngine {
       [shard, timestampMs],
     );
     const { next } = shardOf(shard, row);
-    return Number(row?.['off'] ?? next) as Offset;
+    return Number(row?.['off'] ?? next) as Offset; // a valid offset
   }
 
   async trim(shard: ShardId, before: Offset): Promise<void> {

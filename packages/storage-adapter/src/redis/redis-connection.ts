@@ -110,7 +110,7 @@ export class RedisConnection {
 
   async call(command: string, ...args: (string | number | Buffer)[]): Promise<RedisReply> {
     try {
-      return (await this.#redis.callBuffer(command, args)) as RedisReply;
+      return (await this.#redis.callBuffer(command, args)) as RedisReply; // the Redis reply types
     } catch (error) {
       throw meaningOf(error, this.#trouble);
     }

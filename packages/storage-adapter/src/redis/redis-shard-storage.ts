@@ -347,6 +347,6 @@ function recordOf(entry: RedisReply): StoredRecord {
 }
 
 const listOf = (reply: RedisReply): readonly RedisReply[] => (Array.isArray(reply) ? reply : []);
-const offsetOf = (reply: RedisReply | undefined): Offset => Number(String(reply)) as Offset;
+const offsetOf = (reply: RedisReply | undefined): Offset => Number(String(reply)) as Offset; // a valid offset
 /** Formats a limit for Lua, which cannot parse Infinity. */
 const count = (bound: number): string => String(Math.min(bound, Number.MAX_SAFE_INTEGER));

@@ -38,7 +38,7 @@ export function planGroup(at: LogEnd, { group, attempt, wallTimeMs }: GroupToPla
   const records: StoredRecord[] = [];
   const producers: ProducerBatch[] = [];
   const outcomes = group.map((append): AppendOutcome => {
-    const firstOffset = (at.end + records.length) as Offset;
+    const firstOffset = (at.end + records.length) as Offset; // a valid offset
     const { producer } = append;
     if (producer !== undefined) {
       const batch = { producer, records: append.records.length, firstOffset };
@@ -54,7 +54,7 @@ export function planGroup(at: LogEnd, { group, attempt, wallTimeMs }: GroupToPla
       }
     }
     append.records.forEach(({ key, tags = [], payload }, i) => {
-      records.push({ offset: (firstOffset + i) as Offset, timestampMs, key, tags, payload });
+      records.push({ offset: (firstOffset + i) as Offset, timestampMs, key, tags, payload }); // a valid offset
     });
     return { kind: 'appended', result: appendResult(firstOffset, append.records.length) };
   });

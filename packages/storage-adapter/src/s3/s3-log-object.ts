@@ -106,7 +106,7 @@ export function decodeSummary(bytes: Buffer, key: string): LogObjectSummary {
     const text = `the object ${key} has format version ${version}, but this version supports ${VERSION}`;
     throw new StorageError('FAILED', `${text}: run the newer version that wrote it`);
   }
-  const base = reader.u64() as Offset;
+  const base = reader.u64() as Offset; // a valid offset
   return { base, count: reader.u64(), lastTimestampMs: reader.u64(), payloadBytes: reader.u64() };
 }
 
@@ -136,8 +136,8 @@ function decodeGroup(reader: ByteReader): GroupEntry {
 
 function decodeOutcome(reader: ByteReader): AppendOutcome {
   if (reader.u8() === 0) {
-    const firstOffset = reader.u64() as Offset;
-    return { kind: 'appended', result: { firstOffset, lastOffset: reader.u64() as Offset } };
+    const firstOffset = reader.u64() as Offset; // a valid offset
+    return { kind: 'appended', result: { firstOffset, lastOffset: reader.u64() as Offset } }; // a valid offset
   }
   const code = reader.string();
   const known = code in STORAGE_ERRORS ? (code as StorageErrorCode) : 'FAILED'; // checked by `in`
@@ -150,7 +150,7 @@ function decodeProducer(reader: ByteReader): ProducerBatch {
 }
 
 function decodeRecord(reader: ByteReader): StoredRecord {
-  const offset = reader.u64() as Offset;
+  const offset = reader.u64() as Offset; // a valid offset
   const timestampMs = reader.u64();
   const tagCount = reader.u8();
   const key = reader.u8() === 0 ? undefined : reader.string();

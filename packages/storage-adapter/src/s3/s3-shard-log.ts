@@ -70,14 +70,14 @@ export class S3ShardLog {
   end(): Promise<Offset> {
     return this.#alone(async () => {
       await this.#catchUp();
-      return this.#end as Offset;
+      return this.#end as Offset; // a valid offset
     });
   }
 
   /** Returns the cached log end if it is recent and after the offset. Otherwise fetches it. */
   async recentEnd(offset: number): Promise<Offset> {
     const isRecent = !isOver(later(this.#seenAt, RECENT_MS), this.#deps.clock);
-    return isRecent && offset < this.#end ? (this.#end as Offset) : await this.end();
+    return isRecent && offset < this.#end ? (this.#end as Offset) : await this.end(); // a valid offset
   }
 
   append(group: readonly GroupedAppend[], attempt: Attempt): Promise<readonly AppendOutcome[]> {
@@ -114,6 +114,7 @@ export class S3ShardLog {
   }
 
   get #logEnd(): LogEnd {
+    // A valid offset.
     return { end: this.#end as Offset, lastTimestampMs: this.#lastTimestampMs, producers: this.#producers };
   }
 

@@ -90,6 +90,7 @@ class S3Engine implements ExternalEngine {
   async createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     await this.#claim.check();
     await this.#open(shard).meta.update((newest, version) => {
+      // A valid offset.
       if (newest?.meta.state !== 'live') return { state: 'live', incarnation: version, config, logStart: 0 as Offset };
       return configChange(shard, newest.meta.config, config) === 'none' ? undefined : { ...newest.meta, config };
     });
@@ -172,7 +173,7 @@ class S3Engine implements ExternalEngine {
     return pageUpTo(next);
 
     function pageUpTo(position: number): ReadResult {
-      return { records, next: position as Offset, end: Math.max(end, position) as Offset };
+      return { records, next: position as Offset, end: Math.max(end, position) as Offset }; // valid offsets
     }
   }
 
