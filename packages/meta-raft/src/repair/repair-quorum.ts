@@ -23,7 +23,7 @@ import { RaftLogStore } from '../storage/raft-log-store.js';
 import { lostMembers, type RepairPlan, readForRepair, roleOf } from './repair-plan.js';
 
 export interface RepairOptions {
-  /** The same id as for startMeta(). */
+  /** The node id, as passed to startMeta(). */
   readonly nodeId: NodeId;
   readonly clusterName: string;
   readonly dataDirectory: string;

@@ -85,7 +85,7 @@ export class ReplicatedStateAccess implements StateAccess {
       expire: (lease, term) => this.#expire(lease, term),
       confirm: async () => {
         await replication.readBarrier();
-        // The same response may have confirmed keep-alives. Let them run first.
+        // The confirming response may also have confirmed keep-alives. Let them run first.
         await new Promise<void>((resolve) => clock.setImmediate(resolve));
       },
       stoodStill: (standstillMs, leases) =>
