@@ -44,7 +44,7 @@ const LONG_TESTS = {
     'test/repair',
     'test/groups',
     'test/kill',
-    'src/repair/mend-metadata',
+    'src/repair/repair-metadata',
     'test/sim-cluster',
     'test/start-meta',
     'test/membership',

@@ -2,8 +2,8 @@ export { MetaError, type MetaErrorCode } from './errors.js';
 export type { MetaService } from './meta-service.js';
 export type { MetaOptions } from './options.js';
 export { copyMetadata } from './repair/copy-metadata.js';
-export { type MendedMetadata, mendMetadata } from './repair/mend-metadata.js';
-export type { RepairPlan } from './repair/repair-plan.js';
+export type { RepairPlan } from './repair/quorum-repair-plan.js';
+export { type MendedMetadata, mendMetadata } from './repair/repair-metadata.js';
 export {
   planRepair,
   type RepairDeps,

@@ -1,5 +1,5 @@
 import { type Histogram, type MetricSample, type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
-import type { Space } from './driver/member-space.js';
+import type { Space } from './driver/member-disk-space.js';
 import type { GroupStatus } from './driver/replication.js';
 import type { SnapshotMeasure, SnapshotStatistics } from './driver/snapshot-exchange.js';
 import type { ProposalMeasure } from './service/proposal-target.js';

@@ -1,8 +1,8 @@
 import type { Disk } from '@robustmq/wal';
 import type { StorageAccess } from './service/storage-access.js';
-import { directoryBytes } from './storage/directory-bytes.js';
+import { directoryBytes } from './storage/directory-size.js';
+import type { SpaceGuard } from './storage/disk-space-guard.js';
 import type { MetaStateMachine } from './storage/meta-state-machine.js';
-import type { SpaceGuard } from './storage/space-guard.js';
 
 export interface NodeStorageParts {
   readonly disk: Disk;

@@ -2,7 +2,7 @@
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { DEFAULT_REQUEST_LIMITS, milliseconds, REQUEST_TIMEOUT_MS } from './client/connect-options.js';
-import type { RequestLimits } from './client/requests.js';
+import type { RequestLimits } from './client/request-mapping.js';
 import type { RaftConfig } from './core/config.js';
 import type { NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupName, isGroupName } from './driver/group-id.js';

@@ -1,5 +1,5 @@
-import { channelCredentials } from './client/channel-credentials.js';
 import { connectMeta } from './client/connect-meta.js';
+import { channelCredentials } from './client/first-byte-timeout.js';
 import { LocalMetaClient } from './client/local-meta-client.js';
 import { MemberClient } from './client/member-client.js';
 import type { MetaClient } from './client/meta-client.js';
@@ -12,7 +12,7 @@ import type { RaftGroup } from './driver/raft-group.js';
 import type { GroupStatus } from './driver/replication.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
 import type { GroupReadings, MetaMetrics } from './metrics.js';
-import type { NodeCluster } from './node-cluster.js';
+import type { NodeCluster } from './node-membership.js';
 import { nodeStorage } from './node-storage.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { GrpcLeaderCalls } from './service/forward-service.js';
@@ -21,8 +21,8 @@ import { ReplicatedStateAccess } from './service/replicated-state-access.js';
 import type { StorageAccess } from './service/storage-access.js';
 import type { CommandResult } from './state/command.js';
 import { stateDirectoryIn } from './storage/directories.js';
+import type { SpaceGuard } from './storage/disk-space-guard.js';
 import type { MetaStateMachine } from './storage/meta-state-machine.js';
-import type { SpaceGuard } from './storage/space-guard.js';
 
 /** A recovered group. */
 export interface OpenGroup {

@@ -11,7 +11,7 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
-import type { Introductions } from './driver/introduction.js';
+import type { Introductions } from './driver/bootstrap-introduction.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { MetaError } from './errors.js';
 import { MetaNode } from './meta-node.js';

@@ -6,8 +6,8 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { connectMeta } from '../src/client/connect-meta.js';
 import type { ConnectMetaOptions } from '../src/client/connect-options.js';
-import type { KnownMembers } from '../src/client/member-watch.js';
-import { SoloStateAccess } from '../src/memory/solo-state-access.js';
+import type { KnownMembers } from '../src/client/member-discovery.js';
+import { SoloStateAccess } from '../src/memory/memory-state-access.js';
 import { type ProposalServer, startProposalServer } from './proposal-server.js';
 
 const open: (() => unknown)[] = [];

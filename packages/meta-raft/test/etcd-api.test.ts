@@ -27,7 +27,7 @@ import {
   type WatchResponse,
 } from '../src/gen/etcdserverpb/rpc.js';
 import { Event_EventType } from '../src/gen/mvccpb/kv.js';
-import { SoloStateAccess } from '../src/memory/solo-state-access.js';
+import { SoloStateAccess } from '../src/memory/memory-state-access.js';
 import { mountEtcdServices } from '../src/service/etcd-services.js';
 
 const b = (text: string) => Buffer.from(text);

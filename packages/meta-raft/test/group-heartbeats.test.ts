@@ -6,7 +6,7 @@ import type { GroupMessage, PeerTransport } from '../src/driver/peer-transport.j
 import { type MetaService, startMeta } from '../src/index.js';
 import type { LevelDatabase } from '../src/storage/level-database.js';
 import { openMemoryDatabase } from '../src/testing/level-memory-database.js';
-import { SimWires } from '../src/testing/sim-wires.js';
+import { SimWires } from '../src/testing/simple-network.js';
 
 const GROUPS = ['metadata', 'mqtt', 'offset'] as const;
 

@@ -2,8 +2,8 @@ import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { isOver } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
+import { settled } from '../src/client/abortable.js';
 import { LeaseRenewer, type LeaseRenewerOptions } from '../src/client/lease-renewer.js';
-import { settled } from '../src/client/settled.js';
 import { createMemoryMeta } from '../src/testing/index.js';
 
 const TTL_MS = 4_000;

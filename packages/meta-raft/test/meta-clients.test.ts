@@ -5,7 +5,7 @@ import { connectMeta } from '../src/client/connect-meta.js';
 import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
 import { MetaProposalServiceService } from '../src/gen/robustmq/raft/v1/proposal.js';
 import { createMemoryMeta } from '../src/memory/memory-meta.js';
-import { SoloStateAccess } from '../src/memory/solo-state-access.js';
+import { SoloStateAccess } from '../src/memory/memory-state-access.js';
 import { mountEtcdServices } from '../src/service/etcd-services.js';
 import { createProposalService } from '../src/service/proposal-service.js';
 import { ProposalMeasure } from '../src/service/proposal-target.js';

@@ -5,7 +5,7 @@ import type { CommandBody, CommandResult, Condition, RangeQuery, StateOperation 
 import { rejected } from '../src/state/command.js';
 import { rangeContains } from '../src/state/key-range.js';
 import { isLeaseId } from '../src/state/meta-state.js';
-import type { LiveVersion } from '../src/state/record.js';
+import type { LiveVersion } from '../src/state/record-codec.js';
 
 interface ModelKey {
   value: Buffer;

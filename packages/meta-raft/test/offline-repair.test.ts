@@ -13,7 +13,7 @@ import type { Entry } from '../src/core/types.js';
 import { GROUP_IDS } from '../src/driver/group-id.js';
 import type { LogWrite } from '../src/driver/log-store.js';
 import { IdentityFile } from '../src/driver/node-identity.js';
-import { mendMetadata } from '../src/repair/mend-metadata.js';
+import { mendMetadata } from '../src/repair/repair-metadata.js';
 import { repairQuorum } from '../src/repair/repair-quorum.js';
 import { openLevelDatabase } from '../src/storage/level-database.js';
 import { MetaStateMachine } from '../src/storage/meta-state-machine.js';

@@ -13,7 +13,7 @@ import type { GroupMessage, PeerReceiver } from '../src/driver/peer-transport.js
 import type { StateSnapshot } from '../src/driver/state-machine.js';
 import { DeliverRequest, RaftPeerServiceService } from '../src/gen/robustmq/raft/v1/raft.js';
 import { GrpcPeerTransport, type GrpcPeerTransportOptions } from '../src/transport/grpc-peer-transport.js';
-import { messageFromWire, messageToWire } from '../src/transport/peer-messages.js';
+import { messageFromWire, messageToWire } from '../src/transport/peer-message-codec.js';
 
 const header = fc.record({
   from: fc.integer({ min: 1, max: 9 }),

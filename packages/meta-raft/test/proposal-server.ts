@@ -2,7 +2,7 @@
 
 import { type Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
-import type { KnownMembers } from '../src/client/member-watch.js';
+import type { KnownMembers } from '../src/client/member-discovery.js';
 import { type ClusterServer, ClusterService, type Member } from '../src/gen/etcdserverpb/rpc.js';
 import { MetaProposalServiceService } from '../src/gen/robustmq/raft/v1/proposal.js';
 import { createProposalService } from '../src/service/proposal-service.js';

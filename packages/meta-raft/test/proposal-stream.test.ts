@@ -12,7 +12,7 @@ import {
   ReadConsistency,
   type SubmitResponse,
 } from '../src/gen/robustmq/raft/v1/proposal.js';
-import { SoloStateAccess } from '../src/memory/solo-state-access.js';
+import { SoloStateAccess } from '../src/memory/memory-state-access.js';
 import type { ProposalTarget } from '../src/service/proposal-target.js';
 import type { CommandBody, CommandResult } from '../src/state/command.js';
 import { encodeCommand } from '../src/state/command-codec.js';

@@ -7,13 +7,13 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
-import type { CompactionLimits } from '../src/driver/compaction.js';
+import type { CompactionLimits } from '../src/driver/log-compaction.js';
 import type { MetaError, MetaService } from '../src/index.js';
 import { MetaNode } from '../src/meta-node.js';
 import { resolveMetaOptions } from '../src/options.js';
 import type { LevelDatabase } from '../src/storage/level-database.js';
 import { openMemoryDatabase } from '../src/testing/level-memory-database.js';
-import { SimWires } from '../src/testing/sim-wires.js';
+import { SimWires } from '../src/testing/simple-network.js';
 
 export const IDS = [1, 2, 3];
 const PEERS = Object.fromEntries(IDS.map((id) => [id, `node-${id}:1`]));

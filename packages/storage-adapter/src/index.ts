@@ -1,10 +1,10 @@
+export { parseOffset, parseShardId, STORAGE_LIMITS } from './contract/argument-validation.js';
 export type { Capabilities, Durability } from './contract/capabilities.js';
-export { EndListeners, type EndListenersOptions } from './contract/end-listeners.js';
+export { assertEnd } from './contract/conflict-errors.js';
 export { STORAGE_ERRORS, StorageError, type StorageErrorCode } from './contract/errors.js';
-export { parseOffset, parseShardId, STORAGE_LIMITS } from './contract/legal-arguments.js';
+export { EndListeners, type EndListenersOptions } from './contract/log-end-listeners.js';
 export { type Admission, type KeptBatch, type ProducerState, ProducerTable } from './contract/producer-table.js';
 export type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './contract/record.js';
-export { assertEnd } from './contract/refusals.js';
 export { boundsOf, configChange, SHARD_BOUNDS } from './contract/shard-config.js';
 export type { FollowListener } from './contract/shard-follower.js';
 export {

@@ -114,14 +114,14 @@ export const PLANTED_FAULTS = [
     name: 'read-index-lost-on-the-wire',
     what: 'a follower that asks from where it may read is answered over the wire with the beginning of the log',
     from: 17,
-    file: 'packages/meta-raft/src/transport/peer-messages.ts',
+    file: 'packages/meta-raft/src/transport/peer-message-codec.ts',
     changes: [['readIndex: body.value.readIndex,', 'readIndex: 0,']],
   },
   {
     name: 'silent-to-passed-terms',
     what: 'nobody tells a leader that it was succeeded, nor a candidate that its term has passed',
     from: 362,
-    file: `${CORE}/take-message.ts`,
+    file: `${CORE}/handle-message.ts`,
     changes: [['answerPassedTerm(state, message);\n    return;', 'return;']],
   },
   {
@@ -155,7 +155,7 @@ export const PLANTED_FAULTS = [
       [
         'if (agreed && isEqual(met, founders) && clusterId ===',
         'if (!agreed || clusterId ===',
-        `${DRIVER}/founding.ts`,
+        `${DRIVER}/bootstrap.ts`,
       ],
     ],
   },

@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
-import { GROUP_KEY } from './call-keys.js';
 import type { ConnectMetaOptions } from './connect-options.js';
 import { resolveConnectOptions } from './connect-options.js';
 import { Endpoints } from './endpoints.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
-import { type KnownMembers, MemberWatch } from './member-watch.js';
+import { GROUP_KEY } from './grpc-metadata-keys.js';
+import { type KnownMembers, MemberWatch } from './member-discovery.js';
 import type { MetaClient } from './meta-client.js';
 
 export interface ConnectMetaDeps {

@@ -4,8 +4,8 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { MetaError } from '../errors.js';
 import { AuthClient, ClusterClient, KVClient, LeaseClient, WatchClient } from '../gen/etcdserverpb/rpc.js';
 import { MetaProposalServiceClient } from '../gen/robustmq/raft/v1/proposal.js';
-import { channelCredentials } from './channel-credentials.js';
 import type { EtcdLogin } from './etcd-login.js';
+import { channelCredentials } from './first-byte-timeout.js';
 import type { Backend } from './rpc-status.js';
 
 /** An address and its gRPC stubs, which share one HTTP/2 connection. */

@@ -24,7 +24,7 @@ import type {
   StateTransaction,
 } from '../state/command.js';
 import { type KeyBytes, type KeyRange, keyFromBytes, keyToBytes } from '../state/key-range.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
 
 const NO_BYTES = Buffer.alloc(0);
 const NO_LEASE = '0';

@@ -3,11 +3,13 @@ import type { GroupName } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';
 import type { Command, CommandResult, RangeQuery, RequestIdentity, StateTransaction } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
-import type { LeaseId } from '../state/record.js';
-import { rangeAnswerFromWire, transactionResultFromWire } from './etcd-answers.js';
+import type { LeaseId } from '../state/record-codec.js';
+import { settled } from './abortable.js';
 import { queryToWire, transactionToWire } from './etcd-requests.js';
+import { rangeAnswerFromWire, transactionResultFromWire } from './etcd-responses.js';
 import { GrpcCalls, type GrpcCallsInit } from './grpc-calls.js';
 import { GrpcWatch } from './grpc-watch.js';
+import { guardsItself, unclearRepeat } from './idempotent-writes.js';
 import { KeepAliveStream } from './keep-alive-stream.js';
 import type {
   CallOptions,
@@ -24,8 +26,6 @@ import type {
 } from './meta-client.js';
 import type { SubmitOptions } from './proposal-stream.js';
 import { ProposalStreams } from './proposal-streams.js';
-import { guardsItself, unclearRepeat } from './repeatable.js';
-import { RequestSequence } from './request-sequence.js';
 import {
   accepted,
   type RequestLimits,
@@ -38,9 +38,9 @@ import {
   toTransaction,
   toTransactionResult,
   toTtlMs,
-} from './requests.js';
+} from './request-mapping.js';
+import { RequestSequence } from './request-sequence.js';
 import type { Attempt } from './retry.js';
-import { settled } from './settled.js';
 
 export interface GrpcMetaClientInit extends GrpcCallsInit {
   readonly group: GroupName;

@@ -1,14 +1,14 @@
 export type { GroupName } from '../driver/group-id.js';
 export { MetaError, type MetaErrorCode } from '../errors.js';
-export { channelCredentials } from './channel-credentials.js';
-export { type AskedNode, clusterIdAt } from './cluster-id-at.js';
 export { connectEtcd } from './connect-etcd.js';
 export { type ConnectMetaDeps, connectMeta } from './connect-meta.js';
 export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMITS } from './connect-options.js';
 export { CHANNEL_OPTIONS } from './endpoints.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
+export { type AskedNode, clusterIdAt } from './fetch-cluster-id.js';
+export { channelCredentials } from './first-byte-timeout.js';
 export { LeaseRenewer } from './lease-renewer.js';
-export type { KnownMembers } from './member-watch.js';
+export type { KnownMembers } from './member-discovery.js';
 export {
   type CallOptions,
   type Compare,

@@ -1,7 +1,7 @@
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { MetaError } from '../errors.js';
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../gen/etcdserverpb/rpc.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
 import type { Endpoint, Endpoints } from './endpoints.js';
 import { fromRpcFailure } from './rpc-status.js';
 

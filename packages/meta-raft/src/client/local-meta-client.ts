@@ -1,7 +1,8 @@
 import type { Prng } from '@robustmq/stdx/prng';
 import { MetaError } from '../errors.js';
 import type { CommandBody, CommandResult, RequestIdentity } from '../state/command.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
+import { settled } from './abortable.js';
 import { LocalWatch } from './local-watch.js';
 import type {
   CallOptions,
@@ -16,7 +17,6 @@ import type {
   WatchBatch,
   WatchOptions,
 } from './meta-client.js';
-import { RequestSequence } from './request-sequence.js';
 import {
   accepted,
   type RequestLimits,
@@ -29,8 +29,8 @@ import {
   toTransaction,
   toTransactionResult,
   toTtlMs,
-} from './requests.js';
-import { settled } from './settled.js';
+} from './request-mapping.js';
+import { RequestSequence } from './request-sequence.js';
 import type { StateAccess } from './state-access.js';
 
 export interface LocalMetaClientDeps {

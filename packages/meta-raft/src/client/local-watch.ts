@@ -3,7 +3,7 @@ import { MetaError } from '../errors.js';
 import type { KeyRange } from '../state/key-range.js';
 import type { TakeLimits, Watcher, WatchHub, WatchTake } from '../state/watch-hub.js';
 import type { WatchBatch } from './meta-client.js';
-import { toWatchBatch } from './requests.js';
+import { toWatchBatch } from './request-mapping.js';
 
 /** A batch ends with the revision that reaches one of these limits. */
 const BATCH_LIMITS: TakeLimits = { versions: 1000, bytes: MiB };

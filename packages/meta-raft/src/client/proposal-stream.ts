@@ -17,7 +17,7 @@ import {
   type Window,
 } from '../gen/robustmq/raft/v1/proposal.js';
 import type { CommandResult } from '../state/command.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
 import { decodeResult } from '../state/result-codec.js';
 import { fromRpcFailure, isNextStep } from './rpc-status.js';
 

@@ -2,7 +2,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { GROUP_IDS, type GroupName } from '../driver/group-id.js';
 import type { MetaError } from '../errors.js';
 import type { CommandResult } from '../state/command.js';
-import { REQUESTS_PER_CLIENT_MAX } from '../state/request-table.js';
+import { REQUESTS_PER_CLIENT_MAX } from '../state/request-dedup-table.js';
 import type { Endpoint, Endpoints } from './endpoints.js';
 import { ProposalStream, type SubmitOptions } from './proposal-stream.js';
 

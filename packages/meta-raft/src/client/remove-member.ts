@@ -2,9 +2,9 @@ import { Metadata } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
 import { ClusterClient } from '../gen/etcdserverpb/rpc.js';
-import { channelCredentials } from './channel-credentials.js';
-import type { AskedNode } from './cluster-id-at.js';
 import { CHANNEL_OPTIONS } from './endpoints.js';
+import type { AskedNode } from './fetch-cluster-id.js';
+import { channelCredentials } from './first-byte-timeout.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 /** A removal needs a leader and a quorum. */

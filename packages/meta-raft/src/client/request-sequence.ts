@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
 import type { RequestIdentity } from '../state/command.js';
-import { REQUESTS_PER_CLIENT_MAX } from '../state/request-table.js';
+import { REQUESTS_PER_CLIENT_MAX } from '../state/request-dedup-table.js';
 
 /** A third of the idle time after which the state evicts a client (request-dedup-table.ts). */
 const INTRODUCED_MS = 20 * 60_000;

@@ -4,7 +4,7 @@
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
 import { META_ERRORS, MetaError, type MetaErrorCode } from '../errors.js';
-import { ETCD_TEXTS } from './etcd-texts.js';
+import { ETCD_TEXTS } from './etcd-error-texts.js';
 
 const CODE_KEY = 'robustmq-error';
 const NEXT_KEY = 'robustmq-next';

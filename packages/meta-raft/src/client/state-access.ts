@@ -1,6 +1,6 @@
 import type { CommandBody, CommandResult, RequestIdentity } from '../state/command.js';
 import type { MetaState } from '../state/meta-state.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
 import type { WatchHub } from '../state/watch-hub.js';
 
 export interface AccessOptions {

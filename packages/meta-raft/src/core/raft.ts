@@ -11,6 +11,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
 import { mayCampaign, preCampaign, takeOwnVote } from './candidate.js';
 import { checkConfig, type RaftConfig } from './config.js';
+import { takeMessage } from './handle-message.js';
 import * as leading from './leader.js';
 import { changeMembership } from './membership.js';
 import { decodeMembershipChange } from './membership-codec.js';
@@ -19,7 +20,6 @@ import { RaftState, type Role, type Voting } from './raft-state.js';
 import type { ReadPace } from './read-queue.js';
 import type { CommittedSlice, Ready, StorageWrite } from './ready.js';
 import { isActive, peersCatchUpFrom, sendAppends } from './replicate.js';
-import { takeMessage } from './take-message.js';
 import type {
   Entry,
   HardState,

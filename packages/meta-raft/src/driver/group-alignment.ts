@@ -20,7 +20,7 @@ import { allMembers, changeMembership, isMember, isVoter } from '../core/members
 import { quorumVote } from '../core/quorum/joint.js';
 import type { Membership, MembershipStep, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import { factsAbout, nextSteps } from './membership-path.js';
+import { factsAbout, nextSteps } from './membership-steps.js';
 import type { RaftGroup } from './raft-group.js';
 
 /** The part of a Raft group that alignment uses. */

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { Call } from './call.js';
+import { Call } from './pending-call.js';
 import { ReadBarriers } from './read-barriers.js';
 
 const newCall = () => new Call<void>({}, { nowMs: 0, timeoutMs: 1_000 });

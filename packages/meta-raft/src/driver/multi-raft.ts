@@ -15,7 +15,7 @@ import type { InstallSnapshot, LogPosition, Membership, Message, NodeId } from '
 import { MetaError } from '../errors.js';
 import type { GroupId } from './group-id.js';
 import type { LogStore, LogWrite } from './log-store.js';
-import { MemberSpace, type Space } from './member-space.js';
+import { MemberSpace, type Space } from './member-disk-space.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from './peer-transport.js';
 import { type GroupHost, RaftGroup, type RaftGroupOptions } from './raft-group.js';
 import type { TurnOutput } from './ready-executor.js';

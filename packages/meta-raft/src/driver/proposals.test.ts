@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import type { Raft } from '../core/raft.js';
 import type { CommittedSlice } from '../core/ready.js';
 import type { Membership } from '../core/types.js';
-import { Call } from './call.js';
+import { Call } from './pending-call.js';
 import { Proposals } from './proposals.js';
 
 const payload = Buffer.from('command');

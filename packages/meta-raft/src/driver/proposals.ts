@@ -7,7 +7,7 @@ import type { Raft } from '../core/raft.js';
 import type { CommittedSlice } from '../core/ready.js';
 import type { Entry, LogIndex, Membership, MembershipChange, NodeId, Term } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import type { Call } from './call.js';
+import type { Call } from './pending-call.js';
 
 export interface QueuedProposal<Result> {
   readonly payload: Buffer;

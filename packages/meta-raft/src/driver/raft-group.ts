@@ -19,13 +19,13 @@ import type {
   NodeId,
 } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import { Call } from './call.js';
-import type { CompactionLimits } from './compaction.js';
+import { GroupSpace, type LogSpace } from './full-disk-policy.js';
 import type { GroupId } from './group-id.js';
-import { GroupSpace, type LogSpace } from './group-space.js';
 import { LeadershipListeners } from './leadership-listeners.js';
 import { LeadershipTransfer } from './leadership-transfer.js';
-import type { Space } from './member-space.js';
+import type { CompactionLimits } from './log-compaction.js';
+import type { Space } from './member-disk-space.js';
+import { Call } from './pending-call.js';
 import { Proposals } from './proposals.js';
 import { ReadBarriers } from './read-barriers.js';
 import { ReadyExecutor, type TurnOutput } from './ready-executor.js';

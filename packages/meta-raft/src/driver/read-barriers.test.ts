@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { Call } from './call.js';
+import { Call } from './pending-call.js';
 import { ReadBarriers } from './read-barriers.js';
 
 /** One read that was sent, and its id. */

@@ -7,7 +7,7 @@ import type { ReadPace } from '../core/read-queue.js';
 import type { ReadState } from '../core/ready.js';
 import type { LogIndex } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import type { Call } from './call.js';
+import type { Call } from './pending-call.js';
 
 /** The initial request timeout in ticks. A heartbeat round trip takes far less, unless a message was lost. */
 const FIRST_TIMEOUT_TICKS = 4;

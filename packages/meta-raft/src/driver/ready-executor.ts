@@ -8,7 +8,7 @@ import type { CommittedSlice, Ready, StorageWrite } from '../core/ready.js';
 import type { InstallSnapshot, LogIndex, LogPosition, Message } from '../core/types.js';
 import { MetaError } from '../errors.js';
 import { ApplyQueue } from './apply-queue.js';
-import { type CompactionLimits, compactionPoint, limitsFor } from './compaction.js';
+import { type CompactionLimits, compactionPoint, limitsFor } from './log-compaction.js';
 import { SnapshotExchange, type SnapshotStatistics } from './snapshot-exchange.js';
 import type { SnapshotSpool } from './snapshot-spool.js';
 import type { StateMachine, StateSnapshot } from './state-machine.js';

@@ -13,7 +13,7 @@ import { Raft } from '../core/raft.js';
 import type { Entry, HardState, NodeId } from '../core/types.js';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import type { GroupId } from './group-id.js';
-import type { Incarnations } from './identity-text.js';
+import type { Incarnations } from './identity-codec.js';
 import type { LogStore, LogWrite, RecoveredLog } from './log-store.js';
 import type { AppliedState } from './state-machine.js';
 

@@ -7,7 +7,7 @@
 import type { ReadPace } from '../core/read-queue.js';
 import type { LogIndex, LogPosition, Membership, MembershipChange, NodeId, Term } from '../core/types.js';
 import type { GroupId } from './group-id.js';
-import type { Space } from './member-space.js';
+import type { Space } from './member-disk-space.js';
 
 export interface ReplicationCallOptions {
   /** Aborts the call. A proposal may still be applied. */

@@ -5,7 +5,7 @@ import { LocalMetaClient } from '../client/local-meta-client.js';
 import type { MetaClient } from '../client/meta-client.js';
 import { RequestSequence } from '../client/request-sequence.js';
 import type { Digest } from '../state/record-writer.js';
-import { SoloStateAccess } from './solo-state-access.js';
+import { SoloStateAccess } from './memory-state-access.js';
 
 export interface MemoryMetaOptions {
   /** The clock for leases and command timestamps. Defaults to the system clock. */

@@ -4,10 +4,10 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { copyFiles, type Disk } from '@robustmq/wal';
 import { GROUP_IDS, isGroupName } from '../driver/group-id.js';
-import { IDENTITY_FILE } from '../driver/identity-text.js';
+import { IDENTITY_FILE } from '../driver/identity-codec.js';
 import { MetaError } from '../errors.js';
 import { logDirectoryIn, stateDirectoryIn } from '../storage/directories.js';
-import { stateCopyPath } from '../storage/state-copy.js';
+import { stateCopyPath } from '../storage/state-backup.js';
 
 /**
  * Copies the metadata to the new directory `to`, which the caller must remove. Rejects with DIRECTORY_MISMATCH if

@@ -12,7 +12,7 @@ import { copyFiles, type Disk } from '@robustmq/wal';
 import { encodeMembershipChange } from '../core/membership-codec.js';
 import type { LogPosition, Membership, NodeId } from '../core/types.js';
 import { GROUP_IDS, type GroupId, groupNameOf } from '../driver/group-id.js';
-import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/identity-text.js';
+import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/identity-codec.js';
 import type { LogWrite, RecoveredLog } from '../driver/log-store.js';
 import { clusterIdOf, IdentityFile } from '../driver/node-identity.js';
 import { MetaError } from '../errors.js';
@@ -20,7 +20,7 @@ import { logDirectoryIn, stateDirectoryIn } from '../storage/directories.js';
 import { openLevelDatabase } from '../storage/level-database.js';
 import { MetaStateMachine } from '../storage/meta-state-machine.js';
 import { RaftLogStore } from '../storage/raft-log-store.js';
-import { lostMembers, type RepairPlan, readForRepair, roleOf } from './repair-plan.js';
+import { lostMembers, type RepairPlan, readForRepair, roleOf } from './quorum-repair-plan.js';
 
 export interface RepairOptions {
   /** The node id, as passed to startMeta(). */

@@ -10,7 +10,7 @@ import { wrongIncarnation } from '../driver/peer-incarnations.js';
 import { MetaError } from '../errors.js';
 import type { ClusterServer, Member, MemberAddRequest, MemberAddResponse } from '../gen/etcdserverpb/rpc.js';
 import type { ClusterAccess } from './cluster-access.js';
-import { type ClusterCall, forward, onLeader, type ServedCall } from './on-leader.js';
+import { type ClusterCall, forward, onLeader, type ServedCall } from './run-on-leader.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
 
 /** The MemberAdd metadata key for the new node's configured id. Stock clients do not send it. */

@@ -1,6 +1,6 @@
 import type { Metadata, ServiceDefinition, UntypedHandleCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
-import { GROUP_KEY } from '../client/call-keys.js';
+import { GROUP_KEY } from '../client/grpc-metadata-keys.js';
 import { toRpcFailure } from '../client/rpc-status.js';
 import { GROUP_IDS, type GroupId, isGroupName } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';

@@ -4,7 +4,7 @@ import { type ChannelCredentials, connectivityState, Metadata, type ServiceError
 import type { Clock } from '@robustmq/stdx/clock';
 import { CHANNEL_OPTIONS } from '../client/endpoints.js';
 import { ProposalStream } from '../client/proposal-stream.js';
-import { accepted } from '../client/requests.js';
+import { accepted } from '../client/request-mapping.js';
 import { fromRpcFailure } from '../client/rpc-status.js';
 import { MetaError } from '../errors.js';
 import { MetaProposalServiceClient } from '../gen/robustmq/raft/v1/proposal.js';
@@ -14,11 +14,11 @@ import {
   type NotLeader,
 } from '../gen/robustmq/raft/v1/raft.js';
 import type { CommandResult } from '../state/command.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
 import { decodeResult, encodeResult } from '../state/result-codec.js';
 import { leaseNotFound } from '../state/transaction.js';
 import type { LeaderCalls, ReplicatedStateAccess } from './replicated-state-access.js';
-import { unary } from './unary.js';
+import { unary } from './unary-handler.js';
 
 export interface ForwardServiceDeps {
   readonly access: (group: number) => ReplicatedStateAccess | undefined;

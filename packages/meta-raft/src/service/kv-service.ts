@@ -1,6 +1,6 @@
-import { answerToWire, rangeAnswerToWire } from '../client/etcd-answers.js';
 import { deleteFromWire, putFromWire, queryFromWire, transactionFromWire } from '../client/etcd-requests.js';
-import { accepted, checkLimits } from '../client/requests.js';
+import { answerToWire, rangeAnswerToWire } from '../client/etcd-responses.js';
+import { accepted, checkLimits } from '../client/request-mapping.js';
 import { MetaError } from '../errors.js';
 import type {
   DeleteRangeResponse,
@@ -18,7 +18,7 @@ import {
   type StateTransaction,
 } from '../state/command.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
-import { identityOf, unary } from './unary.js';
+import { identityOf, unary } from './unary-handler.js';
 
 type Transacted = Extract<CommandResult, { readonly kind: 'transacted' }>;
 type Requested = { readonly identity?: RequestIdentity };

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import type { LeaseRecord } from '../state/record.js';
+import type { LeaseRecord } from '../state/record-codec.js';
 import { LeaseDeadlines } from './lease-deadlines.js';
 
 const lease = (id: string, ttlMs: number): LeaseRecord => ({ id, ttlMs, grantIndex: 1, crc: 0 });

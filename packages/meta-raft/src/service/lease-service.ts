@@ -1,5 +1,5 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { accepted, LEASE_TTL_MS_MIN } from '../client/requests.js';
+import { accepted, LEASE_TTL_MS_MIN } from '../client/request-mapping.js';
 import { toRpcFailure } from '../client/rpc-status.js';
 import { MetaError } from '../errors.js';
 import type {
@@ -14,7 +14,7 @@ import type {
 import { keyToBytes } from '../state/key-range.js';
 import { LEASE_TTL_MS_MAX } from '../state/meta-state.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
-import { identityOf, unary } from './unary.js';
+import { identityOf, unary } from './unary-handler.js';
 
 /** Implements etcdserverpb.Lease. TTLs are whole seconds on the wire. */
 export function createLeaseService(context: ServiceContext): LeaseServer {

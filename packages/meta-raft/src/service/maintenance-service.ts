@@ -2,11 +2,11 @@ import { crc32 } from '@robustmq/stdx/crc32';
 import { MetaError } from '../errors.js';
 import type { HashKVResponse, MaintenanceServer, StatusResponse } from '../gen/etcdserverpb/rpc.js';
 import { keyFromText, prefixRange } from '../state/key-range.js';
-import { type Draft, encodeVersion, type Version } from '../state/record.js';
-import { alarmsOf, answerAlarm } from './alarm-call.js';
+import { type Draft, encodeVersion, type Version } from '../state/record-codec.js';
+import { alarmsOf, answerAlarm } from './alarm-handler.js';
 import { API_VERSION, responseHeader, type ServiceContext } from './service-context.js';
-import { type SnapshotGroup, serveSnapshot } from './snapshot-call.js';
-import { unary } from './unary.js';
+import { type SnapshotGroup, serveSnapshot } from './snapshot-handler.js';
+import { unary } from './unary-handler.js';
 
 /** Implements etcdserverpb.Maintenance for this member. `groups` are the groups included in a snapshot. */
 export function createMaintenanceService(context: ServiceContext, groups: readonly SnapshotGroup[]): MaintenanceServer {

@@ -5,7 +5,7 @@ import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { checkLimits, type RequestLimits } from '../client/requests.js';
+import { checkLimits, type RequestLimits } from '../client/request-mapping.js';
 import { MetaError } from '../errors.js';
 import {
   type Proposal,

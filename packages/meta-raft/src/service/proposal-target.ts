@@ -1,7 +1,7 @@
-import type { RequestLimits } from '../client/requests.js';
+import type { RequestLimits } from '../client/request-mapping.js';
 import type { StateAccess } from '../client/state-access.js';
 import type { CommandResult } from '../state/command.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
 
 /** Accepts proposals, with one attempt each, and serves reads. */
 export interface ProposalTarget extends Pick<StateAccess, 'submit' | 'readBarrier' | 'state'> {

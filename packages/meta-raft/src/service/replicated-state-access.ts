@@ -10,12 +10,12 @@ import { MetaError } from '../errors.js';
 import { type CommandResult, everyOperation, type RequestIdentity } from '../state/command.js';
 import { encodeCommand, stampCommand } from '../state/command-codec.js';
 import { type MetaState, tryDecodeCommand } from '../state/meta-state.js';
-import type { LeaseId, LeaseRecord } from '../state/record.js';
+import type { LeaseId, LeaseRecord } from '../state/record-codec.js';
 import { leaseNotFound } from '../state/transaction.js';
 import type { WatchHub } from '../state/watch-hub.js';
 import type { MetaStateMachine } from '../storage/meta-state-machine.js';
+import { LogTime } from './command-timestamps.js';
 import { LeaseDeadlines } from './lease-deadlines.js';
-import { LogTime } from './log-time.js';
 
 /** The interval for checking whether the disk filled up while waiting for a write. */
 const SPACE_CHECK_MS = 250;

@@ -3,7 +3,7 @@
 
 import type { Metadata, UntypedHandleCall, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Timer } from '@robustmq/stdx/clock';
-import { REQUIRE_LEADER_KEY } from '../client/call-keys.js';
+import { REQUIRE_LEADER_KEY } from '../client/grpc-metadata-keys.js';
 import { toRpcFailure } from '../client/rpc-status.js';
 import { MetaError } from '../errors.js';
 import type { ServiceContext } from './service-context.js';

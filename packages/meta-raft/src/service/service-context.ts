@@ -1,7 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Prng } from '@robustmq/stdx/prng';
-import type { RequestLimits } from '../client/requests.js';
+import type { RequestLimits } from '../client/request-mapping.js';
 import type { StateAccess } from '../client/state-access.js';
 import type { ResponseHeader } from '../gen/etcdserverpb/rpc.js';
 import type { ClusterAccess } from './cluster-access.js';

@@ -1,7 +1,7 @@
 // The types of commands and their results. command-codec.ts and result-codec.ts encode them.
 
 import type { KeyBytes, KeyRange } from './key-range.js';
-import type { LeaseId, LiveVersion } from './record.js';
+import type { LeaseId, LiveVersion } from './record-codec.js';
 
 export type Relation = 'equal' | 'notEqual' | 'less' | 'greater';
 

@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { KeyBytes } from './key-range.js';
-import { encodeLease, type LeaseId, type LeaseRecord, leaseRecordKey } from './record.js';
+import { encodeLease, type LeaseId, type LeaseRecord, leaseRecordKey } from './record-codec.js';
 import type { RecordWriter } from './record-writer.js';
 
 interface LeaseEntry {

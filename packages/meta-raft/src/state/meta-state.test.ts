@@ -12,10 +12,10 @@ import {
   TRANSACTION_DEPTH_MAX,
 } from './command.js';
 import { decodeCommand, encodeCommand } from './command-codec.js';
-import { KeptVersion } from './kept-version.js';
+import { KeptVersion } from './in-memory-version.js';
 import { type KeyBytes, keyFromBytes, keyFromText, keyToText, prefixRange, rangeContains } from './key-range.js';
 import { MetaState } from './meta-state.js';
-import { REQUESTS_PER_CLIENT_MAX } from './request-table.js';
+import { REQUESTS_PER_CLIENT_MAX } from './request-dedup-table.js';
 import { decodeResult, encodeResult } from './result-codec.js';
 import { WatchHub } from './watch-hub.js';
 

@@ -13,9 +13,9 @@ import {
 import { decodeCommand } from './command-codec.js';
 import type { KeyBytes } from './key-range.js';
 import { LeaseTable } from './lease-table.js';
-import { decodeLease, decodeRequest, decodeVersion, type LeaseId } from './record.js';
+import { decodeLease, decodeRequest, decodeVersion, type LeaseId } from './record-codec.js';
 import { type Digest, noSink, type RecordSink, RecordWriter } from './record-writer.js';
-import { RESULT_BYTES_MAX, RequestTable } from './request-table.js';
+import { RESULT_BYTES_MAX, RequestTable } from './request-dedup-table.js';
 import { decodeResult, encodeResult } from './result-codec.js';
 import { checkQuery, deleteKey, executeTransaction, leaseNotFound } from './transaction.js';
 import { VersionStore } from './version-store.js';

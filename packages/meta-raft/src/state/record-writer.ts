@@ -1,5 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
-import type { EncodedRecord } from './record.js';
+import type { EncodedRecord } from './record-codec.js';
 
 /** Receives record changes in order. */
 export interface RecordSink {

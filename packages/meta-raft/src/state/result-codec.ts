@@ -22,7 +22,7 @@ import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { type CommandResult, type OperationAnswer, REJECTION_CODES } from './command.js';
 import type { KeyBytes } from './key-range.js';
-import type { LiveVersion } from './record.js';
+import type { LiveVersion } from './record-codec.js';
 
 export function encodeResult(result: CommandResult): Buffer {
   const out = new ByteWriter(64);

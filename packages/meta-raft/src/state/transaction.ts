@@ -17,7 +17,7 @@ import {
 } from './command.js';
 import { type KeyBytes, type KeyRange, rangeContains } from './key-range.js';
 import type { LeaseTable } from './lease-table.js';
-import type { LeaseId, LiveVersion } from './record.js';
+import type { LeaseId, LiveVersion } from './record-codec.js';
 import type { ChangeWriter, VersionStore } from './version-store.js';
 
 export interface TransactionContext {

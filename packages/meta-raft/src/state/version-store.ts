@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { RangeAnswer, RangeQuery, SortTarget } from './command.js';
-import { KeptVersion } from './kept-version.js';
+import { KeptVersion } from './in-memory-version.js';
 import type { KeyBytes, KeyRange } from './key-range.js';
 import { OrderedIndex } from './ordered-index.js';
 import {
@@ -11,7 +11,7 @@ import {
   type StoredVersion,
   type Version,
   versionRecordKey,
-} from './record.js';
+} from './record-codec.js';
 import type { RecordWriter } from './record-writer.js';
 
 /** All versions of one revision, ordered by sub number. */

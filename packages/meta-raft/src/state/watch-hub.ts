@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type KeyRange, rangeContains } from './key-range.js';
-import type { Version } from './record.js';
+import type { Version } from './record-codec.js';
 import type { VersionStore } from './version-store.js';
 
 export type WatchTake =

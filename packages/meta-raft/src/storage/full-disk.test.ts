@@ -12,9 +12,9 @@ import type { Entry, Membership } from '../core/types.js';
 import { encodeCommand } from '../state/command-codec.js';
 import { keyFromText } from '../state/key-range.js';
 import { openMemoryDatabase } from '../testing/level-memory-database.js';
+import { isNoSpace } from './disk-full-errors.js';
 import { type LevelDatabase, openLevelDatabase } from './level-database.js';
 import { MetaStateMachine } from './meta-state-machine.js';
-import { isNoSpace } from './no-space.js';
 import { reading } from './stored-rows.js';
 
 const membership: Membership = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };

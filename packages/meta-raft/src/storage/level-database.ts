@@ -1,6 +1,6 @@
 import { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
-import { isNoSpace, noSpaceToOpen } from './no-space.js';
+import { isNoSpace, noSpaceToOpen } from './disk-full-errors.js';
 
 /** The part of a Level database (string keys, Buffer values) that the state store uses. */
 export type LevelDatabase = Pick<Level<string, Buffer>, 'batch' | 'iterator' | 'get' | 'snapshot' | 'clear' | 'close'> &

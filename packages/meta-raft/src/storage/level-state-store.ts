@@ -15,7 +15,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
-import { LEASE_PREFIX } from '../state/record.js';
+import { LEASE_PREFIX } from '../state/record-codec.js';
 import type { RecordSink } from '../state/record-writer.js';
 import type { LevelDatabase } from './level-database.js';
 import type { ReopeningDatabase } from './reopening-database.js';

@@ -12,8 +12,8 @@ import { encodeCommand } from '../state/command-codec.js';
 import { keyFromText, prefixRange } from '../state/key-range.js';
 import type { MetaState } from '../state/meta-state.js';
 import { openMemoryDatabase } from '../testing/level-memory-database.js';
+import { SimWorld } from '../testing/simulation/sim-event-loop.js';
 import { SimLevel } from '../testing/simulation/sim-level.js';
-import { SimWorld } from '../testing/simulation/sim-world.js';
 import { type LevelDatabase, openLevelDatabase } from './level-database.js';
 import { MetaStateMachine } from './meta-state-machine.js';
 

@@ -9,7 +9,7 @@ import { WatchHub } from '../state/watch-hub.js';
 import type { LevelDatabase } from './level-database.js';
 import { LevelStateStore } from './level-state-store.js';
 import { ReopeningDatabase, type ReopeningDeps } from './reopening-database.js';
-import type { StateCopy } from './state-copy.js';
+import type { StateCopy } from './state-backup.js';
 import type { StoredHeader } from './state-header.js';
 import { decodeStateStream, encodeStateStream } from './state-stream.js';
 import type { StoredRecord } from './stored-rows.js';

@@ -10,8 +10,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { MetaError } from '../errors.js';
+import { isNoSpace } from './disk-full-errors.js';
 import type { LevelDatabase } from './level-database.js';
-import { isNoSpace } from './no-space.js';
 
 export interface ReopeningDeps {
   /** Reopens the database. Rejects like openLevelDatabase(). */

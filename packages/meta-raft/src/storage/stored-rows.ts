@@ -3,10 +3,10 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
-import { recordChecksum } from '../state/record.js';
+import { recordChecksum } from '../state/record-codec.js';
 import { noSink, RecordWriter } from '../state/record-writer.js';
+import { isNoSpace, noSpaceToOpen } from './disk-full-errors.js';
 import type { LevelDatabase } from './level-database.js';
-import { isNoSpace, noSpaceToOpen } from './no-space.js';
 import { decodeHeader, encodeHeader, type StoredHeader } from './state-header.js';
 
 export type StoredRecord = readonly [key: string, value: Buffer];

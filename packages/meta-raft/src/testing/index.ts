@@ -1,6 +1,5 @@
 export { createMemoryMeta, type MemoryMeta, type MemoryMetaOptions } from '../memory/index.js';
 export { EtcdServer, etcdInstalled } from './etcd-server.js';
-export { History, type HistoryRecord, type OperationEnd, type RegisterHistory, recordOperation } from './history.js';
 export {
   checkLinearizability,
   type LinearizabilityOptions,
@@ -8,9 +7,16 @@ export {
   type ObservedOperation,
   type SequentialModel,
 } from './linearizability.js';
+export {
+  History,
+  type HistoryRecord,
+  type OperationEnd,
+  type RegisterHistory,
+  recordOperation,
+} from './operation-history.js';
 export { type RegisterInput, type RegisterOutput, type RegisterState, registerModel } from './register-model.js';
 export { simulateMeta } from './simulation/meta-simulation.js';
-export { type SimEvent, type SimHost, SimWorld } from './simulation/sim-world.js';
+export { type SimEvent, type SimHost, SimWorld } from './simulation/sim-event-loop.js';
 export type { MetaSimulationOptions, MetaSimulationReport } from './simulation/simulation-report.js';
 export { judgeWatches, type ObservedWatch, sightingsOf } from './watch-validators.js';
 export { acknowledgedPuts, judgeWrites, type Sighting, type WriteOracleInput } from './write-oracle.js';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import fc from 'fast-check';
-import type { RegisterOperation } from './history.js';
 import { checkLinearizability } from './linearizability.js';
+import type { RegisterOperation } from './operation-history.js';
 import { type RegisterInput, type RegisterOutput, type RegisterState, registerModel } from './register-model.js';
 
 const verdictOf = (history: readonly RegisterOperation[], stepsMax?: number) =>

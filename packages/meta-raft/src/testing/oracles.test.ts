@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { KeyValue, WatchBatch } from '../client/meta-client.js';
 import { createMemoryMeta } from '../memory/memory-meta.js';
-import { History, type RegisterHistory, recordOperation } from './history.js';
 import { checkLinearizability } from './linearizability.js';
+import { History, type RegisterHistory, recordOperation } from './operation-history.js';
 import { type RegisterInput, type RegisterOutput, registerModel } from './register-model.js';
 import { judgeWatches, type ObservedWatch, sightingsOf } from './watch-validators.js';
 import { acknowledgedPuts, judgeWrites } from './write-oracle.js';

@@ -17,7 +17,7 @@ import type { AppliedState, ApplyBatch, StateMachine, StateSnapshot } from '../d
 import type { MetaError } from '../errors.js';
 import { MemoryLogDisk, MemoryLogStore } from './memory-log-store.js';
 import { TEST_CONFIG } from './raft-peer.js';
-import { SimWires } from './sim-wires.js';
+import { SimWires } from './simple-network.js';
 
 const TICK_MS = 50;
 const ELECTION_TICKS = 10;

@@ -9,7 +9,7 @@
 //   same revision   two acknowledged changes share a revision
 
 import type { KeyValue } from '../client/meta-client.js';
-import type { HistoryRecord } from './history.js';
+import type { HistoryRecord } from './operation-history.js';
 import type { RegisterInput, RegisterOutput } from './register-model.js';
 
 type WriteRecord = HistoryRecord<RegisterInput, RegisterOutput>;

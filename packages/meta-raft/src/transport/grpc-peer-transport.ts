@@ -5,8 +5,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
-import { channelCredentials } from '../client/channel-credentials.js';
 import { CHANNEL_OPTIONS } from '../client/endpoints.js';
+import { channelCredentials } from '../client/first-byte-timeout.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';
 import type { InstallSnapshot, NodeId } from '../core/types.js';
 import type { GroupId } from '../driver/group-id.js';
@@ -18,9 +18,9 @@ import {
   RaftPeerServiceClient,
   type RaftPeerServiceServer,
 } from '../gen/robustmq/raft/v1/raft.js';
-import { ANSWERED_EVERY_MS } from './answer-watch.js';
 import { type Caller, checkHandshake, handshake, type PeerIdentity, PROTOCOL, refuseRemoved } from './handshake.js';
-import { messageFromWire, snapshotFromWire, snapshotToWire } from './peer-messages.js';
+import { ANSWERED_EVERY_MS } from './one-way-failure-detector.js';
+import { messageFromWire, snapshotFromWire, snapshotToWire } from './peer-message-codec.js';
 import { PeerStream } from './peer-stream.js';
 import { readSnapshot, StallTimer, writeSnapshot } from './snapshot-stream.js';
 

@@ -9,9 +9,9 @@ import { reasonOf } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
 import type { GroupMessage } from '../driver/peer-transport.js';
 import { type DeliverRequest, type DeliverResponse, RaftPeerServiceClient } from '../gen/robustmq/raft/v1/raft.js';
-import { AnswerWatch } from './answer-watch.js';
 import { handshake, type PeerIdentity, saysRemoved } from './handshake.js';
-import { messageBytes, messageToWire } from './peer-messages.js';
+import { AnswerWatch } from './one-way-failure-detector.js';
+import { messageBytes, messageToWire } from './peer-message-codec.js';
 
 export interface PeerStreamInit {
   readonly self: PeerIdentity;

@@ -1,5 +1,5 @@
+import { isCount, STORAGE_LIMITS } from './argument-validation.js';
 import { invalidArgument, StorageError } from './errors.js';
-import { isCount, STORAGE_LIMITS } from './legal-arguments.js';
 import type { ShardId } from './record.js';
 
 /**

@@ -1,6 +1,6 @@
 import { KiB } from '@robustmq/stdx/byte-size';
 import { StorageError } from './errors.js';
-import type { EndListener, ReadOptions, ReadResult } from './reading.js';
+import type { EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { Offset, ShardId } from './record.js';
 
 /** The page limits. A single record may exceed the byte limit. */

@@ -13,8 +13,7 @@
 //   - An append with `ifEnd` is stored at exactly that offset, or has no effect.
 //   - A follower receives each record once, in offset order.
 //   - Once an offset commit has resolved, a lower generation can no longer change the group's offsets.
-import type { Capabilities } from './capabilities.js';
-import { StorageError } from './errors.js';
+
 import {
   assertEpoch,
   findProblem,
@@ -27,15 +26,17 @@ import {
   parseShardId,
   SHARD_NAME,
   STORAGE_LIMITS,
-} from './legal-arguments.js';
-import type { EndListener, ReadOptions, ReadResult } from './reading.js';
+} from './argument-validation.js';
+import type { Capabilities } from './capabilities.js';
+import { StorageError } from './errors.js';
+import type { EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
 import { assertConfig, type ShardConfig } from './shard-config.js';
 import { type FollowListener, ShardFollower } from './shard-follower.js';
 import type { WriterClaim } from './writer-claim.js';
 
-export { STORAGE_LIMITS } from './legal-arguments.js';
-export type { EndListener, ReadOptions, ReadResult } from './reading.js';
+export { STORAGE_LIMITS } from './argument-validation.js';
+export type { EndListener, ReadOptions, ReadResult } from './read-types.js';
 export type { ShardConfig, ShardDurability } from './shard-config.js';
 
 export interface ShardDescription {

@@ -25,10 +25,10 @@ import {
   type TagQuery,
 } from '../contract/shard-storage.js';
 import type { WriterClaim } from '../contract/writer-claim.js';
-import { EndPoller } from './end-poller.js';
-import { EngineAppends } from './engine-appends.js';
+import { EngineAppends } from './append-batcher.js';
 import type { ExternalEngine } from './external-engine.js';
 import type { ResolvedExternalStorageOptions } from './external-options.js';
+import { EndPoller } from './log-end-poller.js';
 import { ROLLBACK_MARGIN, type Rollback, RollbackDetector, RollbackError } from './rollback-detector.js';
 
 export interface ExternalStorageDeps {

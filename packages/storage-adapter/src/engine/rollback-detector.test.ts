@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { parseShardId } from '../contract/argument-validation.js';
 import { StorageError } from '../contract/errors.js';
-import { parseShardId } from '../contract/legal-arguments.js';
 import { type Rollback, RollbackDetector } from './rollback-detector.js';
 
 const shard = parseShardId('shard');

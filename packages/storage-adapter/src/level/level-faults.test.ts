@@ -4,7 +4,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { Level } from 'level';
-import { parseOffset } from '../contract/legal-arguments.js';
+import { parseOffset } from '../contract/argument-validation.js';
 import { codeOf, record, texts } from '../suite/suite-context.js';
 import { LevelShardStorage } from './level-shard-storage.js';
 

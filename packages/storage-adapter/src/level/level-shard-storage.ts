@@ -26,8 +26,8 @@ import {
 } from '../contract/shard-storage.js';
 import { LevelCatalogue } from './level-catalogue.js';
 import { LevelCommitQueue } from './level-commit-queue.js';
+import { LevelGroups } from './level-consumer-groups.js';
 import { LevelDatabase } from './level-database.js';
-import { LevelGroups } from './level-groups.js';
 import { newestKey } from './level-keys.js';
 import {
   type LevelStorageOptions,

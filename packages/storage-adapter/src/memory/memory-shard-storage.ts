@@ -6,10 +6,10 @@ import { firstWhere } from '@robustmq/stdx/first-where';
 import { ownCopy, PackedBytes } from '@robustmq/stdx/packed-bytes';
 import { appendResult } from '../contract/append-result.js';
 import type { Capabilities } from '../contract/capabilities.js';
+import { assertEnd, assertGeneration } from '../contract/conflict-errors.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
 import { ProducerTable } from '../contract/producer-table.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
-import { assertEnd, assertGeneration } from '../contract/refusals.js';
 import { configChange } from '../contract/shard-config.js';
 import {
   type AppendOptions,

@@ -4,11 +4,11 @@
 import { createHash } from 'node:crypto';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { appendResult } from '../contract/append-result.js';
+import { parseOffset } from '../contract/argument-validation.js';
+import { assertEnd } from '../contract/conflict-errors.js';
 import { StorageError, type StorageErrorCode, shardNotFound } from '../contract/errors.js';
-import { parseOffset } from '../contract/legal-arguments.js';
 import { admitBatch, type ProducerState } from '../contract/producer-table.js';
 import type { AppendRecord, ShardId } from '../contract/record.js';
-import { assertEnd } from '../contract/refusals.js';
 import type { AppendResult, ShardConfig } from '../contract/shard-storage.js';
 import {
   type AppendOutcome,

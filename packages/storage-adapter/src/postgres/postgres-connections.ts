@@ -5,7 +5,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { Pool, PoolClient } from 'pg';
 import { invalidArgument, StorageError } from '../contract/errors.js';
 import { STORAGE_LIMITS } from '../contract/shard-storage.js';
-import { loadClient } from '../engine/load-client.js';
+import { loadClient } from '../engine/load-client-library.js';
 import type { ResolvedPostgresStorageOptions } from './postgres-options.js';
 
 /** A statement parameter. */

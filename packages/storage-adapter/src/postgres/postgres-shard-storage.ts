@@ -4,9 +4,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Durability } from '../contract/capabilities.js';
+import { assertGeneration } from '../contract/conflict-errors.js';
 import { StorageError } from '../contract/errors.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
-import { assertGeneration } from '../contract/refusals.js';
 import { configChange } from '../contract/shard-config.js';
 import {
   type GroupOffset,

@@ -4,9 +4,9 @@
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { assertGeneration, endMoved } from '../contract/conflict-errors.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
-import { assertGeneration, endMoved } from '../contract/refusals.js';
 import { configChange } from '../contract/shard-config.js';
 import {
   type GroupOffset,

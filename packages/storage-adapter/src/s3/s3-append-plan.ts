@@ -4,7 +4,7 @@ import { admitBatch, type ProducerBatch, type ProducerState, type ProducerTable 
 import type { Offset, StoredRecord } from '../contract/record.js';
 import type { AppendOutcome, Attempt, GroupedAppend } from '../engine/external-engine.js';
 import type { LogObject } from './s3-log-object.js';
-import { CLAIMANT } from './s3-producers.js';
+import { CLAIMANT } from './s3-producer-snapshot.js';
 
 /** A shard's log end, with the state that the next append depends on. */
 export interface LogEnd {

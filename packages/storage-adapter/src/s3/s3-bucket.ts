@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import type { PutObjectCommandInput, S3Client } from '@aws-sdk/client-s3';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '../contract/errors.js';
-import { loadClient } from '../engine/load-client.js';
+import { loadClient } from '../engine/load-client-library.js';
 import { type ResolvedS3StorageOptions, USUAL_REGION } from './s3-options.js';
 
 type Sdk = typeof import('@aws-sdk/client-s3');

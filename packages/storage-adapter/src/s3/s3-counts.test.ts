@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { crc32 } from '@robustmq/stdx/crc32';
-import { parseOffset } from '../contract/legal-arguments.js';
+import { parseOffset } from '../contract/argument-validation.js';
 import { decodeLogObject, encodeLogObject, SUMMARY_BYTES } from './s3-log-object.js';
-import { decodeProducers, encodeProducers } from './s3-producers.js';
+import { decodeProducers, encodeProducers } from './s3-producer-snapshot.js';
 
 /** With a count that lies, under a checksum that fits. */
 function withCountAt(bytes: Buffer, at: number): Buffer {

@@ -3,7 +3,7 @@
 //   names/{shard}                          an empty object that exists while the shard does
 //   meta/{shard}/{version}                 one version of the shard's metadata (s3-shard-meta.ts)
 //   log/{shard}/{incarnation}/{base}       the records from offset `base` (s3-log-object.ts)
-//   producers/{shard}/{incarnation}/{end}  a snapshot of the producer state at offset `end` (s3-producers.ts)
+//   producers/{shard}/{incarnation}/{end}  a snapshot of the producer state at offset `end` (s3-producer-snapshot.ts)
 //   groups/{group}/{shard}/{epoch}         a committed offset in decimal; the highest epoch wins
 //   long-groups/{group}/{shard}/{epoch}    used if the key above is too long: group and shard are SHA-256 in hexadecimal,
 //                                          and the value is followed by a space and the shard name

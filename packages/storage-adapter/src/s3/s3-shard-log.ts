@@ -26,7 +26,7 @@ import {
   SUMMARY_BYTES,
 } from './s3-log-object.js';
 import type { S3ObjectCache } from './s3-object-cache.js';
-import { CLAIMANT, decodeProducers, encodeProducers } from './s3-producers.js';
+import { CLAIMANT, decodeProducers, encodeProducers } from './s3-producer-snapshot.js';
 import { TRUST_MS } from './s3-shard-meta.js';
 
 /** A read may miss other processes' appends from this long ago. Polling would not find them sooner. */

@@ -18,12 +18,12 @@ import type { AppendOutcome, Attempt, ExternalEngine, GroupedAppend } from '../e
 import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
 import { S3Bucket } from './s3-bucket.js';
 import { S3Claim } from './s3-claim.js';
+import { probeConditionalPut } from './s3-conditional-put-check.js';
 import { type CompactionMark, housekeepShard } from './s3-housekeeping.js';
 import { groupOffsetOf, keysBelow, nameOf, type S3Keys } from './s3-keys.js';
 import { endOf } from './s3-log-object.js';
 import { S3ObjectCache } from './s3-object-cache.js';
 import { resolveS3StorageOptions, type S3StorageOptions } from './s3-options.js';
-import { probeConditionalPut } from './s3-probe.js';
 import { S3ShardLog } from './s3-shard-log.js';
 import { ShardMetaChain } from './s3-shard-meta.js';
 

@@ -3,7 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect } from '@jest/globals';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
-import { parseOffset } from '../contract/legal-arguments.js';
+import { parseOffset } from '../contract/argument-validation.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import type { ReadOptions, ShardConfig, ShardStorage } from '../contract/shard-storage.js';
 

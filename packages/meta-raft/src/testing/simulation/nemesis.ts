@@ -5,11 +5,11 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Prng } from '@robustmq/stdx/prng';
 import { isJoint, isMember } from '../../core/membership.js';
 import type { MembershipChange, MembershipStep, NodeId } from '../../core/types.js';
-import { LossBudget } from './loss-budget.js';
-import { SimDamage } from './sim-damage.js';
+import { LossBudget } from './node-loss-budget.js';
+import { SimDamage } from './sim-bit-flips.js';
+import type { SimWorld } from './sim-event-loop.js';
 import type { NetworkWeather, SimNetwork } from './sim-network.js';
 import type { SimNode } from './sim-node.js';
-import type { SimWorld } from './sim-world.js';
 
 export const FAULTS = [
   'power loss',

@@ -2,8 +2,8 @@
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { GroupName } from '../../driver/group-id.js';
+import type { SimWorld } from './sim-event-loop.js';
 import type { SimNode } from './sim-node.js';
-import type { SimWorld } from './sim-world.js';
 
 export interface SimBackgroundDeps {
   readonly world: SimWorld;

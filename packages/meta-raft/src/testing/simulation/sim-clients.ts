@@ -6,11 +6,11 @@ import type { Prng } from '@robustmq/stdx/prng';
 import type { WatchBatch } from '../../client/meta-client.js';
 import { MetaError } from '../../errors.js';
 import type { CommandResult } from '../../state/command.js';
-import { History, type RegisterHistory, recordOperation } from '../history.js';
+import { History, type RegisterHistory, recordOperation } from '../operation-history.js';
 import type { RegisterInput } from '../register-model.js';
 import type { ObservedWatch } from '../watch-validators.js';
+import type { SimWorld } from './sim-event-loop.js';
 import type { NodeLife, SimNode } from './sim-node.js';
-import type { SimWorld } from './sim-world.js';
 
 export interface SimClientsDeps {
   readonly world: SimWorld;

@@ -4,7 +4,12 @@ import type { InstallSnapshot } from '../../core/types.js';
 import type { GroupId } from '../../driver/group-id.js';
 import type { GroupMessage } from '../../driver/peer-transport.js';
 import { DeliverRequest, SnapshotHeader } from '../../gen/robustmq/raft/v1/raft.js';
-import { messageFromWire, messageToWire, snapshotFromWire, snapshotToWire } from '../../transport/peer-messages.js';
+import {
+  messageFromWire,
+  messageToWire,
+  snapshotFromWire,
+  snapshotToWire,
+} from '../../transport/peer-message-codec.js';
 
 /** Encodes a frame like peer-stream.ts. */
 export function encodeFrame(messages: readonly GroupMessage[]): Uint8Array {

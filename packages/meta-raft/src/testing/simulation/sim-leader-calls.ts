@@ -1,8 +1,8 @@
 import type { NodeId } from '../../core/types.js';
 import { MetaError } from '../../errors.js';
 import type { LeaderCalls, ReplicatedStateAccess } from '../../service/replicated-state-access.js';
+import type { SimHost, SimWorld } from './sim-event-loop.js';
 import type { SimNetwork } from './sim-network.js';
-import type { SimHost, SimWorld } from './sim-world.js';
 
 export interface SimLeaderCallsDeps {
   readonly world: SimWorld;

@@ -8,7 +8,7 @@
 import type { Prng } from '@robustmq/stdx/prng';
 import { SimDiskFault } from '@robustmq/wal/testing';
 import type { LevelDatabase } from '../../storage/level-database.js';
-import type { SimHost, SimWorld } from './sim-world.js';
+import type { SimHost, SimWorld } from './sim-event-loop.js';
 
 type Operation =
   | { readonly type: 'put'; readonly key: string; readonly value: Buffer }

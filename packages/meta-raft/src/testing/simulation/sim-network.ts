@@ -3,14 +3,14 @@
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { InstallSnapshot, NodeId } from '../../core/types.js';
+import type { Answer, Introduction, Meet } from '../../driver/bootstrap-introduction.js';
 import type { GroupId } from '../../driver/group-id.js';
-import type { Answer, Introduction, Meet } from '../../driver/introduction.js';
 import type { PeerIncarnations } from '../../driver/peer-incarnations.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from '../../driver/peer-transport.js';
 import type { StateSnapshot } from '../../driver/state-machine.js';
 import { MetaError } from '../../errors.js';
 import { decodeFrame, encodeFrame, throughTheWire } from './sim-codec.js';
-import type { SimHost, SimWorld } from './sim-world.js';
+import type { SimHost, SimWorld } from './sim-event-loop.js';
 
 export interface NetworkWeather {
   readonly loss: number;

@@ -5,33 +5,33 @@ import { assert } from '@robustmq/stdx/assert';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
 import { SimDisk, type SimOperation } from '@robustmq/wal/testing';
+import { foundCluster } from '../../bootstrap-cluster.js';
 import { DEFAULT_REQUEST_LIMITS } from '../../client/connect-options.js';
 import { LocalMetaClient } from '../../client/local-meta-client.js';
 import { RequestSequence } from '../../client/request-sequence.js';
 import type { RaftConfig } from '../../core/config.js';
 import type { Raft } from '../../core/raft.js';
 import type { NodeId } from '../../core/types.js';
-import { Founding } from '../../driver/founding.js';
+import { Founding } from '../../driver/bootstrap.js';
+import { type Introduction, introductionOf } from '../../driver/bootstrap-introduction.js';
 import { type AlignedGroup, GroupAlignment } from '../../driver/group-alignment.js';
 import { GROUP_IDS, type GroupName } from '../../driver/group-id.js';
-import { type Introduction, introductionOf } from '../../driver/introduction.js';
 import { MultiRaft } from '../../driver/multi-raft.js';
 import { IdentityFile } from '../../driver/node-identity.js';
 import { PeerIncarnations } from '../../driver/peer-incarnations.js';
 import type { GroupLimits, RaftGroup } from '../../driver/raft-group.js';
 import { recoverRaft } from '../../driver/recovery.js';
 import { SnapshotSpool } from '../../driver/snapshot-spool.js';
-import { foundCluster } from '../../found-cluster.js';
 import { HistoryCompactor, type HistoryOptions } from '../../service/history-compactor.js';
 import { ReplicatedStateAccess } from '../../service/replicated-state-access.js';
 import type { CommandResult } from '../../state/command.js';
+import { SpaceGuard } from '../../storage/disk-space-guard.js';
 import { MetaStateMachine } from '../../storage/meta-state-machine.js';
 import { RaftLogStore } from '../../storage/raft-log-store.js';
-import { SpaceGuard } from '../../storage/space-guard.js';
+import type { SimHost, SimWorld } from './sim-event-loop.js';
 import { createSimLeaderCalls } from './sim-leader-calls.js';
 import { SimLevel } from './sim-level.js';
 import type { SimNetwork } from './sim-network.js';
-import type { SimHost, SimWorld } from './sim-world.js';
 
 export interface NodeSettings {
   readonly founders: readonly NodeId[];
@@ -226,7 +226,7 @@ export class SimNode {
     multi.start();
   }
 
-  /** Establishes the node's membership. Founders bootstrap as in claim-node.ts, and other nodes wait to be added. */
+  /** Establishes the node's membership. Founders bootstrap as in claim-directory.ts, and other nodes wait to be added. */
   async #belong(prng: Prng): Promise<IdentityFile> {
     const { world, network, settings } = this.#deps;
     const { id, host, disk } = this;

@@ -6,8 +6,8 @@ import type { StateAccess } from '../../client/state-access.js';
 import { MetaError } from '../../errors.js';
 import type { CommandResult, PutOperation, StateTransaction } from '../../state/command.js';
 import { keyFromText, SINGLE } from '../../state/key-range.js';
+import type { SimWorld } from './sim-event-loop.js';
 import type { SimNode } from './sim-node.js';
-import type { SimWorld } from './sim-world.js';
 
 export interface SimTransactionsDeps {
   readonly world: SimWorld;

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { CHANNEL_OPTIONS } from '../client/endpoints.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
-import type { Answer, Introduction, Meet } from '../driver/introduction.js';
+import type { Answer, Introduction, Meet } from '../driver/bootstrap-introduction.js';
 import { MetaError } from '../errors.js';
 import {
   type MeetRequest,

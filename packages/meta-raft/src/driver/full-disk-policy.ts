@@ -5,7 +5,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { Raft } from '../core/raft.js';
 import { MetaError } from '../errors.js';
 import type { GroupId } from './group-id.js';
-import type { MemberSpace, Space } from './member-space.js';
+import type { MemberSpace, Space } from './member-disk-space.js';
 import type { ProposeOptions } from './replication.js';
 
 /** The state of the disk that stores the log. */

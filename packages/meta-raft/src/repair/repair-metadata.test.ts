@@ -7,7 +7,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import type { MetaService } from '../meta-service.js';
 import { startMeta } from '../start-meta.js';
-import { mendMetadata } from './mend-metadata.js';
+import { mendMetadata } from './repair-metadata.js';
 
 jest.setTimeout(120_000); // a busy machine
 

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { EndListeners } from '../contract/end-listeners.js';
+import { EndListeners } from '../contract/log-end-listeners.js';
 import type { ShardId } from '../contract/record.js';
 import type { EndListener } from '../contract/shard-storage.js';
 import type { ExternalEngine } from './external-engine.js';

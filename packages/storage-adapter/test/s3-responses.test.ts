@@ -5,7 +5,7 @@ import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { openS3Storage, S3Objects } from '../src/external/index.js';
 import { parseOffset } from '../src/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
-import { type Question, SmallS3 } from './small-s3.js';
+import { type Question, SmallS3 } from './fake-s3-server.js';
 
 const all = { from: parseOffset(0), maxRecords: 100, maxBytes: 1e9 };
 

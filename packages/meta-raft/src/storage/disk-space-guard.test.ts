@@ -4,7 +4,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
-import { SpaceGuard } from './space-guard.js';
+import { SpaceGuard } from './disk-space-guard.js';
 
 const BALLAST = '/data/ballast';
 

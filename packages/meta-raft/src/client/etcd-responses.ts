@@ -6,7 +6,7 @@ import type { RangeResponse, ResponseHeader, ResponseOp, TxnResponse } from '../
 import type { KeyValue as WireKeyValue } from '../gen/mvccpb/kv.js';
 import type { CommandResult, OperationAnswer, RangeAnswer } from '../state/command.js';
 import { keyFromBytes, keyToBytes } from '../state/key-range.js';
-import type { LiveVersion } from '../state/record.js';
+import type { LiveVersion } from '../state/record-codec.js';
 import { leaseFromWire, leaseToWire } from './etcd-requests.js';
 
 export function versionToWire(version: LiveVersion): WireKeyValue {

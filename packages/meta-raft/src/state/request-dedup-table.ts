@@ -1,5 +1,5 @@
 import type { RequestIdentity } from './command.js';
-import { encodeRequest, type RequestRecord, requestRecordKey } from './record.js';
+import { encodeRequest, type RequestRecord, requestRecordKey } from './record-codec.js';
 import type { RecordWriter } from './record-writer.js';
 
 // These limits shape the replicated state, so they must be identical on all replicas and are not configurable.

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { KeptVersion } from './kept-version.js';
+import { KeptVersion } from './in-memory-version.js';
 import { keyFromText } from './key-range.js';
 
 const DRAFT = { key: keyFromText('k'), modRevision: 3, sub: 0, createRevision: 2, version: 2, lease: undefined };

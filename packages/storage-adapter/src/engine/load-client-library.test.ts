@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { loadClient } from './load-client.js';
+import { loadClient } from './load-client-library.js';
 
 it('names the package that is missing, and how it gets there', async () => {
   const missing = 'a-client-nobody-has-installed';

@@ -3,20 +3,20 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Disk } from '@robustmq/wal';
-import { channelCredentials } from './client/channel-credentials.js';
+import { foundCluster } from './bootstrap-cluster.js';
+import { channelCredentials } from './client/first-byte-timeout.js';
 import type { CloseStack } from './close-stack.js';
 import type { NodeId } from './core/types.js';
-import { Founding } from './driver/founding.js';
-import { type Introduction, introductionOf } from './driver/introduction.js';
+import { Founding } from './driver/bootstrap.js';
+import { type Introduction, introductionOf } from './driver/bootstrap-introduction.js';
 import { clusterIdOf, IdentityFile } from './driver/node-identity.js';
 import { MetaError } from './errors.js';
-import { foundCluster } from './found-cluster.js';
 import { RaftPeerServiceService } from './gen/robustmq/raft/v1/raft.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
-import { joinAsLearner } from './node-cluster.js';
+import { joinAsLearner } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { logDirectoryIn } from './storage/directories.js';
-import { meetOverGrpc, PeerService } from './transport/introductions.js';
+import { meetOverGrpc, PeerService } from './transport/bootstrap-rpc.js';
 
 const LATE_FOUNDER =
   'rejected a node with an empty directory that tried to bootstrap, because this cluster already exists. To join, it needs meta.join = true and a node_id that was never used';

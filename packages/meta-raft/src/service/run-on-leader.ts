@@ -12,7 +12,7 @@ import { MetaError } from '../errors.js';
 import type { ClusterClient } from '../gen/etcdserverpb/rpc.js';
 import type { ClusterAccess } from './cluster-access.js';
 import type { ServiceContext } from './service-context.js';
-import { unary } from './unary.js';
+import { unary } from './unary-handler.js';
 
 const FORWARDED_KEY = 'robustmq-forwarded';
 const REPEATED_KEY = 'robustmq-repeated';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { EndListeners } from './end-listeners.js';
-import { parseShardId } from './legal-arguments.js';
+import { parseShardId } from './argument-validation.js';
+import { EndListeners } from './log-end-listeners.js';
 
 it('tells only larger ends than before, and says when a shard gets its first and loses its last listener', () => {
   const [a, b] = [parseShardId('a'), parseShardId('b')];

@@ -6,7 +6,7 @@
 
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { Settled } from './settled.js';
+import { Settled } from './microtask-drain.js';
 
 /** A machine, across all instances of the process on it. */
 export interface SimHost {

@@ -12,7 +12,7 @@ import type {
   StateTransaction,
 } from '../state/command.js';
 import { everyOperation, TRANSACTION_DEPTH_MAX } from '../state/command.js';
-import { KeptVersion } from '../state/kept-version.js';
+import { KeptVersion } from '../state/in-memory-version.js';
 import {
   type KeyBytes,
   type KeyRange,
@@ -23,7 +23,7 @@ import {
   singleKey,
 } from '../state/key-range.js';
 import { isLeaseId } from '../state/meta-state.js';
-import type { LeaseId, LiveVersion, Version } from '../state/record.js';
+import type { LeaseId, LiveVersion, Version } from '../state/record-codec.js';
 import { isLive } from '../state/version-store.js';
 import type {
   Compare,

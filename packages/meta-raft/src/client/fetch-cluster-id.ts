@@ -1,8 +1,8 @@
 import { type ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
 import { MaintenanceClient } from '../gen/etcdserverpb/rpc.js';
-import { channelCredentials } from './channel-credentials.js';
 import { CHANNEL_OPTIONS } from './endpoints.js';
+import { channelCredentials } from './first-byte-timeout.js';
 
 export interface AskedNode {
   /** host:port */

@@ -5,8 +5,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { NodeId } from './core/types.js';
-import type { Founding } from './driver/founding.js';
-import type { Meet } from './driver/introduction.js';
+import type { Founding } from './driver/bootstrap.js';
+import type { Meet } from './driver/bootstrap-introduction.js';
 import { MetaError } from './errors.js';
 
 export interface FoundClusterOptions {

@@ -1,5 +1,5 @@
 import type { Incarnation, NodeId } from '../core/types.js';
-import type { Incarnations } from './identity-text.js';
+import type { Incarnations } from './identity-codec.js';
 import type { IdentityFile } from './node-identity.js';
 
 /** A node's description of itself, exchanged during bootstrap. */

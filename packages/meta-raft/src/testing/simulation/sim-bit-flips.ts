@@ -4,9 +4,9 @@
 // (packages/wal, DESIGN.md). So the location is chosen first, and the bit is flipped once a later write is durable.
 
 import type { Prng } from '@robustmq/stdx/prng';
-import type { LossBudget } from './loss-budget.js';
+import type { LossBudget } from './node-loss-budget.js';
+import type { SimWorld } from './sim-event-loop.js';
 import { LOG_DIRECTORY, type SimNode } from './sim-node.js';
-import type { SimWorld } from './sim-world.js';
 
 export interface SimDamageDeps {
   readonly world: SimWorld;

@@ -5,12 +5,12 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
-import { Founding } from '../src/driver/founding.js';
-import { type Introduction, introductionOf } from '../src/driver/introduction.js';
+import { foundCluster } from '../src/bootstrap-cluster.js';
+import { Founding } from '../src/driver/bootstrap.js';
+import { type Introduction, introductionOf } from '../src/driver/bootstrap-introduction.js';
 import { IdentityFile } from '../src/driver/node-identity.js';
 import { PeerIncarnations } from '../src/driver/peer-incarnations.js';
 import { MetaError } from '../src/errors.js';
-import { foundCluster } from '../src/found-cluster.js';
 
 const FOUNDERS = [1, 2, 3];
 

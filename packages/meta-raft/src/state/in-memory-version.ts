@@ -5,7 +5,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { KeyBytes } from './key-range.js';
-import { type Draft, isHeldAsText, type LeaseId, type StoredVersion, type Version } from './record.js';
+import { type Draft, isHeldAsText, type LeaseId, type StoredVersion, type Version } from './record-codec.js';
 
 export class KeptVersion implements Version {
   readonly key: KeyBytes;

@@ -1,7 +1,7 @@
 // Maintains `state.copy`, a backup of a group's state in the snapshot file format.
 //
 // The copy is written before each log compaction, so a damaged database can be rebuilt from the copy and the log
-// (repair/mend-metadata.ts). Nothing else reads it, so a missing or damaged copy is harmless.
+// (repair/repair-metadata.ts). Nothing else reads it, so a missing or damaged copy is harmless.
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';

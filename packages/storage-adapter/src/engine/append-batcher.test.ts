@@ -3,9 +3,9 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { appendResult } from '../contract/append-result.js';
+import { parseShardId } from '../contract/argument-validation.js';
 import { StorageError, type StorageErrorCode } from '../contract/errors.js';
-import { parseShardId } from '../contract/legal-arguments.js';
-import { EngineAppends } from './engine-appends.js';
+import { EngineAppends } from './append-batcher.js';
 import type { AppendOutcome, ExternalEngine, GroupedAppend } from './external-engine.js';
 
 const queueOf = (appendGroup: ExternalEngine['appendGroup'], clock: ManualClock) =>

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { whyLeaderless } from './leaderless.js';
+import { whyLeaderless } from './no-leader-diagnosis.js';
 
 const why = (heard: readonly number[], lastLeader: number | undefined, voters = [1, 2, 3]) =>
   whyLeaderless({ self: 2, voters, heard, lastLeader });

@@ -2,8 +2,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { channelCredentials } from './client/channel-credentials.js';
 import { CHANNEL_OPTIONS } from './client/endpoints.js';
+import { channelCredentials } from './client/first-byte-timeout.js';
 import { allMembers, isMember } from './core/membership.js';
 import type { Incarnation, Membership, MembershipStep, NodeId } from './core/types.js';
 import { GroupAlignment, hasCaughtUp } from './driver/group-alignment.js';
@@ -11,9 +11,9 @@ import type { PeerTransport } from './driver/peer-transport.js';
 import type { RaftGroup } from './driver/raft-group.js';
 import { MetaError } from './errors.js';
 import { ClusterClient, MaintenanceClient } from './gen/etcdserverpb/rpc.js';
-import { whyLeaderless } from './leaderless.js';
 import { MemberAddresses } from './member-addresses.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
+import { whyLeaderless } from './no-leader-diagnosis.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { plainText } from './rpc-credentials.js';
 import type { ClusterAccess } from './service/cluster-access.js';

@@ -6,7 +6,7 @@ import { LeaseDeadlines } from '../service/lease-deadlines.js';
 import type { Command, CommandResult } from '../state/command.js';
 import { encodeCommand, stampCommand } from '../state/command-codec.js';
 import { MetaState } from '../state/meta-state.js';
-import type { LeaseId } from '../state/record.js';
+import type { LeaseId } from '../state/record-codec.js';
 import { leaseNotFound } from '../state/transaction.js';
 import { WatchHub } from '../state/watch-hub.js';
 

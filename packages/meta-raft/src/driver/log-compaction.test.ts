@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { compactionPoint, limitsFor } from './compaction.js';
+import { compactionPoint, limitsFor } from './log-compaction.js';
 
 const limits = { entriesMax: 10_000, bytesMax: 64_000_000, entriesKept: 5_000 };
 const members = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };

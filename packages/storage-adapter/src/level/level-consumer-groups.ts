@@ -2,8 +2,8 @@
 // this process writes the database. Every commit stores the generation, because the commit that raised it may have
 // failed.
 
+import { assertGeneration } from '../contract/conflict-errors.js';
 import type { ShardId } from '../contract/record.js';
-import { assertGeneration } from '../contract/refusals.js';
 import type { GroupOffset } from '../contract/shard-storage.js';
 import type { LevelCommitQueue } from './level-commit-queue.js';
 import type { LevelDatabase, LevelOperation } from './level-database.js';
