@@ -234,7 +234,7 @@ inBrowser('the pages', () => {
     await page.getByLabel('Name').fill('ann');
     await page.getByLabel('Password').fill('first');
     await page.keyboard.press('Enter');
-    await page.getByText('ann exists already').waitFor();
+    await page.getByText('ann already exists').waitFor();
     const row = page.getByRole('row', { name: /^ann/ });
     await row.getByRole('button', { name: 'Set a password…' }).click();
     await row.getByLabel('Password').fill('second');
