@@ -54,7 +54,7 @@ export const BRIDGE_PLANTED_FAULTS = [
     file: 'packages/bridges/src/queue/reconcile-subscriptions.ts',
     changes: [
       [
-        'await subscribeLocal(link, { topicFilter, qos: 0, isIdentified: true })',
+        'await subscribeLocal(local, { topicFilter, qos: 0, isIdentified: true })',
         'await local.unsubscribe([topicFilter])',
       ],
     ],
