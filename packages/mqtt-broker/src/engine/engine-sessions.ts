@@ -2,7 +2,6 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import { isBridge } from '../access/bridge-names.js';
 import type { DurableDelivery } from '../delivery/durable-delivery.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { StoredAt } from '../log/stored-at.js';
@@ -123,9 +122,7 @@ export class EngineSessions {
     const { clientId, record } = stored;
     const { positions, recovered } = found;
     const { cursors, owedRetained, replays } = this.#deps.messages;
-    const subscriptions = isBridge(clientId)
-      ? await Promise.all(stored.subscriptions.map((one) => replays.pinned(clientId, one)))
-      : stored.subscriptions;
+    const subscriptions = await replays.pinned(clientId, stored.subscriptions);
     const session = this.registry.factory.restore(stored, { positions, recovered: recovered.get(clientId) });
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const dropped = await this.#surroundings.subscriptions.restore(session, subscriptions);

@@ -90,10 +90,14 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Pins a bridge's replay of an earlier version to its shard, where the upgrade has changed its stream too.
+   * Pins a bridge's replays of an earlier version to their shards, where the upgrade has changed their streams too.
    * Its cursor names all shards of its time, and is 0 in all but its own. Errors: StorageError.
    */
-  async pinned(clientId: string, record: SubscriptionRecord): Promise<SubscriptionRecord> {
+  async pinned(clientId: string, records: readonly SubscriptionRecord[]): Promise<readonly SubscriptionRecord[]> {
+    return isBridge(clientId) ? await Promise.all(records.map((record) => this.#pin(clientId, record))) : records;
+  }
+
+  async #pin(clientId: string, record: SubscriptionRecord): Promise<SubscriptionRecord> {
     const { storage, streams, ids } = this.#deps;
     const [, filter] = /^\$replay\/[^/]*\/(.*)$/s.exec(record.topicFilter) ?? [];
     if (filter === undefined || record.shard !== undefined) return record;

@@ -121,7 +121,8 @@ export class SessionMoves {
     const { clientId } = stored;
     // The place of a session that gets nothing is seldom committed.
     const positions = raisedTo(floor, places ?? (await this.#placesOf(stored)));
-    const { session, told } = this.#enforce(stored, { positions, recovered: recovered.get(clientId) });
+    const pinned = { ...stored, subscriptions: await messages.replays.pinned(clientId, stored.subscriptions) };
+    const { session, told } = this.#enforce(pinned, { positions, recovered: recovered.get(clientId) });
     const ends = messages.handedOut.ends();
     messages.awayPlaces.addUnexplored(positions.map((offset, shard) => ({ shard, offset, to: ends[shard] ?? offset })));
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
