@@ -2,6 +2,7 @@
 // Runs jest in the current package: ESM, results also as JSON for scripts/summary.mjs to add up. With
 // TESTED_PART=short or =long it runs one part of the tests, otherwise all or those that are named.
 import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -17,7 +18,9 @@ if (part === 'long' && long.length === 0) process.exit(0);
 const jest = createRequire(import.meta.url).resolve('jest/bin/jest');
 const flags = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
 const results = part === 'long' ? '.test-results.long.json' : '.test-results.json';
-const reporting = ['--json', `--outputFile=${results}`, '--passWithNoTests'];
+const reportingTo = (file) => ['--json', `--outputFile=${file}`, '--passWithNoTests'];
+/** The long part includes a second run with this configuration, where a package has one. */
+const PEERS = 'jest.peers.config.mjs';
 // Most long tests of packages wait for disks and sockets: a third worker has the processor meanwhile.
 const workers = folder.startsWith('packages/') ? ['--maxWorkers=3'] : [];
 const chosen = {
@@ -27,12 +30,15 @@ const chosen = {
 /** Where many short tests import many sources, the sources are bundled; otherwise Jest reads them one by one. */
 const isBundled = part === 'short' && folder.startsWith('packages/') && folder !== 'packages/stdx';
 const bundle = isBundled ? await testedSources() : '';
-const { status } = spawnSync(
-  process.execPath,
-  [...flags, jest, ...reporting, ...(chosen[part] ?? []), ...process.argv.slice(2)],
-  {
+const statuses = [run([...reportingTo(results), ...(chosen[part] ?? [])], bundle)];
+if (part === 'long' && existsSync(PEERS))
+  statuses.push(run([...reportingTo('.test-results.peers.json'), '--config', PEERS], await testedSources()));
+process.exit(statuses.find((status) => status !== 0) ?? 0);
+
+function run(args, sources) {
+  const { status } = spawnSync(process.execPath, [...flags, jest, ...args, ...process.argv.slice(2)], {
     stdio: ['ignore', 'ignore', 'inherit'],
-    env: { ...process.env, TESTED_SOURCES: bundle, UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16' },
-  },
-);
-process.exit(status ?? 1);
+    env: { ...process.env, TESTED_SOURCES: sources, UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16' },
+  });
+  return status ?? 1;
+}

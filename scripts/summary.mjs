@@ -6,7 +6,8 @@ import { fileURLToPath } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 /** `summary.mjs all` also adds the tests that take long. */
-const FILES = ['.test-results.json', ...(process.argv[2] === 'all' ? ['.test-results.long.json'] : [])];
+const PEERS = '.test-results.peers.json';
+const FILES = ['.test-results.json', ...(process.argv[2] === 'all' ? ['.test-results.long.json', PEERS] : [])];
 const total = { passed: 0, failed: 0, skipped: 0 };
 
 for (const folder of ['packages', 'apps', 'tools', 'tests', 'examples']) {
@@ -22,7 +23,8 @@ function add(file) {
   const results = JSON.parse(readFileSync(file, 'utf8'));
   total.passed += results.numPassedTests;
   total.failed += results.numFailedTests + results.numRuntimeErrorTestSuites;
-  total.skipped += results.numPendingTests;
+  // A test that opts out of the run beside peers has run in the first one.
+  if (!file.endsWith(PEERS)) total.skipped += results.numPendingTests;
   for (const suite of results.testResults) {
     if (suite.status === 'failed') report(suite);
   }

@@ -276,7 +276,7 @@ describe('A token (attack 37)', () => {
   });
 
   // [attack 37]
-  it('ends the connection with it: 0xA0', async () => {
+  it('ends the connection with it: 0xA0 [alone: hours pass]', async () => {
     const keyFile = await newFile('key.pem', pem);
     await using broker = await TestBroker.start({
       meta: createMemoryMeta(),

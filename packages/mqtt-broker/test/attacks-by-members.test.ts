@@ -301,6 +301,7 @@ describe('24 to 26: acknowledgements out of place', () => {
     const client = await broker.connect(stays('hasty'));
     const release = broker.holdAppends(); // the session log has the packet id before PUBLISH leaves
     await client.subscribe('t', { qos: 2 });
+    await broker.idle();
     client.ack(PacketType.pubrec, 1);
     await broker.idle();
     release();
@@ -341,7 +342,7 @@ describe('30 and 51: sessions and times without end', () => {
   });
 
   // [attack 51]
-  it('intervals beyond what a timer of Node can hold are kept', async () => {
+  it('intervals beyond what a timer of Node can hold are kept [alone: hours pass]', async () => {
     await using broker = await start({ engine: { sessionExpirySecondsMax: 0xffff_ffff } });
     const properties = { willDelayInterval: 0xffff_fffe };
     const will = { topicName: 'w', payload: Buffer.from('x'), qos: 1, retain: false, properties } as const;

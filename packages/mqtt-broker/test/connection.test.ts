@@ -251,7 +251,7 @@ describe('Keep alive', () => {
     await client.closed;
   });
 
-  it('of 0 never ends', async () => {
+  it('of 0 never ends [alone: hours pass]', async () => {
     await using broker = await start();
     const client = await broker.connect({ keepAlive: 0 });
     await broker.advance('3h');

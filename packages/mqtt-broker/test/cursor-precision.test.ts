@@ -109,7 +109,7 @@ describe('The cursor of a durable session', () => {
   });
 });
 
-it('A message shard that cannot be trimmed keeps no other from it', async () => {
+it('A message shard that cannot be trimmed keeps no other from it [alone: counts trims]', async () => {
   const asked = new Set<string>();
   class Stubborn extends MemoryShardStorage {
     protected override async _trim(shard: ShardId, before: Offset): Promise<void> {

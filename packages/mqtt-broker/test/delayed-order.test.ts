@@ -1,4 +1,5 @@
 // Many delayed messages that come due together, where each write to storage takes a while.
+// [alone: a large load]
 
 import { afterEach, expect, it } from '@jest/globals';
 import { pause } from '@robustmq/stdx/pause';

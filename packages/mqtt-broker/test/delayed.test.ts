@@ -135,7 +135,7 @@ describe('A delayed PUBLISH', () => {
     expect(await late.receive('publish')).toMatchObject({ retain: true, payload: Buffer.from('later') });
   });
 
-  it('leaves the newest of a topic retained, however many came due while the broker was down', async () => {
+  it('leaves the newest of a topic retained, however many came due while the broker was down [alone: hours pass]', async () => {
     await using broker = await start();
     const device = await broker.connect();
     const publish = (delay: number, topic: string, payload: string, retain: boolean) =>
@@ -155,7 +155,7 @@ describe('A delayed PUBLISH', () => {
     expect((await reader.receive('publish')).payload.toString()).toBe('off');
   });
 
-  it('has a lifetime that begins when it is due, and is expired by a broker that was down for longer', async () => {
+  it('has a lifetime that begins when it is due, and is expired by a broker that was down for longer [alone: hours pass]', async () => {
     await using broker = await start();
     const watcher = await broker.connect({
       clientId: 'w',

@@ -6,6 +6,7 @@ import { createEngine } from '../src/engine/engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { KillableMeta, KillableStorage } from '../src/testing/killable.js';
+import { BESIDE_PEERS, engineBesidePeers, whileTimePasses } from './peers/idle-peers.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 
 export const ENGINE_OPTIONS: EngineOptions = { messageShards: 4 };
@@ -49,7 +50,7 @@ export class EngineFixture {
   }
 
   async close(): Promise<void> {
-    await this.engine.close();
+    await (BESIDE_PEERS ? whileTimePasses(this.clock, this.engine.close()) : this.engine.close());
     await this.meta.close();
     await this.disk.close();
   }
@@ -57,11 +58,10 @@ export class EngineFixture {
   async start(options: EngineOptions): Promise<void> {
     this.storage = new KillableStorage(this.disk);
     this.metaClient = new KillableMeta(this.meta);
-    this.engine = await createEngine(resolveEngineOptions(options), {
-      storage: this.storage,
-      meta: this.metaClient,
-      clock: this.clock,
-    });
+    const deps = { storage: this.storage, meta: this.metaClient, clock: this.clock };
+    this.engine = await (BESIDE_PEERS
+      ? engineBesidePeers(options, deps)
+      : createEngine(resolveEngineOptions(options), deps));
     await settle();
   }
 

@@ -225,7 +225,7 @@ describe('wills', () => {
   });
 
   // [MQTT-3.1.2-8] [MQTT-3.1.2-10] [MQTT-3.14.4-3]
-  it('are published when the connection is lost and discarded by DISCONNECT', async () => {
+  it('are published when the connection is lost and discarded by DISCONNECT [alone: counts keys]', async () => {
     const watcher = await run.connect(durable('watcher'));
     watcher.subscribe('wills/#');
     await settle();
@@ -287,7 +287,7 @@ describe('wills', () => {
 describe('a session that ends while meta or storage says no', () => {
   const will = { topicName: 'w', payload: Buffer.from('gone'), qos: 1, retain: false, properties: undefined } as const;
 
-  it('leaves a record behind that the next session of the client replaces', async () => {
+  it('leaves a record behind that the next session of the client replaces [alone: counts keys]', async () => {
     const first = await run.connect({ clientId: 'c', will });
     run.metaClient.answers = 'refused';
     await first.drop();

@@ -147,7 +147,7 @@ describe('a durable session', () => {
   });
 
   // [MQTT-3.1.2-23] [MQTT-4.1.0-2]
-  it('ends with its expiry interval, and leaves nothing behind', async () => {
+  it('ends with its expiry interval, and leaves nothing behind [alone: counts keys]', async () => {
     const client = await run.connect(durable('s', { expirySeconds: 60 }));
     client.subscribe('a');
     await settle();

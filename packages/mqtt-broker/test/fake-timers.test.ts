@@ -1,3 +1,5 @@
+// [alone: tests the test broker itself]
+
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';

@@ -34,7 +34,7 @@ async function findShard(publisher: ScriptedClient): Promise<ShardId> {
 }
 
 describe('Messages that others have stored', () => {
-  it('reach whoever reads the log in the order of offsets, and are read once for all', async () => {
+  it('reach whoever reads the log in the order of offsets, and are read once for all [alone: counts reads]', async () => {
     const readers = await Promise.all(['a', 'b', 'c'].map((clientId) => run.connect(durable(clientId))));
     for (const reader of readers) reader.subscribe('t');
     const member = await run.connect(durable('member'));

@@ -4,6 +4,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
+import { BESIDE_PEERS } from './peers/idle-peers.js';
 import { TroubledStorage } from './troubled-storage.js';
 
 let broker: TestBroker;
@@ -67,6 +68,6 @@ it('Messages go from a full disk after a restart, too, when one of before has a 
   await broker.kill();
   expect(await kept()).toMatchObject({ logStart: 1, end: 2 });
   Object.assign(storage, { shards: '', trouble: 'refused' }); // all of them
-  await broker.advance('10s');
+  await broker.advance(BESIDE_PEERS ? '20s' : '10s'); // a cluster trims one interval later
   expect(await kept()).toMatchObject({ logStart: 2 });
 });

@@ -52,7 +52,7 @@ async function catchUp(broker: TestBroker, client: TestClient): Promise<string[]
 
 describe.each([
   ['one client', 't'],
-  ['a shared subscription', '$share/g/t'],
+  ['a shared subscription [alone: beside peers its queue is in the log]', '$share/g/t'],
 ])('The queue of %s', (_, topicFilter) => {
   it('holds back who fills it, until half of it is free, and drops nothing', async () => {
     await using at = await start(topicFilter);
@@ -75,7 +75,7 @@ describe.each([
     expect(await catchUp(at.broker, at.subscriber)).toEqual(['0', '1', '2', '3', '4']);
   });
 
-  it('holds nobody back for more than a second, nor again for a subscriber that is stuck', async () => {
+  it('holds nobody back for more than a second, nor again for a subscriber that is stuck [alone: hours pass]', async () => {
     await using at = await start(topicFilter);
     const { broker, publisher, stats } = at;
     publish(publisher, 3 * PLACES);

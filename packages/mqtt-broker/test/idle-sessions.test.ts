@@ -41,7 +41,7 @@ describe('a durable session for which nothing comes', () => {
     expect(back.payloads).toEqual(['at last']);
   });
 
-  it('does not hold it after a kill either, although its place was never committed', async () => {
+  it('does not hold it after a kill either, although its place was never committed [alone: a cluster trims later]', async () => {
     for (const [clientId, filter] of [
       ['idle', 'none'],
       ['waiting', 'mine'],
@@ -84,17 +84,20 @@ describe('a durable session for which nothing comes', () => {
     expect(back.payloads.sort()).toEqual(sent.sort());
   });
 
-  it.each(['at QoS 0', 'in a share group'])('does not hold it after a kill when it subscribed %s', async (how) => {
-    const idle = await run.connect(durable('idle'));
-    if (how === 'at QoS 0') idle.subscribe('other/#', { qos: 0 });
-    else idle.subscribe('$share/g/none');
-    await idle.drop();
-    await publishToOthers(200);
-    await run.killAndRestart();
-    await run.clock.advanceAndSettle(1000);
-    await run.clock.advanceAndSettle(TRIM_MS);
-    expect(await kept()).toBe(0);
-  });
+  it.each(['at QoS 0', 'in a share group'])(
+    'does not hold it after a kill when it subscribed %s [alone: a cluster trims later]',
+    async (how) => {
+      const idle = await run.connect(durable('idle'));
+      if (how === 'at QoS 0') idle.subscribe('other/#', { qos: 0 });
+      else idle.subscribe('$share/g/none');
+      await idle.drop();
+      await publishToOthers(200);
+      await run.killAndRestart();
+      await run.clock.advanceAndSettle(1000);
+      await run.clock.advanceAndSettle(TRIM_MS);
+      expect(await kept()).toBe(0);
+    },
+  );
 
   it('gets nothing again that it had at QoS 0 before it asked for more', async () => {
     const one = await run.connect(durable('one'));
@@ -133,7 +136,7 @@ describe('a durable session for which nothing comes', () => {
   });
 });
 
-it('a session whose client was connected for longer than it may be away does not end while the client leaves', async () => {
+it('a session whose client was connected for longer than it may be away does not end while the client leaves [alone: hours pass]', async () => {
   const hourMs = 3_600_000;
   const options = durable('dev', { expirySeconds: 7200, will: { ...will('gone'), retain: true } });
   await (await run.connect(options)).drop(); // the time of the session is set, and looked at once an hour
@@ -151,7 +154,7 @@ it('a session whose client was connected for longer than it may be away does not
   expect((await run.connect(options)).sessionPresent).toBe(true);
 });
 
-it('a session with an expiry interval of several hours is removed when the interval has passed', async () => {
+it('a session with an expiry interval of several hours is removed when the interval has passed [alone: hours pass]', async () => {
   await (await run.connect(durable('dev', { expirySeconds: 3.5 * 3600 }))).drop();
   const sessions: number[] = [];
   for (let hour = 1; hour <= 4; hour++) {

@@ -233,7 +233,7 @@ describe('events', () => {
     expect(insight.events({ kind: 'dropped', limit: 9 }).map(({ count }) => count)).toEqual([1, 5]);
   });
 
-  it('name who does not read what many get', async () => {
+  it('name who does not read what many get [alone: a large load]', async () => {
     await using server = await TestBroker.start();
     const crowd = await Promise.all(Array.from({ length: 80 }, (_, i) => server.connect({ clientId: `reader-${i}` })));
     for (const reader of crowd) await reader.subscribe('news');

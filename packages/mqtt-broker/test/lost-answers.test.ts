@@ -196,7 +196,7 @@ describe('Several appends that ended without an answer', () => {
     ['stored, answer lost', [0, 0, 0], 4],
     ['stored later, answer lost', [0, 0, 0], 5],
     ['not stored, answer lost', [0x83, 0x83, 0x83], 2],
-  ] as const)('share one fence: %s', async (trouble, reasonCodes, records) => {
+  ] as const)('share one fence: %s [alone: counts reads]', async (trouble, reasonCodes, records) => {
     await start();
     const seen = await subscriber('seen');
     const publisher = await loseThree(trouble);

@@ -1,3 +1,5 @@
+// [alone: a large load]
+
 import { expect, it } from '@jest/globals';
 import { TestBroker } from '../src/testing/index.js';
 

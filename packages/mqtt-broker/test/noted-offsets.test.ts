@@ -1,5 +1,6 @@
 // The places noted for a client that is away are those that a scan of the log finds for it, whatever was subscribed,
 // published, trimmed and restarted meanwhile.
+// [alone: many random histories, which take too long with three brokers]
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';

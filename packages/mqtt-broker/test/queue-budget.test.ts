@@ -73,7 +73,7 @@ describe('The queues of a node', () => {
     await broker.close();
   });
 
-  it('give back what waited for a shared subscription', async () => {
+  it('give back what waited for a shared subscription [alone: beside peers its queue is in the log]', async () => {
     const { broker, publisher } = await start(0, 64 * KB);
     const member = await broker.connect();
     await member.subscribe('$share/g/t', { qos: 1 });

@@ -1,4 +1,5 @@
 // A start is cut off only when it reports no progress for its deadline: so each page of stored data is reported.
+// [alone: it starts an engine without peers by itself]
 
 import { expect, it } from '@jest/globals';
 import { createEngine } from '../src/engine/engine.js';

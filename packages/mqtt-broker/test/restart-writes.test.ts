@@ -1,3 +1,5 @@
+// [alone: counts the writes of a broker without peers]
+
 import { expect, it } from '@jest/globals';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
 

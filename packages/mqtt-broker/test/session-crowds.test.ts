@@ -1,4 +1,5 @@
 // More clients that come or go in one turn than the metadata service takes writes of one client.
+// [alone: thousands of clients; cluster-crowd.test.ts does that in a cluster]
 
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';

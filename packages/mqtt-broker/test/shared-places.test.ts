@@ -34,7 +34,7 @@ describe('What waits for a share group', () => {
     expect(worker.payloads).toEqual(JOBS);
   });
 
-  it('is not lost when the last durable member ends', async () => {
+  it('is not lost when the last durable member ends [alone: beside peers its queue is in the log]', async () => {
     const worker = await run.connect({ clientId: 'worker', receiveMaximum: 1, acks: 'manual' });
     const away = await run.connect(durable('away'));
     for (const member of [worker, away]) member.subscribe('$share/g/jobs');
@@ -138,7 +138,7 @@ it('A shared subscription is refused when the place of its group cannot be store
   expect(await client.subscribe('$share/g/jobs', { qos: 1 })).toMatchObject({ reasonCodes: [0x80] });
 });
 
-it('A group that queues in memory continues when a persistent member is refused, and stops retrying', async () => {
+it('A group that queues in memory continues when a persistent member is refused, and stops retrying [alone: beside peers its queue is in the log]', async () => {
   const worker = await run.connect({ clientId: 'worker' });
   worker.subscribe('$share/g/jobs');
   const commit = jest.spyOn(run.storage, 'commitOffsets');

@@ -1,4 +1,5 @@
 // Devices on simulated links: responses arrive within the keep alive, and fast clients lose nothing by it.
+// [alone: hours pass on simulated links]
 
 import { describe, expect, it } from '@jest/globals';
 import { MiB } from '@robustmq/stdx/byte-size';

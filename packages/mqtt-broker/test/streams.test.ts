@@ -121,7 +121,7 @@ describe('A replay', () => {
     expect(reader.pending).toHaveLength(0);
   });
 
-  it('begins at a time, at an offset that it names itself, and with what is published', async () => {
+  it('begins at a time, at an offset that it names itself, and with what is published [alone: hours pass]', async () => {
     await using broker = await start();
     await say(broker, 'sensors/1', 'old');
     await broker.advance('1h');
@@ -252,7 +252,7 @@ describe('A replay', () => {
     expect(broker.broker.stats.replays).toBe(0);
   });
 
-  it('goes no further back than its retention', async () => {
+  it('goes no further back than its retention [alone: hours pass]', async () => {
     await using broker = await start();
     await say(broker, 'sensors/1', 'gone');
     await broker.advance('20h');

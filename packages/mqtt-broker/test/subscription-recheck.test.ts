@@ -6,7 +6,7 @@ import { TestBroker } from '../src/testing/index.js';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-it('A session with very many subscriptions is asked for in portions, and reads nothing in between that it may not', async () => {
+it('A session with very many subscriptions is asked for in portions, and reads nothing in between that it may not [alone: counts turns]', async () => {
   let asked = 0;
   let questionMs = 0;
   const authorizer: Authorizer = {

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker } from '../src/testing/index.js';
 
-it('$SYS topics are there for who subscribes, are new every ten seconds, and are written nowhere', async () => {
+it('$SYS topics are there for who subscribes, are new every ten seconds, and are written nowhere [alone: counts records]', async () => {
   await using broker = await TestBroker.start({ meta: createMemoryMeta(), sysIntervalMs: 10_000 });
   const watcher = await broker.connect();
   const read = async (topicName: string) => {

@@ -1,4 +1,5 @@
 // A machine without a clock of its own begins in 1970 or on the date of its firmware, until NTP has set it.
+// [alone: only a broker without peers judges its clock by the dates of what it has stored]
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';

@@ -274,7 +274,7 @@ describe('A will that is to wait', () => {
     expect(back.payloads).toEqual([]);
   });
 
-  it('stays in its record when storage takes it while the engine closes: another may have the sessions', async () => {
+  it('stays in its record when storage takes it while the engine closes: another may have the sessions [alone: counts writes]', async () => {
     const watcher = await run.connect(engineClient('watcher'));
     watcher.subscribe('wills', { qos: 1 });
     await run.connect({ clientId: 't', will: will('gone') });

@@ -11,7 +11,7 @@ import type { Broker } from '../broker.js';
 import type { BrokerHooks } from '../connection/broker-hooks.js';
 import type { BrokerOptions } from '../options.js';
 import type { ProtocolVersion } from '../protocol/packets.js';
-import { startBroker } from '../start-broker.js';
+import { type StartBrokerDeps, startBroker } from '../start-broker.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { KillableMeta, KillableStorage } from './killable.js';
 import { LinkStream } from './link-stream.js';
@@ -33,6 +33,11 @@ export interface TestBrokerOptions extends BrokerOptions {
 
 /** With what survives kill(). */
 type KeptOptions = TestBrokerOptions & { readonly meta: MetaClient };
+
+/** Not public: the tests of this package replace `start` to run a second time beside other brokers. */
+export const starter: {
+  start(options: BrokerOptions, deps: StartBrokerDeps & { readonly clock: ManualClock }): Promise<Broker>;
+} = { start: startBroker };
 
 const QUIET_TURNS = 8;
 const TURNS_MAX = 10_000;
@@ -198,7 +203,7 @@ async function open(
   );
   const meta = new KillableMeta(options.meta);
   let assigned = 0;
-  const broker = await startBroker(
+  const broker = await starter.start(
     { sysIntervalMs: 0, ...options },
     {
       storage,

@@ -1,0 +1,29 @@
+// A standalone broker is a cluster of one, so the tests of a single broker must also pass beside two idle peers
+// (test/peers). `npm run test:all` runs them a second time that way; by hand:
+//
+//   node ../../scripts/jest.mjs --config jest.peers.config.mjs wills
+//
+// A test or a group opts out with `[alone: the reason]` in its name, a file with a comment line of that form.
+import { readdirSync, readFileSync } from 'node:fs';
+import preset from '../../jest.preset.mjs';
+
+const USES_FIXTURE = /\b(TestBroker\.start|useEngine|new EngineFixture)\(/;
+const OPTS_OUT = /^\/\/ \[alone: .+\]$/m;
+
+const paths = ['src', 'test']
+  .flatMap((part) => readdirSync(new URL(part, import.meta.url), { recursive: true }).map((name) => `${part}/${name}`))
+  .filter((path) => {
+    const source = path.endsWith('.test.ts') ? readFileSync(new URL(path, import.meta.url), 'utf8') : '';
+    // The files in printed/ are examples of the manual, which cannot carry an opt-out.
+    return !path.includes('printed') && USES_FIXTURE.test(source) && !OPTS_OUT.test(source);
+  });
+
+process.env.BESIDE_PEERS = 'yes';
+
+export default {
+  ...preset,
+  displayName: 'beside peers',
+  testMatch: paths.map((path) => `<rootDir>/${path}`),
+  testNamePattern: '^(?!.*\\[alone: )',
+  setupFilesAfterEnv: ['<rootDir>/test/peers/setup.ts'],
+};
