@@ -92,7 +92,7 @@ const LONG_TESTS = {
 
 /** In these folders each test starts servers, or runs a simulation. Only those under `short` belong to `npm test`. */
 const OF_SERVERS = {
-  'tests/acceptance': { short: ['refusals'], longest: ['cluster', 'one-node'] },
+  'tests/acceptance': { short: ['refusals'], longest: ['cluster', 'data-directories', 'split-roles', 'one-node'] },
   'tests/conformance': { short: [], longest: ['journal-cluster', 'etcdctl'] },
   'tests/dashboard': { short: [], longest: ['pages'] },
   'tests/e2e': {
@@ -110,6 +110,7 @@ const OF_SERVERS = {
       'kubernetes',
       'damaged-member',
       'earlier-version',
+      'rolling-upgrade',
       'bad-days',
       'kill-cycles',
       'archive',

@@ -57,8 +57,8 @@ export function received(client: MqttClient) {
 }
 
 /** The session of the dashboard goes on. Who listens is there first: what waits comes right behind CONNACK. */
-export async function resume(url: string) {
-  const client = mqtt.connect(url, DASHBOARD);
+export async function resume(url: string, options = DASHBOARD) {
+  const client = mqtt.connect(url, options);
   cleanups.push(() => client.endAsync(true).catch(() => {}));
   const inbox = received(client);
   await new Promise((resolve, reject) => client.once('connect', resolve).once('error', reject));

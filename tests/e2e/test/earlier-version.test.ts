@@ -3,11 +3,10 @@
 // and is updated again. When all are updated there is no way back. build-earlier.mjs makes that version; where it
 // cannot, this test is skipped, and says so.
 
-import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, outcomeOf } from '../src/checked-load.js';
 import { cleanUp, cleanups, connect, connectToAny, DASHBOARD, resume } from '../src/clients.js';
+import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { freePort, ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
@@ -17,11 +16,7 @@ const AT_ONCE = { 'mqtt.cluster.drain_delay_seconds': '0' };
 /** The version whose clusters and data must go on in this one. */
 const EARLIER = '5789f08';
 
-const script = fileURLToPath(new URL('../build-earlier.mjs', import.meta.url));
-const built = spawnSync(process.execPath, [script, EARLIER], { encoding: 'utf8' });
-if (built.status === 77) process.stderr.write(`skipped: ${built.stderr}`);
-else if (built.status !== 0) throw new Error(`the server at ${EARLIER} was not built:\n${built.stderr}`);
-const launcher = built.stdout.trim();
+const launcher = launcherOf(EARLIER) ?? '';
 
 afterEach(cleanUp);
 
@@ -34,21 +29,20 @@ function firstToServe(nodes: readonly EarlierNode[]): Promise<EarlierNode> {
   return Promise.any(nodes.map((one) => one.server.ready().then(() => one)));
 }
 
-/** What the manual has an operator wait for: the new node is well, and everything has all its copies. */
-async function untilUpdated(node: string, all: Iterable<string>): Promise<void> {
-  await until(`http://${node}/health/node`, /"status"/);
-  await untilCopied(all);
-}
+/** Exit code of a start that failed for a transient reason; a service manager starts the program again. */
+const UNAVAILABLE = 69;
+const STARTS_MAX = 4;
 
-async function untilCopied(all: Iterable<string>): Promise<void> {
-  for (const one of all) await until(`http://${one}/metrics`, /^journal_under_replicated_segments\{.*\} 0$/m);
-}
-
-async function until(url: string, wanted: RegExp): Promise<void> {
-  for (;;) {
-    const response = await fetch(url).catch(() => undefined); // it may not listen yet
-    if (response?.ok && wanted.test(await response.text())) return;
-    await new Promise((resolve) => setTimeout(resolve, 50));
+/**
+ * Starts the nodes until one of them exits for good, kills the others and returns that one. While the journal still
+ * takes over the shards of a node that is down, the earlier broker may give up before it has read a session.
+ */
+async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<ServerProcess> {
+  for (let starts = 1; ; starts++) {
+    const servers = start().map(({ server }) => server);
+    const first = await Promise.any(servers.map((server) => server.exited.then(() => server)));
+    await Promise.all(servers.map((server) => server.end('SIGKILL'))); // alone, the other one has no metadata
+    if ((await first.exited).code !== UNAVAILABLE || starts === STARTS_MAX) return first;
   }
 }
 
@@ -107,7 +101,7 @@ async function until(url: string, wanted: RegExp): Promise<void> {
     const putBack = startEarlier(first.node);
     await putBack.server.waitFor(({ msg }) => msg.includes('stands by'));
     await load.goesOn();
-    await untilCopied(http.values());
+    await untilReplicated(http.values());
     const next = firstToServe([putBack, second]);
     await update(serving); // one of the earlier version takes its place
     const last = await next;
@@ -121,15 +115,13 @@ async function until(url: string, wanted: RegExp): Promise<void> {
     // From here on the earlier program refuses, and changes nothing.
     await Promise.all(NODES.map((node) => cluster.end(node, 'SIGTERM')));
     const majority = NODES.slice(1);
-    const tried = majority.map(startEarlier);
-    const refusing = await Promise.any(tried.map(({ server }) => server.exited.then(() => server)));
-    expect(await refusing.exited).toEqual({ code: 1, signal: null });
+    const refusing = await firstToRefuse(() => majority.map(startEarlier));
     expect(refusing.text).toMatch(/the session of client "dashboard" cannot be read from meta/);
-    await Promise.all(tried.map(({ server }) => server.end('SIGKILL'))); // alone, the other one has no metadata
+    expect(await refusing.exited).toEqual({ code: 1, signal: null });
     await Promise.all(majority.map((node) => cluster.run(node)));
     const back = await resume(cluster.urlOf(majority[0] ?? 0));
     const found = await back.until((got) => waiting.every((text) => got.includes(text)));
     expect(new Set(found).size).toBe(found.length);
   },
-  180_000,
+  360_000,
 );

@@ -1,0 +1,32 @@
+// The server of an earlier release, and what an operator waits for between two nodes of a rolling upgrade.
+
+import { spawnSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+
+/** Builds it once. Undefined where build-earlier.mjs cannot: the test is then skipped, and this says why. */
+export function launcherOf(commit: string): string | undefined {
+  const script = fileURLToPath(new URL('../build-earlier.mjs', import.meta.url));
+  const built = spawnSync(process.execPath, [script, commit], { encoding: 'utf8' });
+  if (built.status === 0) return built.stdout.trim();
+  if (built.status !== 77) throw new Error(`the server at ${commit} was not built:\n${built.stderr}`);
+  process.stderr.write(`skipped: ${built.stderr}`);
+  return undefined;
+}
+
+/** As the manual says: the upgraded node is healthy, and no segment is under-replicated. Takes HTTP addresses. */
+export async function untilUpdated(node: string, all: Iterable<string>): Promise<void> {
+  await until(`http://${node}/health/node`, /"status"/);
+  await untilReplicated(all);
+}
+
+export async function untilReplicated(all: Iterable<string>): Promise<void> {
+  for (const one of all) await until(`http://${one}/metrics`, /^journal_under_replicated_segments\{.*\} 0$/m);
+}
+
+async function until(url: string, wanted: RegExp): Promise<void> {
+  for (;;) {
+    const response = await fetch(url).catch(() => undefined); // it may not listen yet
+    if (response?.ok && wanted.test(await response.text())) return;
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+}

@@ -1,0 +1,63 @@
+// Three nodes of the last release, which all serve clients, are replaced one after the other by the built server, while
+// stock clients publish and consume. earlier-version.test.ts upgrades a release in which one node serves.
+
+import { afterEach, expect, it } from '@jest/globals';
+import { CheckedLoad } from '../src/checked-load.js';
+import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
+import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { ServingTogether } from '../src/serving-together.js';
+
+const NODES = [1, 2, 3];
+const LAST_RELEASE = '200089a2';
+/** A node that shuts down disconnects its clients at once. */
+const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
+const WORKER = { ...DASHBOARD, clientId: 'worker' };
+
+const launcher = launcherOf(LAST_RELEASE);
+
+afterEach(cleanUp);
+
+(launcher === undefined ? it.skip : it)(
+  `a cluster of ${LAST_RELEASE} is upgraded node by node under load, and no message is lost`,
+  async () => {
+    await using cluster = await ServingTogether.prepare(NODES);
+    await Promise.all(NODES.map((node) => cluster.run(node, SETTINGS, { launcher: launcher ?? '' })));
+    // These two stay offline throughout: one with a subscription of its own, one with a shared subscription.
+    for (const [options, filter] of [
+      [DASHBOARD, 'plant/#'],
+      [WORKER, '$share/workers/plant/#'],
+    ] as const) {
+      const client = await connect(cluster.urlOf(1), options);
+      await client.subscribeAsync(filter, { qos: 2 });
+      await client.endAsync();
+    }
+    const queued: string[] = [];
+    const publishAtEachNode = async () => {
+      for (const node of NODES) {
+        const client = await connect(cluster.urlOf(node), { protocolVersion: 5, reconnectPeriod: 0 });
+        const payload = `message ${queued.length}`;
+        await client.publishAsync('plant/press', payload, { qos: 2 });
+        queued.push(payload);
+        await client.endAsync();
+      }
+    };
+
+    await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
+    await untilReplicated(cluster.http.values());
+    await publishAtEachNode();
+    for (const node of NODES) {
+      await load.allGoOn();
+      expect(await cluster.end(node, 'SIGTERM')).toBe(0);
+      await cluster.run(node, SETTINGS);
+      await untilUpdated(cluster.http.get(node) ?? '', cluster.http.values());
+      await publishAtEachNode();
+    }
+    await load.allGoOn();
+    expect((await load.end()).faults).toEqual([]);
+
+    const hasAll = (payloads: readonly string[]) => queued.every((payload) => payloads.includes(payload));
+    expect(await (await resume(cluster.urlOf(2))).until(hasAll)).toEqual(queued);
+    expect(new Set(await (await resume(cluster.urlOf(3), WORKER)).until(hasAll))).toEqual(new Set(queued));
+  },
+  180_000,
+);
