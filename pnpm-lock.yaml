@@ -72,6 +72,9 @@ catalogs:
     mqtt:
       specifier: 5.16.0
       version: 5.16.0
+    mqtt-packet:
+      specifier: 9.0.2
+      version: 9.0.2
     pg:
       specifier: 8.23.1
       version: 8.23.1
@@ -712,6 +715,9 @@ importers:
       '@robustmq/e2e':
         specifier: workspace:*
         version: link:../e2e
+      '@robustmq/mqtt-broker':
+        specifier: workspace:*
+        version: link:../../packages/mqtt-broker
       '@robustmq/stdx':
         specifier: workspace:*
         version: link:../../packages/stdx
@@ -731,6 +737,9 @@ importers:
       mqtt:
         specifier: 'catalog:'
         version: 5.16.0
+      mqtt-packet:
+        specifier: 'catalog:'
+        version: 9.0.2
       typescript:
         specifier: 'catalog:'
         version: 7.0.2

@@ -29,6 +29,7 @@ catalog:
   level: 10.0.0
   memory-level: 3.1.0
   mqtt: 5.16.0
+  mqtt-packet: 9.0.2
   pg: 8.23.1
   pino: 10.4.0
   pino-pretty: 13.2.0

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // node tests/acceptance/write-past.mjs NAME LAUNCHER: fills a data directory with the server of an earlier version,
-// whose build LAUNCHER starts (tests/e2e/build-earlier.mjs makes it), and keeps it as past/NAME.tar.gz, which
-// test/data-directories.test.ts opens from then on.
+// whose build LAUNCHER starts (tests/e2e/build-earlier.mjs makes it), and stores it as past/NAME-killed.tar.gz; then
+// another one after a graceful shutdown, as past/NAME-stopped.tar.gz. test/data-directories.test.ts opens both.
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -23,18 +23,22 @@ await build({
   format: 'esm',
   target: 'node20.19',
   conditions: ['@robustmq/source'],
-  external: ['mqtt'],
+  external: ['mqtt', 'mqtt-packet'],
   logLevel: 'warning',
 });
 const { clientPrograms, deploy, leaveBehind, PAST_SETTINGS } = await import(
   pathToFileURL(join(bundles, 'write-past.mjs')).href
 );
 
-const clients = clientPrograms();
-const deployment = await deploy('one node', { program: { launcher }, settings: PAST_SETTINGS });
-await leaveBehind(deployment, clients);
-await Promise.all(clients.map((client) => client.close()));
-await deployment.process.end('SIGKILL');
 mkdirSync(join(here, 'past'), { recursive: true });
-execFileSync('tar', ['-czf', join(here, 'past', `${name}.tar.gz`), '-C', deployment.root, '1']);
-await deployment.stop();
+const clients = clientPrograms();
+for (const [end, signal] of Object.entries({ killed: 'SIGKILL', stopped: 'SIGTERM' })) {
+  const deployment = await deploy('one node', { program: { launcher }, settings: PAST_SETTINGS });
+  await leaveBehind(deployment, clients);
+  await deployment.process.end(signal);
+  const archive = join(here, 'past', `${name}-${end}.tar.gz`);
+  // Ballast files reserve disk space with megabytes of random bytes; a start creates them again.
+  execFileSync('tar', ['-czf', archive, '--exclude=ballast', '-C', deployment.root, '1']);
+  await deployment.stop();
+}
+await Promise.all(clients.map((client) => client.close()));

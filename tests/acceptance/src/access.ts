@@ -7,25 +7,26 @@ import { join } from 'node:path';
 import { expect } from '@jest/globals';
 import { newAuthority } from '../../../packages/node-runtime/test/test-ca.js';
 import { type ClientProgram, type Listener, type Login, Refused, type Transport } from './client.js';
-import type { Additions, Deployment } from './deployment.js';
+import type { Deployment } from './deployment.js';
 import type { Scenario } from './scenario.js';
 
 const ANN: Login = { username: 'ann', password: 'correct horse' };
 const EVE: Login = { username: 'eve', password: 'battery staple' };
 const BANNED: Login = { username: 'mallory', password: 'let me in' };
 
+export const LOGINS = [ANN, EVE];
+export const RULES = ['deny all user=eve secret/#', 'allow all #', 'allow subscribe $SYS/#'];
+
 /** A certificate for TLS listeners beside the others. */
-export async function newCertificate(): Promise<Additions> {
-  const { cert, key, ca } = await (await newAuthority('acceptance')).issue('broker');
-  return { settings: { 'mqtt.listeners.tls.cert': cert, 'mqtt.listeners.tls.key': key }, caFile: ca };
+export async function newCertificate(): Promise<Readonly<Record<'cert' | 'key' | 'ca', string>>> {
+  return await (await newAuthority('acceptance')).issue('broker');
 }
 
 /** Users, rules and a ban, as an operator gives them to a cluster that runs. */
 export async function grantAccess(deployment: Deployment): Promise<void> {
-  for (const { username, password } of [ANN, EVE, BANNED])
+  for (const { username, password } of [...LOGINS, BANNED])
     await deployment.command(['users', 'add', username], `${password}\n`);
-  const rules = ['deny all user=eve secret/#', 'allow all #', 'allow subscribe $SYS/#'];
-  await deployment.command(['acl', 'set', 'acceptance', ...rules]);
+  await deployment.command(['acl', 'set', 'acceptance', ...RULES]);
   await deployment.command(['bans', 'add', 'user', BANNED.username, '--reason', 'sends nonsense']);
 }
 

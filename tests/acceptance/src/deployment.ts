@@ -1,6 +1,6 @@
-// The two ways the product is run here: one node with all roles, and three of them that are one service, where each
-// client connects to another node than the one before. The built server, its default settings but for the ports and
-// what a test adds, on data directories that stay.
+// The ways servers are run here: one node with all roles; three of them that are one service, where each client
+// connects to another node than the one before; and broker-only with meta-only. The built programs, their default
+// settings but for the ports and what a test adds, on data directories that stay.
 
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -29,9 +29,10 @@ export interface Deployment {
   stop(): Promise<void>;
 }
 
-export type Shape = 'one node' | 'three nodes';
+export type Shape = 'one node' | 'three nodes' | 'meta-only and broker-only';
 
 interface Node {
+  readonly app?: 'meta-only' | 'broker-only';
   readonly dataPath: string;
   readonly set: Settings;
   /** host:port */
@@ -49,11 +50,17 @@ export interface DeployOptions {
   readonly prepare?: (root: string) => Promise<unknown>;
 }
 
+const NODES: Readonly<Record<Shape, (root: string) => Promise<Node[]>>> = {
+  'one node': async (root) => [await newNode(root, 1)],
+  'three nodes': threeNodes,
+  'meta-only and broker-only': splitRoles,
+};
+
 /** Starts it, on empty directories unless something is put there. */
 export async function deploy(shape: Shape, options: DeployOptions = {}): Promise<Deployment> {
   const root = await mkdtemp(join(tmpdir(), 'robustmq-acceptance-'));
   await options.prepare?.(root);
-  const nodes = shape === 'one node' ? [await newNode(root, 1)] : await threeNodes(root);
+  const nodes = await NODES[shape](root);
   const running = new RunningDeployment(root, nodes, options.program ?? {});
   await running.start({ settings: options.settings ?? {} });
   return running;
@@ -79,6 +86,16 @@ async function threeNodes(root: string): Promise<Node[]> {
   return nodes.map((node) => ({ ...node, set: { ...common, ...node.set } }));
 }
 
+/** The broker comes first: it takes the commands, and shuts down while its metadata is still there. */
+async function splitRoles(root: string): Promise<Node[]> {
+  const [meta, broker] = [await newNode(root, 1), await newNode(root, 2)];
+  const grpc = meta.set['grpc.bind'] ?? '';
+  return [
+    { ...broker, app: 'broker-only', set: { ...broker.set, 'meta.peers.1': grpc } },
+    { ...meta, app: 'meta-only', set: { node_id: '1', 'grpc.bind': grpc } },
+  ];
+}
+
 /** Gives out the addresses of the nodes in turn. */
 class InTurn implements BrokerAddress {
   readonly #nodes: readonly Node[];
@@ -86,7 +103,7 @@ class InTurn implements BrokerAddress {
   #asked = 0;
 
   constructor(nodes: readonly Node[], caFile: string | undefined) {
-    this.#nodes = nodes;
+    this.#nodes = nodes.filter(({ app }) => app !== 'meta-only');
     this.#caFile = caFile;
   }
 
@@ -131,8 +148,9 @@ class RunningDeployment implements Deployment {
     for (const node of this.#nodes) {
       await mkdir(node.dataPath, { recursive: true });
       const tls = caFile === undefined ? {} : { 'mqtt.listeners.tls.bind': node.listeners.tls };
-      const set = { ...node.set, ...settings, ...tls };
-      node.process = new ServerProcess({ dataPath: node.dataPath, ...this.#program, set });
+      const { app = 'robust-server', dataPath } = node;
+      const set = app === 'meta-only' ? node.set : { ...node.set, ...settings, ...tls };
+      node.process = new ServerProcess({ app, dataPath, ...this.#program, set });
     }
     await Promise.all(this.#nodes.map((node) => node.process?.ready()));
   }
@@ -143,13 +161,14 @@ class RunningDeployment implements Deployment {
   }
 
   async command(args: readonly string[], input = ''): Promise<string> {
-    const { dataPath = '', set = {} } = this.#nodes[0] ?? {};
+    const { app = 'robust-server', dataPath = '', set = {} } = this.#nodes[0] ?? {};
     const settings = Object.entries(set).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
     const { code, stdout, stderr } = await runCommand([...args, '--data-path', dataPath, ...settings], {
       ...this.#program,
+      app,
       input,
     });
-    if (code !== 0) throw new Error(`robust-server ${args.join(' ')} ended with ${code}: ${stdout}${stderr}`);
+    if (code !== 0) throw new Error(`${app} ${args.join(' ')} ended with ${code}: ${stdout}${stderr}`);
     return stdout;
   }
 

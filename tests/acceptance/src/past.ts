@@ -2,6 +2,7 @@
 
 import type { ClientProgram, Login } from './client.js';
 import type { Deployment, Settings } from './deployment.js';
+import { PacketClient } from './packet-client.js';
 
 /** Nothing of it is ever too old. */
 export const PAST_SETTINGS: Settings = {
@@ -24,9 +25,28 @@ export const sessionOf = (client: ClientProgram) => ({
 
 export const WAITING = Array.from({ length: 20 }, (_, i) => `message ${i}`);
 
+/** The only member of a shared subscription. It has acknowledged the first five jobs. */
+export const WORKER = {
+  clientId: 'worker',
+  sessionSeconds: 4294967295,
+  filters: ['$share/workers/jobs/#'],
+  login: ANN,
+};
+export const JOBS = Array.from({ length: 10 }, (_, i) => `job ${i}`);
+
+/** A message whose sender has not sent PUBREL, and whose receiver has not sent PUBREC. */
+export const UNRELEASED = {
+  cmd: 'publish',
+  topic: 'orders',
+  payload: 'unreleased',
+  qos: 2,
+  messageId: 7,
+  retain: false,
+} as const;
+
 /**
- * Sessions with messages that wait, of each of the programs, and one of everything else; a will and a delayed message
- * are under way.
+ * Leaves sessions with queued messages for each of the programs, and one of everything else: a shared subscription with
+ * a backlog, unfinished QoS 2 handshakes, a delayed message, a delayed will, and a connected client with a will.
  */
 export async function leaveBehind(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
   const { broker } = deployment;
@@ -42,6 +62,10 @@ export async function leaveBehind(deployment: Deployment, clients: readonly Clie
   await client.publish(broker, { topic: 'plant/1', payloads: WAITING.slice(0, 10), login });
   await client.publish(broker, { topic: 'state/1', payloads: ['off', 'on'], retain: true, login });
   await client.publish(broker, { topic: 'readings/1', payloads: ['20', '21'], login });
+  const worker = await client.listen(broker, WORKER);
+  await client.publish(broker, { topic: 'jobs/1', payloads: JOBS.slice(0, 5), login });
+  await worker.inbox.count(5);
+  await worker.leave();
   // What came before an orderly end lies elsewhere than what came after it.
   await deployment.restart('SIGTERM', { settings: PAST_SETTINGS });
   await client.publish(broker, { topic: 'plant/1', payloads: WAITING.slice(10), qos: 2, login });
@@ -49,4 +73,25 @@ export async function leaveBehind(deployment: Deployment, clients: readonly Clie
   await client.publish(broker, { topic: '$delayed/10/plant/2', payloads: ['delayed'], login });
   const will = { topic: 'plant/3', payload: 'lost', qos: 1, delaySeconds: 10 } as const;
   await (await client.listen(broker, { ...sessionOf(client), clientId: 'press', filters: ['none'], will })).vanish();
+  await client.publish(broker, { topic: 'jobs/1', payloads: JOBS.slice(5), login });
+  await leaveHandshakes(deployment);
+}
+
+/** Both clients stay connected until the server ends. */
+async function leaveHandshakes({ broker }: Deployment): Promise<void> {
+  const receiver = await PacketClient.connect(broker, { clientId: 'receiver', ...ANN });
+  receiver.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: UNRELEASED.topic, qos: 2 }] });
+  await receiver.next('suback');
+  const will = { topic: 'plant/4', payload: 'connected', qos: 1 } as const;
+  const sender = await PacketClient.connect(broker, { clientId: 'sender', ...ANN, will });
+  sender.send({ ...UNRELEASED, payload: 'uncompleted', messageId: 6, dup: false });
+  await sender.next('pubrec');
+  sender.send({ cmd: 'pubrel', messageId: 6 });
+  await sender.next('pubcomp');
+  const { messageId = 0 } = await receiver.next('publish');
+  receiver.send({ cmd: 'pubrec', messageId });
+  await receiver.next('pubrel'); // and no PUBCOMP
+  sender.send({ ...UNRELEASED, dup: false });
+  await sender.next('pubrec');
+  await receiver.next('publish');
 }

@@ -1,35 +1,28 @@
 // The promises of README.md and the manual, tried with every client program on servers that have a past.
 
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import {
-  banWhoIsConnected,
-  CONFIGURED_ACCESS,
-  grantAccess,
-  newCertificate,
-  webSocket,
-  writePasswordFile,
-} from './access.js';
+import { banWhoIsConnected, CONFIGURED_ACCESS, webSocket } from './access.js';
 import { Background } from './background.js';
+import type { Composition } from './composition.js';
 import { DELIVERY } from './delivery.js';
-import { type Deployment, deploy, type Shape } from './deployment.js';
 import { NEWCOMERS } from './newcomers.js';
 import { clientPrograms } from './programs.js';
 import { sysTopics } from './readings.js';
 import type { Scenario, Trial } from './scenario.js';
-import { CONFIGURED_TOPICS, delayed, STREAMS, TOPIC_SETTINGS } from './topics.js';
+import { CONFIGURED_TOPICS, delayed } from './topics.js';
 import { WILLS } from './wills.js';
 
 const BY_DEFAULT: readonly Scenario[] = [...DELIVERY, ...WILLS, delayed, webSocket, sysTopics, ...NEWCOMERS];
 const CONFIGURED: readonly Scenario[] = [...CONFIGURED_TOPICS, ...CONFIGURED_ACCESS];
 
-export function tryPromises(shape: Shape): void {
+/** `embedded` has no commands; `in memory` is embedded too, and loses its sessions and messages in a restart. */
+export function tryPromises(kind: 'servers' | 'embedded' | 'in memory', start: () => Promise<Composition>): void {
   const clients = clientPrograms();
-  let deployment: Deployment;
+  let deployment: Composition;
   let background: Background;
 
   beforeAll(async () => {
-    // Several nodes begin a new stream when all have ended, and the last one cannot say so: it has no majority.
-    deployment = await deploy(shape, { settings: shape === 'one node' ? {} : { 'mqtt.topics.streams': STREAMS } });
+    deployment = await start();
     background = await Background.begin(deployment.broker);
   });
 
@@ -66,28 +59,28 @@ export function tryPromises(shape: Shape): void {
     for (const { title } of trials(scenarios)) it(title, () => outcomes.get(title));
   }
 
-  describe('with default settings, after kill -9', () => {
-    afterRestart(BY_DEFAULT, () => deployment.restart('SIGKILL'));
+  const compareSessions = () =>
+    it('a session on # that was away all the time has everything that the one that was there has', async () => {
+      expect(await background.compare()).toBeGreaterThan(100);
+    });
+
+  describe(`with default settings, ${kind === 'in memory' ? 'without a restart' : 'after kill -9'}`, () => {
+    afterRestart(BY_DEFAULT, async () => {
+      if (kind !== 'in memory') await deployment.killAndRestart();
+    });
+    if (kind === 'in memory') compareSessions();
   });
 
   describe('with users, rules and settings for topics, after an orderly restart', () => {
-    afterRestart(CONFIGURED, async () => {
-      await grantAccess(deployment);
-      const { settings, ...authority } = await newCertificate();
-      const passwordFile = { 'mqtt.auth.password_file': await writePasswordFile() };
-      await deployment.restart('SIGTERM', {
-        settings: { ...TOPIC_SETTINGS, ...passwordFile, ...settings },
-        ...authority,
+    afterRestart(CONFIGURED, () => deployment.restartConfigured());
+    if (kind === 'servers')
+      it('who is connected is sent away by a ban, and may come back when it is lifted', () => {
+        if (deployment.servers === undefined) throw new TypeError('a ban is a command of servers');
+        return banWhoIsConnected(deployment.servers, clients);
       });
-    });
-
-    it('who is connected is sent away by a ban, and may come back when it is lifted', () =>
-      banWhoIsConnected(deployment, clients));
   });
 
-  it('a session on # that was away all the time has everything that the one that was there has', async () => {
-    expect(await background.compare()).toBeGreaterThan(100);
-  });
+  if (kind !== 'in memory') compareSessions();
 }
 
 /** Starts at most so many jobs at a time, in the order they come. */

@@ -5,7 +5,7 @@ import type { Deployment } from './deployment.js';
 
 export interface Trial {
   readonly client: ClientProgram;
-  readonly deployment: Deployment;
+  readonly deployment: Pick<Deployment, 'broker'>;
   /** Unique among all trials: topics and client ids of the trial begin with it. */
   readonly name: string;
 }

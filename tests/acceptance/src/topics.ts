@@ -7,10 +7,12 @@ import type { Settings } from './deployment.js';
 import type { Scenario } from './scenario.js';
 
 export const STREAMS = 'readings keep=1d readings/#';
+export const REWRITE = 'publish old/+/state -> new/${1}/state';
+export const AUTO_SUBSCRIBE = 'qos=1 commands/${clientid}';
 
 export const TOPIC_SETTINGS: Settings = {
-  'mqtt.topics.rewrite': 'publish old/+/state -> new/${1}/state',
-  'mqtt.topics.auto_subscribe': 'qos=1 commands/${clientid}',
+  'mqtt.topics.rewrite': REWRITE,
+  'mqtt.topics.auto_subscribe': AUTO_SUBSCRIBE,
   'mqtt.topics.streams': STREAMS,
 };
 

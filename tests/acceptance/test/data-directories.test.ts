@@ -10,10 +10,23 @@ import { promisify } from 'node:util';
 import { afterAll, expect, it } from '@jest/globals';
 import { type ClientProgram, Refused } from '../src/client.js';
 import { type Deployment, deploy } from '../src/deployment.js';
-import { ANN, BANNED, EVE, leaveBehind, PAST_SETTINGS, sessionOf, WAITING } from '../src/past.js';
+import { PacketClient } from '../src/packet-client.js';
+import {
+  ANN,
+  BANNED,
+  EVE,
+  JOBS,
+  leaveBehind,
+  PAST_SETTINGS,
+  sessionOf,
+  UNRELEASED,
+  WAITING,
+  WORKER,
+} from '../src/past.js';
 import { clientPrograms } from '../src/programs.js';
 
 const archives = fileURLToPath(new URL('../past', import.meta.url));
+const killed = readdirSync(archives).filter((name) => name.includes('killed'));
 const clients = clientPrograms();
 
 afterAll(() => Promise.all(clients.map((client) => client.close())));
@@ -28,7 +41,7 @@ it.each(readdirSync(archives))('opens %s', async (name) => {
   }
 });
 
-it.each(readdirSync(archives))('opens %s with files that are damaged, and whose content others have', async (name) => {
+it.each(killed)('opens %s with files that are damaged, and whose content others have', async (name) => {
   const prepare = async (root: string) => {
     await promisify(execFile)('tar', ['-xzf', join(archives, name), '-C', root]);
     for (const file of ['identity.json', 'journal/journal.json', 'meta/state/CURRENT'])
@@ -58,10 +71,10 @@ async function findAgain(deployment: Deployment, clients: readonly ClientProgram
   const { broker } = deployment;
   for (const client of clients) {
     const { inbox, leave } = await client.listen(broker, sessionOf(client));
-    const messages = await inbox.count(WAITING.length + 2);
+    const messages = await inbox.count(WAITING.length + 3);
     const payloadsOf = (topic: string) => messages.filter((one) => one.topic === topic).map(({ payload }) => payload);
     expect(payloadsOf('plant/1')).toEqual(WAITING);
-    expect([...payloadsOf('plant/2'), ...payloadsOf('plant/3')]).toEqual(['delayed', 'lost']);
+    expect(['plant/2', 'plant/3', 'plant/4'].flatMap(payloadsOf)).toEqual(['delayed', 'lost', 'connected']);
     await leave();
 
     const late = await client.listen(broker, { filters: ['state/#', '$replay/earliest/readings/#'], login: ANN });
@@ -75,4 +88,30 @@ async function findAgain(deployment: Deployment, clients: readonly ClientProgram
       await expect(client.listen(broker, { filters: ['none'], login })).rejects.toBeInstanceOf(Refused);
   }
   expect(await deployment.command(['users', 'list'])).toMatch(/ann[\s\S]*eve[\s\S]*mallory/);
+  for (const client of clients.slice(0, 1)) {
+    const worker = await client.listen(broker, WORKER);
+    await client.publish(broker, { topic: 'jobs/1', payloads: ['the end'], login: ANN });
+    expect(await worker.inbox.before('the end')).toEqual(JOBS.slice(5));
+    await worker.leave();
+  }
+  await finishHandshakes(deployment);
+}
+
+async function finishHandshakes({ broker }: Deployment): Promise<void> {
+  const sender = await PacketClient.connect(broker, { clientId: 'sender', ...ANN });
+  sender.send({ ...UNRELEASED, dup: true }); // as if PUBREC had been lost: it must not be published again
+  expect(await sender.next('pubrec')).toMatchObject({ messageId: UNRELEASED.messageId, reasonCode: 0 });
+  sender.send({ cmd: 'pubrel', messageId: UNRELEASED.messageId });
+  expect(await sender.next('pubcomp')).toMatchObject({ reasonCode: 0 });
+  sender.send({ ...UNRELEASED, payload: 'the end', dup: false });
+
+  const receiver = await PacketClient.connect(broker, { clientId: 'receiver', ...ANN });
+  expect(await receiver.next('pubrel')).toMatchObject({ messageId: 1 });
+  const again = await receiver.next('publish');
+  expect({ ...again, payload: String(again.payload) }).toMatchObject({
+    messageId: 2,
+    dup: true,
+    payload: 'unreleased',
+  });
+  expect(String((await receiver.next('publish')).payload)).toBe('the end');
 }

@@ -1,5 +1,6 @@
 // One node with all roles: what `npm start` gives.
 
+import { serve } from '../src/composition.js';
 import { tryPromises } from '../src/promises.js';
 
-tryPromises('one node');
+tryPromises('servers', () => serve('one node'));
