@@ -5,14 +5,14 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { NodeId } from './core/types.js';
-import type { Founding } from './driver/bootstrap.js';
-import type { Meet } from './driver/bootstrap-introduction.js';
+import type { Bootstrap } from './driver/bootstrap.js';
+import type { Introduce } from './driver/bootstrap-introduction.js';
 import { MetaError } from './errors.js';
 
-export interface FoundClusterOptions {
-  readonly founding: Founding;
+export interface BootstrapClusterOptions {
+  readonly founding: Bootstrap;
   readonly self: NodeId;
-  readonly meet: Meet;
+  readonly meet: Introduce;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly timeoutMs: number;
@@ -25,21 +25,22 @@ export interface FoundClusterOptions {
 const FIRST_PAUSE_MS = 20;
 const PAUSE_MS_MAX = 500;
 /** The interval at which an unchanged list of missing founders is logged again. */
-const SAID_AGAIN_MS = 30_000;
+const LOG_INTERVAL_MS = 30_000;
 
 /** Resolves when the cluster is bootstrapped. Rejects with UNAVAILABLE, ALREADY_FOUNDED or WRONG_INCARNATION. */
-export async function foundCluster(options: FoundClusterOptions): Promise<void> {
+export async function bootstrapCluster(options: BootstrapClusterOptions): Promise<void> {
   const { founding, self, clock, timeoutMs, signal } = options;
   const waiting = new WaitingLog(options);
   const untilMs = clock.now() + timeoutMs;
-  await founding.begin();
+  await founding.start();
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs)) {
     const others = founding.founders.filter((node) => node !== self);
-    if (founding.state.state === 'meeting') await Promise.all(others.map((peer) => ask(options, peer)));
+    if (founding.state.state === 'meeting')
+      await Promise.all(others.map((peer) => exchangeIntroductions(options, peer)));
     const now = founding.state;
     if (now.state === 'refused') throw now.error;
     if (now.state === 'founded') return;
-    if (clock.now() >= untilMs) throw tooLate(options);
+    if (clock.now() >= untilMs) throw timedOut(options);
     waiting.say();
     await pause(clock, pauseMs, signal);
     signal?.throwIfAborted();
@@ -47,18 +48,18 @@ export async function foundCluster(options: FoundClusterOptions): Promise<void> 
 }
 
 /** Exchanges introductions with a founder, and repeats immediately if that changed this node's standing. */
-async function ask({ founding, meet, logger }: FoundClusterOptions, peer: NodeId): Promise<void> {
+async function exchangeIntroductions({ founding, meet, logger }: BootstrapClusterOptions, peer: NodeId): Promise<void> {
   for (let times = 0; times < 3; times++) {
-    const said = founding.introduction;
+    const sent = founding.introduction;
     try {
-      await founding.hear(await meet(peer, said));
+      await founding.handleIntroduction(await meet(peer, sent));
     } catch (error) {
       if (error instanceof MetaError && (error.code === 'FAILED' || error.code === 'DAMAGED')) throw error;
-      if (error instanceof MetaError && isForGood(error)) founding.hearRefusal(peer, error.message);
+      if (error instanceof MetaError && isPermanent(error)) founding.handleRejection(peer, error.message);
       logger.debug({ peer, error: errorMessage(error) }, 'a founder has not been reached yet');
       return;
     }
-    if (founding.introduction.standing === said.standing) return;
+    if (founding.introduction.standing === sent.standing) return;
   }
 }
 
@@ -66,11 +67,11 @@ async function ask({ founding, meet, logger }: FoundClusterOptions, peer: NodeId
  * Returns whether retrying cannot help, as with a wrong secret, id, address or version. A peer that is starting or
  * stopping may still respond later.
  */
-function isForGood({ next, code }: MetaError): boolean {
+function isPermanent({ next, code }: MetaError): boolean {
   return next === 'never' && code !== 'NOT_SUPPORTED' && code !== 'CLOSED';
 }
 
-function tooLate({ founding, timeoutMs, addressOf }: FoundClusterOptions): MetaError {
+function timedOut({ founding, timeoutMs, addressOf }: BootstrapClusterOptions): MetaError {
   const all = founding.founders.map((node) => `${node} at ${addressOf(node)}`).join(', ');
   const message = `The cluster was not bootstrapped within ${timeoutMs / 1000} s: this node is waiting for ${founding.waitingFor().join(', ')}. All founders (${all}) must run with the same meta.peers and secret and reach each other once. To bootstrap with only this node, start it with --bootstrap, and the other nodes with meta.join.`;
   return new MetaError('UNAVAILABLE', message);
@@ -78,11 +79,11 @@ function tooLate({ founding, timeoutMs, addressOf }: FoundClusterOptions): MetaE
 
 /** Logs the missing founders whenever the list changes, and every 30 seconds. */
 class WaitingLog {
-  readonly #options: FoundClusterOptions;
+  readonly #options: BootstrapClusterOptions;
   #last = '';
   #againMs: number;
 
-  constructor(options: FoundClusterOptions) {
+  constructor(options: BootstrapClusterOptions) {
     this.#options = options;
     // Stay quiet for the first second, because the other founders are probably still starting.
     this.#againMs = options.clock.now() + 1_000;
@@ -94,7 +95,7 @@ class WaitingLog {
     const who = founding.waitingFor().join(', ');
     if (now < this.#againMs && (this.#last === '' || who === this.#last)) return;
     this.#last = who;
-    this.#againMs = now + SAID_AGAIN_MS;
+    this.#againMs = now + LOG_INTERVAL_MS;
     const text =
       'waiting for all founders of the cluster: bootstrap completes once all can reach each other. Start the missing nodes';
     logger.info({ waitingFor: who }, text);

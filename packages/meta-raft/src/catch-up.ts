@@ -8,9 +8,9 @@ import type { RaftGroup } from './driver/raft-group.js';
 import { MetaError } from './errors.js';
 
 /** The interval between progress checks. */
-const LOOK_EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /** After this many aborted snapshots with nothing applied in between, further snapshots do not count as progress. */
-const BROKEN_MAX = 3;
+const ABORTED_SNAPSHOTS_MAX = 3;
 
 /** The part of a Raft group that catching up uses. */
 export type LaggingGroup = Pick<RaftGroup<unknown>, 'readBarrier' | 'status' | 'snapshots'>;
@@ -34,27 +34,27 @@ export async function catchUp(groups: readonly LaggingGroup[], options: CatchUpO
   const positionOfAll = () => positions.map((position) => position.read()).join();
   let seen = positionOfAll();
   let movedMs = clock.now();
-  const look = () => {
+  const check = () => {
     const position = positionOfAll();
     if (position !== seen) {
       seen = position;
       movedMs = clock.now();
-      onProgress(howFar(groups));
+      onProgress(describeProgress(groups));
     }
     const leftMs = movedMs + silenceMsMax - clock.now();
-    if (leftMs > 0) timer = clock.setTimer(Math.min(LOOK_EVERY_MS, leftMs), look);
-    else silence.abort(new MetaError('DEADLINE', whyNothing(silenceMsMax, positions)));
+    if (leftMs > 0) timer = clock.setTimer(Math.min(CHECK_INTERVAL_MS, leftMs), check);
+    else silence.abort(new MetaError('DEADLINE', describeStall(silenceMsMax, positions)));
   };
-  let timer = clock.setTimer(Math.min(LOOK_EVERY_MS, silenceMsMax), look);
+  let timer = clock.setTimer(Math.min(CHECK_INTERVAL_MS, silenceMsMax), check);
   const limits = {
     timeoutMs: Number.POSITIVE_INFINITY,
     signal: signal === undefined ? silence.signal : AbortSignal.any([signal, silence.signal]),
   };
   try {
     for (let isBehind = true; isBehind; ) {
-      const begun = { atMs: clock.now(), position: positionOfAll() };
+      const start = { atMs: clock.now(), position: positionOfAll() };
       await Promise.all(groups.map((group) => group.readBarrier(limits)));
-      isBehind = clock.now() - begun.atMs > readMsMax && positionOfAll() !== begun.position;
+      isBehind = clock.now() - start.atMs > readMsMax && positionOfAll() !== start.position;
     }
   } finally {
     timer.cancel();
@@ -72,7 +72,7 @@ class Position {
   }
 
   /** The number of aborted snapshots since the applied index last advanced. */
-  get broken(): number {
+  get aborted(): number {
     return this.#group.snapshots.failed - this.#failedBefore;
   }
 
@@ -84,21 +84,21 @@ class Position {
       this.#appliedIndex = appliedIndex;
       this.#failedBefore = failed;
     }
-    const { phase, bytes } = (this.broken < BROKEN_MAX ? incoming : undefined) ?? {};
+    const { phase, bytes } = (this.aborted < ABORTED_SNAPSHOTS_MAX ? incoming : undefined) ?? {};
     return [appliedIndex, lastLog.index, phase, bytes].join(' ');
   }
 }
 
-function whyNothing(silenceMsMax: number, positions: readonly Position[]): string {
-  const broken = positions.reduce((sum, position) => sum + position.broken, 0);
-  if (broken < BROKEN_MAX) return `Nothing was received from a leader for ${silenceMsMax} ms.`;
+function describeStall(silenceMsMax: number, positions: readonly Position[]): string {
+  const aborted = positions.reduce((sum, position) => sum + position.aborted, 0);
+  if (aborted < ABORTED_SNAPSHOTS_MAX) return `Nothing was received from a leader for ${silenceMsMax} ms.`;
   return (
-    `The metadata snapshot transfer was aborted ${broken} times. Check the log of the leader. This node needs ` +
+    `The metadata snapshot transfer was aborted ${aborted} times. Check the log of the leader. This node needs ` +
     'enough disk space for the whole snapshot, and a stable connection.'
   );
 }
 
-function howFar(groups: readonly LaggingGroup[]): string | undefined {
+function describeProgress(groups: readonly LaggingGroup[]): string | undefined {
   for (const { snapshots } of groups) {
     const { phase, bytes = 0 } = snapshots.incoming ?? {};
     const size = `${Math.round(bytes / MiB)} MiB`;

@@ -3,11 +3,11 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Disk } from '@robustmq/wal';
-import { foundCluster } from './bootstrap-cluster.js';
+import { bootstrapCluster } from './bootstrap-cluster.js';
 import { channelCredentials } from './client/first-byte-timeout.js';
 import type { CloseStack } from './close-stack.js';
 import type { NodeId } from './core/types.js';
-import { Founding } from './driver/bootstrap.js';
+import { Bootstrap } from './driver/bootstrap.js';
 import { type Introduction, introductionOf } from './driver/bootstrap-introduction.js';
 import { clusterIdOf, IdentityFile } from './driver/node-identity.js';
 import { MetaError } from './errors.js';
@@ -16,11 +16,11 @@ import type { MetaNodeDeps } from './meta-node-deps.js';
 import { joinAsLearner } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { logDirectoryIn } from './storage/directories.js';
-import { meetOverGrpc, PeerService } from './transport/bootstrap-rpc.js';
+import { introduceOverGrpc, PeerService } from './transport/bootstrap-rpc.js';
 
 const LATE_FOUNDER =
   'rejected a node with an empty directory that tried to bootstrap, because this cluster already exists. To join, it needs meta.join = true and a node_id that was never used';
-const STRANGER =
+const FOREIGN_NODE =
   'rejected a node of another cluster that tried to bootstrap with this node: correct its cluster_name or its meta.peers';
 
 export interface ClaimedNode {
@@ -45,18 +45,18 @@ export async function claimNode(
   await disk.makeDirectory(directory);
   await lockDirectory(disk, directory, closing);
   const file = await IdentityFile.open(disk, { directory, cluster, node, prng: prng.fork('incarnation') });
-  await refuseLostLog(disk, directory, file);
+  await checkLogExists(disk, directory, file);
   const founders = options.bootstrap ? [node] : options.founders;
-  const founding = options.join ? undefined : new Founding(file, founders, deps.logger);
-  const strangers = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
+  const founding = options.join ? undefined : new Bootstrap(file, founders, deps.logger);
+  const rejections = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
   const answer = async (other: Introduction) => {
     // The response tells the other node that it does not belong here, and it exits.
     if (file.identity.clusterId !== undefined && file.identity.founders.get(other.node) !== other.incarnation)
-      strangers.say(
+      rejections.say(
         { caller: other.node, cluster: other.cluster, founders: other.founders },
-        other.cluster === cluster ? LATE_FOUNDER : STRANGER,
+        other.cluster === cluster ? LATE_FOUNDER : FOREIGN_NODE,
       );
-    await founding?.hear(other);
+    await founding?.handleIntroduction(other);
     return founding?.introduction ?? introductionOf(file, []);
   };
   const peerService = new PeerService(node, answer);
@@ -64,7 +64,7 @@ export async function claimNode(
   deps.rpc?.mount(RaftPeerServiceService, { ...peerService.service });
   const learned = new Map<NodeId, string>();
   if (file.identity.clusterId === undefined) {
-    if (founding) await found(founding, options, deps);
+    if (founding) await bootstrapNode(founding, options, deps);
     else await join(file, learned, { options, deps });
   }
   const { clusterId } = file.identity;
@@ -82,26 +82,26 @@ async function lockDirectory(disk: Disk, directory: string, closing: CloseStack)
 }
 
 /** Throws if the log is missing. A node that has voted or acknowledged entries must not restart with an empty log. */
-async function refuseLostLog(disk: Disk, directory: string, { identity }: IdentityFile): Promise<void> {
+async function checkLogExists(disk: Disk, directory: string, { identity }: IdentityFile): Promise<void> {
   const log = logDirectoryIn(directory);
   if (!identity.begun || ((await disk.exists(log)) && (await disk.list(log)).length > 0)) return;
   const message = `The Raft log is missing from ${log}: this node has lost its votes and acknowledgements. Remove the member and add the node under a new id, with meta.join and an empty directory.`;
   throw new MetaError('DAMAGED', message);
 }
 
-async function found(founding: Founding, options: ResolvedMetaOptions, deps: MetaNodeDeps): Promise<void> {
+async function bootstrapNode(founding: Bootstrap, options: ResolvedMetaOptions, deps: MetaNodeDeps): Promise<void> {
   const { node, addresses, credentials, secret, startTimeoutMs } = options;
   const { clock, logger, signal } = deps;
-  refuseLateBootstrap(founding, options);
+  checkBootstrapAllowed(founding, options);
   if (options.bootstrap && options.founders.length > 1) {
     logger.warn({ node }, 'bootstrapping a single-node cluster as requested; the other nodes must join it');
   }
-  await foundCluster({
+  await bootstrapCluster({
     founding,
     self: node,
     meet:
       deps.introductions?.meet ??
-      meetOverGrpc({ self: node, addresses, credentials: channelCredentials(credentials), secret, clock }),
+      introduceOverGrpc({ self: node, addresses, credentials: channelCredentials(credentials), secret, clock }),
     clock,
     logger,
     timeoutMs: startTimeoutMs,
@@ -111,7 +111,7 @@ async function found(founding: Founding, options: ResolvedMetaOptions, deps: Met
 }
 
 /** Throws on a single-node bootstrap if the other founders may already have created a cluster with this node. */
-function refuseLateBootstrap(founding: Founding, { bootstrap, node }: ResolvedMetaOptions): void {
+function checkBootstrapAllowed(founding: Bootstrap, { bootstrap, node }: ResolvedMetaOptions): void {
   if (!bootstrap || founding.introduction.standing !== 'agreed' || founding.founders.length === 1) return;
   const others = founding.founders.filter((id) => id !== node).join(', ');
   const message = `Node ${node} has agreed with nodes ${others} to bootstrap a cluster, which they may already have done. Start it without --bootstrap, or with an empty metadata directory if none of them has ever served requests.`;

@@ -3,7 +3,14 @@ export type { MetaService } from './meta-service.js';
 export type { MetaOptions } from './options.js';
 export { copyMetadata } from './repair/copy-metadata.js';
 export type { RepairPlan } from './repair/quorum-repair-plan.js';
-export { type MendedMetadata, mendMetadata } from './repair/repair-metadata.js';
+export {
+  type RepairedMetadata,
+  /** @deprecated Use RepairedMetadata. */
+  type RepairedMetadata as MendedMetadata,
+  repairMetadata,
+  /** @deprecated Use repairMetadata. */
+  repairMetadata as mendMetadata,
+} from './repair/repair-metadata.js';
 export {
   planRepair,
   type RepairDeps,

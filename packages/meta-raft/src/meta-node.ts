@@ -14,13 +14,13 @@ import { MetaForwardServiceService } from './gen/robustmq/raft/v1/raft.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
 import type { MetaGroupService, MetaService } from './meta-service.js';
 import { MetaMetrics, type MetaReadings } from './metrics.js';
-import { type NodeParts, openNode } from './open-node.js';
+import { type NodeComponents, openNode } from './open-node.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { type OpenGroup, ServedGroup } from './served-group.js';
 import { mountEtcdGroups } from './service/etcd-services.js';
 import { createForwardService } from './service/forward-service.js';
 import { createProposalService } from './service/proposal-service.js';
-import { ProposalMeasure } from './service/proposal-target.js';
+import { ProposalCounters } from './service/proposal-target.js';
 import type { MemberView, ServiceContext } from './service/service-context.js';
 import { GrpcPeerTransport } from './transport/grpc-peer-transport.js';
 
@@ -29,10 +29,10 @@ const REFUSALS_MS = 60_000;
 
 /** One node of the metadata service. It wires up the components and manages their lifecycle. */
 export class MetaNode implements MetaService {
-  readonly #parts: NodeParts;
+  readonly #components: NodeComponents;
   readonly #served: ReadonlyMap<GroupName, ServedGroup>;
   readonly #first: ServedGroup;
-  readonly #proposals = new ProposalMeasure();
+  readonly #proposals = new ProposalCounters();
   #phase: 'starting' | 'serving' | 'closed' = 'starting';
   #closed: Promise<void> | undefined;
 
@@ -50,10 +50,10 @@ export class MetaNode implements MetaService {
     }
   }
 
-  private constructor(parts: NodeParts) {
-    this.#parts = parts;
-    const metrics = new MetaMetrics(parts.deps.metrics, () => this.#readings());
-    const served = parts.groups.map((open) => new ServedGroup({ ...parts, ...open, metrics }));
+  private constructor(components: NodeComponents) {
+    this.#components = components;
+    const metrics = new MetaMetrics(components.deps.metrics, () => this.#readings());
+    const served = components.groups.map((open) => new ServedGroup({ ...components, ...open, metrics }));
     this.#served = new Map(served.map((group) => [group.name, group]));
     this.#first = this.#group('metadata');
   }
@@ -78,16 +78,16 @@ export class MetaNode implements MetaService {
 
   /** Resolves when the node is ready to serve clients. */
   async start(signal: AbortSignal | undefined): Promise<void> {
-    const { options, deps, cluster, raft, guard } = this.#parts;
+    const { options, deps, cluster, raft, guard } = this.#components;
     // Serve peers first, because they may need this node to elect a leader.
     this.#mountForPeers();
     await guard.start();
     cluster.refreshPeers();
     raft.start();
     await this.#caughtUp(signal);
-    for (const moved of cluster.movedInWords()) deps.logger.warn(moved); // based on the up-to-date membership
+    for (const moved of cluster.addressWarnings()) deps.logger.warn(moved); // based on the up-to-date membership
     this.#mountForClients();
-    void cluster.seekVote();
+    void cluster.requestPromotion();
     this.#phase = 'serving';
     const { term, leader, appliedIndex } = this.status();
     deps.logger.info({ node: options.node, term, leader, appliedIndex }, 'metadata service ready');
@@ -103,7 +103,7 @@ export class MetaNode implements MetaService {
   }
 
   whyLeaderless(): string | undefined {
-    return this.status().leader === undefined ? this.#parts.cluster.whyLeaderless() : undefined;
+    return this.status().leader === undefined ? this.#components.cluster.whyLeaderless() : undefined;
   }
 
   isWritable(): boolean {
@@ -111,7 +111,7 @@ export class MetaNode implements MetaService {
   }
 
   warnings(): readonly string[] {
-    const { raft, options, guard } = this.#parts;
+    const { raft, options, guard } = this.#components;
     const short = this.#shortMembers();
     if (short.length === 0) return [];
     const left = guard.freeBytes === undefined ? 'too little' : `${Math.floor(guard.freeBytes / MiB)} MiB`;
@@ -129,11 +129,11 @@ export class MetaNode implements MetaService {
   async #close(): Promise<void> {
     const wasServing = this.#phase === 'serving';
     this.#phase = 'closed';
-    const { closing, cluster } = this.#parts;
+    const { closing, cluster } = this.#components;
     // Transfer the first group first, because the other groups follow its leader.
     if (wasServing) {
       for (const { group } of this.#served.values()) await this.#handOver(group);
-      await cluster.giveUpVote();
+      await cluster.demoteBeforeShutdown();
     }
     await closing.close();
   }
@@ -143,7 +143,7 @@ export class MetaNode implements MetaService {
   }
 
   async #handOver(group: OpenGroup['group']): Promise<void> {
-    const { options, deps } = this.#parts;
+    const { options, deps } = this.#components;
     await group.handOver({ timeoutMs: options.electionMs }).catch((error: unknown) => {
       // The peers will elect a leader after a timeout instead.
       deps.logger.debug({ error: errorMessage(error) }, 'leadership transfer failed');
@@ -151,7 +151,7 @@ export class MetaNode implements MetaService {
   }
 
   async #caughtUp(signal: AbortSignal | undefined): Promise<void> {
-    const { options, deps, cluster } = this.#parts;
+    const { options, deps, cluster } = this.#components;
     const { clock, onProgress = () => {} } = deps;
     const silenceMsMax = options.startTimeoutMs;
     const groups = [...this.#served.values()].map(({ group }) => group);
@@ -166,12 +166,12 @@ export class MetaNode implements MetaService {
         leader === undefined
           ? `No leader of the metadata service was found within ${seconds} s. A majority of the nodes (${peers}) must run and reach each other; check their addresses, the shared secret, and their logs.`
           : `This node has not caught up with the metadata, and received nothing from the leader, node ${leader}, for ${seconds} s. Check the log of that node and the network between the two.`;
-      throw new MetaError('UNAVAILABLE', [message, ...cluster.movedInWords()].join(' '), { cause: error });
+      throw new MetaError('UNAVAILABLE', [message, ...cluster.addressWarnings()].join(' '), { cause: error });
     }
   }
 
   #mountForPeers(): void {
-    const { options, deps, transport, cluster, claimed } = this.#parts;
+    const { options, deps, transport, cluster, claimed } = this.#components;
     const { rpc } = deps;
     if (!rpc) return;
     if (transport instanceof GrpcPeerTransport) claimed.peerService.open(transport.service);
@@ -195,14 +195,14 @@ export class MetaNode implements MetaService {
   }
 
   #mountForClients(): void {
-    const { rpc } = this.#parts.deps;
+    const { rpc } = this.#components.deps;
     if (!rpc) return;
     const contexts = [...this.#served.values()].map((group) => [group.name, this.#contextOf(group)] as const);
     mountEtcdGroups(new Map(contexts), (definition, implementation) => rpc.mount(definition, implementation));
   }
 
   #contextOf(served: ServedGroup): ServiceContext {
-    const { deps, options, cluster, claimed } = this.#parts;
+    const { deps, options, cluster, claimed } = this.#components;
     const { clock, prng, logger } = deps;
     return {
       clusterName: options.cluster,
@@ -227,12 +227,12 @@ export class MetaNode implements MetaService {
 
   /** Returns the members known to be low on disk space. Only the leader knows about its peers. */
   #shortMembers(): readonly NodeId[] {
-    const { raft } = this.#parts;
+    const { raft } = this.#components;
     return allMembers(this.status().membership).filter((node) => raft.space.of(node) === 'short');
   }
 
   #view(served: ServedGroup): MemberView {
-    const { claimed, cluster } = this.#parts;
+    const { claimed, cluster } = this.#components;
     const { node, term, leader, commitIndex, appliedIndex } = served.status();
     const { membership } = this.status();
     const members = allMembers(membership).map((id) => ({
@@ -254,7 +254,7 @@ export class MetaNode implements MetaService {
   }
 
   #readings(): MetaReadings {
-    const { groups, logStore, raft, transport, guard } = this.#parts;
+    const { groups, logStore, raft, transport, guard } = this.#components;
     return {
       groups: [...this.#served.values()].map((group) => group.readings()),
       peers: transport instanceof GrpcPeerTransport ? transport.statistics : [],

@@ -2,7 +2,7 @@ import { type Histogram, type MetricSample, type MetricsRegistry, nullMetrics } 
 import type { Space } from './driver/member-disk-space.js';
 import type { GroupStatus } from './driver/replication.js';
 import type { SnapshotMeasure, SnapshotStatistics } from './driver/snapshot-exchange.js';
-import type { ProposalMeasure } from './service/proposal-target.js';
+import type { ProposalCounters } from './service/proposal-target.js';
 import type { MetaState } from './state/meta-state.js';
 import type { PeerStatistics } from './transport/grpc-peer-transport.js';
 
@@ -36,7 +36,7 @@ export interface MetaReadings {
   readonly peers: readonly PeerStatistics[];
   readonly logBytesSinceCheckpoint: number;
   readonly disk: DiskReadings;
-  readonly proposals: ProposalMeasure;
+  readonly proposals: ProposalCounters;
   /** The number of event-loop stalls longer than a tick. */
   readonly stalls: number;
 }
@@ -134,7 +134,7 @@ function registerGroups(registry: MetricsRegistry, read: () => readonly GroupRea
   }
 }
 
-function registerStreams(registry: MetricsRegistry, read: () => ProposalMeasure): void {
+function registerStreams(registry: MetricsRegistry, read: () => ProposalCounters): void {
   registry.gauge(
     { name: 'meta_proposal_streams', help: 'Open proposal streams from clients and followers' },
     () => read().streams,

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { whyLeaderless } from './no-leader-diagnosis.js';
 
 const why = (heard: readonly number[], lastLeader: number | undefined, voters = [1, 2, 3]) =>
-  whyLeaderless({ self: 2, voters, heard, lastLeader });
+  whyLeaderless({ self: 2, voters, connected: heard, lastLeader });
 
 it('names the leader that only this node does not hear, and the network between the two', () => {
   expect(why([3], 1)).toBe(

@@ -6,26 +6,26 @@ export interface Leaderless {
   readonly self: NodeId;
   readonly voters: readonly NodeId[];
   /** The members to which this node is connected. */
-  readonly heard: readonly NodeId[];
+  readonly connected: readonly NodeId[];
   /** The last known leader. */
   readonly lastLeader: NodeId | undefined;
 }
 
-export function whyLeaderless({ self, voters, heard, lastLeader }: Leaderless): string {
-  const unheard = voters.filter((node) => node !== self && !heard.includes(node));
-  const there = voters.length - unheard.length;
+export function whyLeaderless({ self, voters, connected, lastLeader }: Leaderless): string {
+  const unreachable = voters.filter((node) => node !== self && !connected.includes(node));
+  const reachable = voters.length - unreachable.length;
   const majority = Math.floor(voters.length / 2) + 1;
-  const heardVoters = voters.filter((node) => heard.includes(node));
-  if (there < majority) {
-    const whom = heardVoters.length === 0 ? 'no other metadata node' : `only ${nodes(heardVoters)}`;
+  const connectedVoters = voters.filter((node) => connected.includes(node));
+  if (reachable < majority) {
+    const whom = connectedVoters.length === 0 ? 'no other metadata node' : `only ${nodes(connectedVoters)}`;
     const wanted =
       voters.length === 1
         ? `${nodes(voters)} has the only vote`
         : `${majority} of ${nodes(voters)} must be running and reach each other`;
-    return `this node reaches ${whom}, and ${wanted}. Start ${nodes(unheard)}, or check the network between them`;
+    return `this node reaches ${whom}, and ${wanted}. Start ${nodes(unreachable)}, or check the network between them`;
   }
-  if (lastLeader !== undefined && unheard.includes(lastLeader))
-    return `this node reaches ${nodes(heardVoters)}, but not node ${lastLeader}, the last metadata leader. If node ${lastLeader} is running, check the network between nodes ${self} and ${lastLeader}`;
+  if (lastLeader !== undefined && unreachable.includes(lastLeader))
+    return `this node reaches ${nodes(connectedVoters)}, but not node ${lastLeader}, the last metadata leader. If node ${lastLeader} is running, check the network between nodes ${self} and ${lastLeader}`;
   return 'there is currently no metadata leader; an election takes a few seconds';
 }
 

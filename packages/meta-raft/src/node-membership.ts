@@ -17,10 +17,10 @@ import { whyLeaderless } from './no-leader-diagnosis.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { plainText } from './rpc-credentials.js';
 import type { ClusterAccess } from './service/cluster-access.js';
-import { giveUpVote, type JoinedCluster, type JoinOptions, joinCluster, promoteSelf } from './service/join-cluster.js';
+import { demoteSelf, type JoinedCluster, type JoinOptions, joinCluster, promoteSelf } from './service/join-cluster.js';
 import type { CommandResult } from './state/command.js';
 
-export interface NodeClusterParts {
+export interface NodeClusterDeps {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
   /** The member addresses that this node learned when it joined during this startup. */
@@ -31,10 +31,10 @@ export interface NodeClusterParts {
 }
 
 /** How long a shutdown waits for unresponsive members. */
-const GIVE_UP_VOTE_MS = 2_000;
+const DEMOTION_TIMEOUT_MS = 2_000;
 
 export class NodeCluster implements ClusterAccess {
-  readonly #parts: NodeClusterParts;
+  readonly #parts: NodeClusterDeps;
   readonly #addresses: MemberAddresses;
   readonly #group: RaftGroup<CommandResult>;
   readonly #others: readonly RaftGroup<CommandResult>[];
@@ -45,7 +45,7 @@ export class NodeCluster implements ClusterAccess {
   /** The cached gRPC client for the leader. */
   #leader: { readonly address: string; readonly client: ClusterClient } | undefined;
 
-  constructor(parts: NodeClusterParts) {
+  constructor(parts: NodeClusterDeps) {
     this.#parts = parts;
     const { groups, options, deps } = parts;
     const [first, ...others] = groups;
@@ -55,7 +55,9 @@ export class NodeCluster implements ClusterAccess {
     first.onLeadership((now) => {
       this.#lastLeader = (now.role === 'leader' ? options.node : now.leader) ?? this.#lastLeader;
     });
-    this.#addresses = new MemberAddresses(new Map([...parts.learned, ...options.addresses]), () => this.#everybody());
+    this.#addresses = new MemberAddresses(new Map([...parts.learned, ...options.addresses]), () =>
+      this.#membersOfAllGroups(),
+    );
     const { clock, logger } = deps;
     this.#alignment = new GroupAlignment({ first, others, clock, logger, retryMs: options.electionMs });
   }
@@ -84,7 +86,7 @@ export class NodeCluster implements ClusterAccess {
     });
   }
 
-  async standDown(timeoutMs: number): Promise<'here' | ClusterClient> {
+  async stepDown(timeoutMs: number): Promise<'here' | ClusterClient> {
     await this.#group.handOver({ timeoutMs });
     await this.#group.readBarrier({ timeoutMs }); // afterwards this node knows the new leader
     const leader = this.leader();
@@ -92,7 +94,7 @@ export class NodeCluster implements ClusterAccess {
     throw new MetaError('UNAVAILABLE', 'The new leader cannot be reached from here. Nothing was changed; try again.');
   }
 
-  async goOnWithout(node: NodeId, timeoutMs: number): Promise<void> {
+  async demoteStoppingVoter(node: NodeId, timeoutMs: number): Promise<void> {
     const { voters } = this.membership();
     if (!voters.includes(node) || !isEven(voters.length)) return;
     await this.change([{ change: 'add-learner', node }], timeoutMs);
@@ -107,8 +109,8 @@ export class NodeCluster implements ClusterAccess {
     const group = this.#group;
     if (!group.matchOf(node)) return 'unheard';
     // A dead node may have the whole log, but must not be promoted.
-    const isThere = group.hears(node) && [group, ...this.#others].every((each) => hasCaughtUp(each, node));
-    return isThere ? 'caught-up' : 'behind';
+    const isReady = group.isPeerActive(node) && [group, ...this.#others].every((each) => hasCaughtUp(each, node));
+    return isReady ? 'caught-up' : 'behind';
   }
 
   leader(): 'here' | ClusterClient | undefined {
@@ -136,19 +138,19 @@ export class NodeCluster implements ClusterAccess {
     const { options, transport } = this.#parts;
     const { voters } = this.membership();
     const heard = allMembers(this.membership()).filter((node) => transport.addressOf?.(node) !== undefined);
-    return whyLeaderless({ self: options.node, voters, heard, lastLeader: this.#lastLeader });
+    return whyLeaderless({ self: options.node, voters, connected: heard, lastLeader: this.#lastLeader });
   }
 
   membershipChanged(): void {
     this.refreshPeers();
-    this.#alignment.look();
+    this.#alignment.schedulePass();
   }
 
   /**
    * Returns a warning with advice for each node whose configured address differs from the one in the membership. Peers
    * use the old address until the member is updated.
    */
-  movedInWords(): string[] {
+  addressWarnings(): string[] {
     const { addresses } = this.#parts.options;
     if (addresses.size < 2) return []; // meta.peers may be unset
     return [...addresses].flatMap(([node, address]) => {
@@ -162,7 +164,7 @@ export class NodeCluster implements ClusterAccess {
   /** Updates the transport's peers from the current membership. */
   refreshPeers(): void {
     const { options, transport } = this.#parts;
-    const { retired } = this.#everybody();
+    const { retired } = this.#membersOfAllGroups();
     transport.setPeers(this.#addresses.peersOf(options.node), retired);
     if (!retired?.includes(options.node)) return;
     const message = `Node ${options.node} was removed from the cluster. Stop it; to rejoin, it needs an empty directory and a new id.`;
@@ -173,7 +175,7 @@ export class NodeCluster implements ClusterAccess {
    * Returns the membership plus removed nodes that are still in another group. That group may need them to commit their
    * removal.
    */
-  #everybody(): Membership {
+  #membersOfAllGroups(): Membership {
     const membership = this.membership();
     const staying = this.#others.flatMap((group) => {
       const other = group.status().membership;
@@ -192,7 +194,7 @@ export class NodeCluster implements ClusterAccess {
   }
 
   /** Requests promotion to voter until it succeeds, however long catching up takes. Never rejects. */
-  async seekVote(): Promise<void> {
+  async requestPromotion(): Promise<void> {
     const { options, deps } = this.#parts;
     const { node } = options;
     while (this.membership().learners.includes(node)) {
@@ -213,15 +215,15 @@ export class NodeCluster implements ClusterAccess {
    * Demotes this node to a learner before shutdown, so that, for example, the other node of a two-node cluster still
    * has a quorum. After a restart, requestPromotion() restores the vote. Never rejects.
    */
-  async giveUpVote(): Promise<void> {
+  async demoteBeforeShutdown(): Promise<void> {
     const { options, deps } = this.#parts;
     if (allMembers(this.membership()).length < 2 || this.#group.status().leader === undefined) return;
     try {
-      await this.#group.readBarrier({ timeoutMs: GIVE_UP_VOTE_MS }); // afterwards the membership is up to date
-      if (!isEven(this.membership().voters.length) || (await this.standDown(GIVE_UP_VOTE_MS)) === 'here') return;
+      await this.#group.readBarrier({ timeoutMs: DEMOTION_TIMEOUT_MS }); // afterwards the membership is up to date
+      if (!isEven(this.membership().voters.length) || (await this.stepDown(DEMOTION_TIMEOUT_MS)) === 'here') return;
       const members = [...this.#addresses.peersOf(options.node).values()];
-      const asking = { ...joinOptions(options, deps, this.#closed.signal), members, timeoutMs: GIVE_UP_VOTE_MS };
-      await giveUpVote(asking);
+      const request = { ...joinOptions(options, deps, this.#closed.signal), members, timeoutMs: DEMOTION_TIMEOUT_MS };
+      await demoteSelf(request);
     } catch (error) {
       deps.logger.debug({ error: errorMessage(error) }, 'this node is stopping without having been demoted');
     }

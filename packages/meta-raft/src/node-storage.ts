@@ -4,7 +4,7 @@ import { directoryBytes } from './storage/directory-size.js';
 import type { SpaceGuard } from './storage/disk-space-guard.js';
 import type { MetaStateMachine } from './storage/meta-state-machine.js';
 
-export interface NodeStorageParts {
+export interface NodeStorageDeps {
   readonly disk: Disk;
   readonly directory: string;
   readonly machine: MetaStateMachine;
@@ -12,7 +12,7 @@ export interface NodeStorageParts {
 }
 
 /** Returns the storage operations that the Maintenance service needs. */
-export function nodeStorage({ disk, directory, machine, guard }: NodeStorageParts): StorageAccess {
+export function nodeStorage({ disk, directory, machine, guard }: NodeStorageDeps): StorageAccess {
   return {
     snapshot: () => machine.snapshot(),
     sizes: async () => {

@@ -26,7 +26,7 @@ import { RaftLogStore } from './storage/raft-log-store.js';
 import { StateCopy } from './storage/state-backup.js';
 import { GrpcPeerTransport } from './transport/grpc-peer-transport.js';
 
-export interface NodeParts {
+export interface NodeComponents {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
   readonly claimed: ClaimedNode;
@@ -48,11 +48,11 @@ export async function openNode(
   options: ResolvedMetaOptions,
   deps: MetaNodeDeps,
   closing: CloseStack,
-): Promise<NodeParts> {
+): Promise<NodeComponents> {
   const { directory, node } = options;
   const { disk, clock, logger, metrics } = deps;
   const guard = new SpaceGuard({ ...options.space, directory }, { disk, clock, logger });
-  await guard.makeRoom();
+  await guard.freeSpaceForStartup();
   const claimed = await claimNode(options, deps, closing);
   const { identity } = claimed.file;
   const logStore = await RaftLogStore.open(
@@ -60,7 +60,7 @@ export async function openNode(
     { disk, clock, logger, metrics, onProgress: deps.onProgress },
   );
   closing.push('raft log', () => logStore.close());
-  refuseOtherGroups(options, identity, logStore.recoveredGroups);
+  checkGroups(options, identity, logStore.recoveredGroups);
   const machines = new Map<GroupName, MetaStateMachine>();
   for (const name of options.groups) machines.set(name, await openMachine(name, { options, deps, closing }));
   const spool = await SnapshotSpool.open(disk, `${directory}/incoming`);
@@ -95,7 +95,7 @@ export async function openNode(
   }
   await claimed.file.change(({ begun }) => (begun ? undefined : { begun: true }));
   closing.push('raft', () => raft.close());
-  for (const machine of machines.values()) closing.push('waiting for space', () => machine.giveUpWaiting());
+  for (const machine of machines.values()) closing.push('waiting for space', () => machine.stopWaitingForSpace());
   closing.push('space guard', () => guard.stop());
   cluster = new NodeCluster({
     options,
@@ -110,7 +110,7 @@ export async function openNode(
 
 async function openMachine(
   name: GroupName,
-  { options, deps, closing }: Pick<NodeParts, 'options' | 'deps' | 'closing'>,
+  { options, deps, closing }: Pick<NodeComponents, 'options' | 'deps' | 'closing'>,
 ): Promise<MetaStateMachine> {
   const { disk, clock, logger, openDatabase = openLevelDatabase, onProgress } = deps;
   const open = () => openDatabase(stateDirectoryIn(options.directory, name));
@@ -130,7 +130,7 @@ async function openMachine(
 async function recoverGroup(
   name: GroupName,
   machine: MetaStateMachine,
-  from: Pick<NodeParts, 'options' | 'deps' | 'logStore'> & { readonly identity: NodeIdentity },
+  from: Pick<NodeComponents, 'options' | 'deps' | 'logStore'> & { readonly identity: NodeIdentity },
 ): Promise<{ readonly group: GroupId; readonly raft: Raft }> {
   const { options, deps, identity, logStore } = from;
   const group = GROUP_IDS[name];
@@ -151,7 +151,7 @@ async function recoverGroup(
  * Throws if the configured groups differ from those in the directory. Groups are fixed at bootstrap, because a group
  * added later would vote with an empty log.
  */
-function refuseOtherGroups(
+function checkGroups(
   { groups, directory }: ResolvedMetaOptions,
   { begun, joined }: NodeIdentity,
   recovered: readonly GroupId[],

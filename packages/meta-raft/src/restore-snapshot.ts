@@ -37,7 +37,7 @@ export interface RestoreDeps {
 }
 
 /** The position at which a group's log starts: the applied position of its state. */
-interface BegunLog {
+interface LogStart {
   readonly group: GroupId;
   readonly at: LogPosition;
 }
@@ -55,7 +55,7 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
   const { directory, file: path, nodeId } = options;
   const { disk = nodeDisk() } = deps;
   await disk.makeDirectory(directory);
-  await refuseUsed(disk, directory);
+  await checkEmpty(disk, directory);
   const lock = await disk.lock(directory);
   try {
     const file = await disk.open(path, 'read').catch((error: unknown) => {
@@ -63,7 +63,7 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
     });
     try {
       const streams = await openSnapshotFile(file);
-      const logs: BegunLog[] = [];
+      const logs: LogStart[] = [];
       const restored: RestoredState[] = [];
       for (const { group, chunks } of streams) {
         const name = groupNameOf(group);
@@ -73,7 +73,7 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
         const state = stateDirectoryIn(directory, name);
         restored.push(
           await restoreState(state, deps, (machine) =>
-            machine.restore({ index, term, membership: aloneIs(nodeId) }, chunks()),
+            machine.restore({ index, term, membership: singleNodeMembership(nodeId) }, chunks()),
           ),
         );
         logs.push({ group, at: { index, term } });
@@ -83,7 +83,7 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
         const message = `${path} has no group metadata: take a snapshot without naming a group.`;
         throw new MetaError('INVALID', message);
       }
-      await beginLogs(disk, directory, logs);
+      await createLogs(disk, directory, logs);
       await claim(disk, options, deps.prng);
       return { keys: restored.reduce((sum, { keys }) => sum + keys, 0), revision: first.revision };
     } finally {
@@ -94,7 +94,7 @@ export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps
   }
 }
 
-async function refuseUsed(disk: Disk, directory: string): Promise<void> {
+async function checkEmpty(disk: Disk, directory: string): Promise<void> {
   const names = (await disk.list(directory)).filter((name) => !name.endsWith('.lock') && name !== 'LOCK');
   if (names.length === 0) return;
   const found = names.slice(0, 3).join(', ');
@@ -117,7 +117,7 @@ async function restoreState(
   }
 }
 
-async function beginLogs(disk: Disk, directory: string, logs: readonly BegunLog[]): Promise<void> {
+async function createLogs(disk: Disk, directory: string, logs: readonly LogStart[]): Promise<void> {
   const log = await RaftLogStore.open({ directory: logDirectoryIn(directory) }, { disk, clock: systemClock });
   try {
     const writes = logs.map(({ group, at }) => {
@@ -140,6 +140,6 @@ async function claim(disk: Disk, { directory, clusterName, nodeId }: RestoreOpti
   });
 }
 
-function aloneIs(node: NodeId): Membership {
+function singleNodeMembership(node: NodeId): Membership {
   return { voters: [node], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 }

@@ -31,7 +31,7 @@ export interface OpenGroup {
   readonly group: RaftGroup<CommandResult>;
 }
 
-export interface ServedGroupParts extends OpenGroup {
+export interface ServedGroupDeps extends OpenGroup {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
   readonly cluster: NodeCluster;
@@ -44,9 +44,9 @@ export interface ServedGroupParts extends OpenGroup {
 export class ServedGroup {
   readonly access: ReplicatedStateAccess;
   readonly client: MetaClient;
-  readonly #parts: ServedGroupParts;
+  readonly #parts: ServedGroupDeps;
 
-  constructor(parts: ServedGroupParts) {
+  constructor(parts: ServedGroupDeps) {
     this.#parts = parts;
     const { name, options, deps, group, machine, cluster, metrics, closing } = parts;
     const { clock, logger } = deps;

@@ -5,8 +5,8 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
-import { foundCluster } from '../src/bootstrap-cluster.js';
-import { Founding } from '../src/driver/bootstrap.js';
+import { bootstrapCluster } from '../src/bootstrap-cluster.js';
+import { Bootstrap } from '../src/driver/bootstrap.js';
 import { type Introduction, introductionOf } from '../src/driver/bootstrap-introduction.js';
 import { IdentityFile } from '../src/driver/node-identity.js';
 import { PeerIncarnations } from '../src/driver/peer-incarnations.js';
@@ -19,7 +19,7 @@ class Founder {
   readonly #prng: Prng;
   #disk: SimDisk;
   #lives = 0;
-  founding!: Founding; // set by boot(), which comes first
+  founding!: Bootstrap; // set by boot(), which comes first
   file!: IdentityFile; // likewise
 
   constructor(id: number, prng: Prng) {
@@ -32,8 +32,8 @@ class Founder {
     const prng = this.#prng.fork(`life ${this.#lives++}`);
     await this.#disk.makeDirectory('/data');
     this.file = await IdentityFile.open(this.#disk, { directory: '/data', cluster: 'c', node: this.id, prng });
-    this.founding = new Founding(this.file, founders, nullLogger);
-    await this.founding.begin();
+    this.founding = new Bootstrap(this.file, founders, nullLogger);
+    await this.founding.start();
   }
 
   async crash(): Promise<void> {
@@ -48,8 +48,8 @@ class Founder {
 
   /** As over the wire: what was said may be old when it arrives. */
   async asks(other: Founder, said: Introduction = this.founding.introduction): Promise<void> {
-    await other.founding.hear(said);
-    await this.founding.hear(other.founding.introduction);
+    await other.founding.handleIntroduction(said);
+    await this.founding.handleIntroduction(other.founding.introduction);
   }
 }
 
@@ -127,7 +127,7 @@ describe('founders', () => {
     });
     // And it does not help that nobody else can be asked.
     await three_.crash();
-    await three_.founding.begin();
+    await three_.founding.start();
     expect(three_.founding.state.state).toBe('meeting');
   });
 
@@ -136,7 +136,7 @@ describe('founders', () => {
     const alone = new Founder(2, createPrng('alone'));
     await alone.boot([2]);
     expect(alone.founding.state.state).toBe('founded');
-    await one.founding.hear(introductionOf(alone.file, []));
+    await one.founding.handleIntroduction(introductionOf(alone.file, []));
     expect(one.founding.state).toMatchObject({
       state: 'refused',
       error: { code: 'ALREADY_FOUNDED', message: expect.stringContaining('meta.join') },
@@ -149,7 +149,7 @@ describe('founders', () => {
     const lines: string[] = [];
     const logger = { ...nullLogger, info: (fields: object | string) => void lines.push(JSON.stringify(fields)) };
     let reachable = false;
-    const waiting = foundCluster({
+    const waiting = bootstrapCluster({
       founding: one.founding,
       self: 1,
       meet: async (peer) => {
@@ -182,7 +182,7 @@ describe('founders', () => {
     const lines: string[] = [];
     const logger = { ...nullLogger, info: (fields: object | string) => void lines.push(JSON.stringify(fields)) };
     let isWrong = true;
-    const waiting = foundCluster({
+    const waiting = bootstrapCluster({
       founding: one.founding,
       self: 1,
       meet: async (peer) => {
@@ -222,8 +222,8 @@ describe('founders', () => {
       late.push(founding.introduction);
       const old = late.filter(({ node }) => node === a.id);
       const how = prng.pick(['late', 'one-way', 'both ways', 'both ways', 'both ways'] as const);
-      if (how === 'late') await b.founding.hear(prng.pick(old));
-      else if (how === 'one-way') await b.founding.hear(founding.introduction);
+      if (how === 'late') await b.founding.handleIntroduction(prng.pick(old));
+      else if (how === 'one-way') await b.founding.handleIntroduction(founding.introduction);
       else await a.asks(b);
       for (const { file: each } of founders) {
         const { clusterId, founders: met, incarnation, node } = each.identity;

@@ -7,7 +7,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { connectMeta } from '../src/client/connect-meta.js';
 import type { ConnectMetaOptions } from '../src/client/connect-options.js';
 import type { KnownMembers } from '../src/client/member-discovery.js';
-import { SoloStateAccess } from '../src/memory/memory-state-access.js';
+import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
 import { type ProposalServer, startProposalServer } from './proposal-server.js';
 
 const open: (() => unknown)[] = [];
@@ -18,14 +18,14 @@ afterEach(async () => {
 });
 
 async function startNode(): Promise<{ readonly port: number }> {
-  const node = await startProposalServer(new SoloStateAccess(new ManualClock()));
+  const node = await startProposalServer(new MemoryStateAccess(new ManualClock()));
   open.push(() => node.stop());
   return { port: Number(node.address.split(':')[1]) };
 }
 
 /** Nodes that share one state, and name all of them as members. */
 async function startCluster(clusterId: string, size: number): Promise<ProposalServer[]> {
-  const state = new SoloStateAccess(new ManualClock());
+  const state = new MemoryStateAccess(new ManualClock());
   const nodes = await Promise.all(Array.from({ length: size }, () => startProposalServer(state)));
   for (const node of nodes) {
     node.members = { clusterId, addresses: nodes.map(({ address }) => address) };

@@ -27,7 +27,7 @@ import {
   type WatchResponse,
 } from '../src/gen/etcdserverpb/rpc.js';
 import { Event_EventType } from '../src/gen/mvccpb/kv.js';
-import { SoloStateAccess } from '../src/memory/memory-state-access.js';
+import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
 import { mountEtcdServices } from '../src/service/etcd-services.js';
 
 const b = (text: string) => Buffer.from(text);
@@ -55,7 +55,7 @@ function ask<Request, Response>(stub: Stub<Request, Response>, request: Request)
 }
 
 let clock: ManualClock;
-let access: SoloStateAccess;
+let access: MemoryStateAccess;
 let server: Server;
 let kv: KVClient;
 let lease: LeaseClient;
@@ -68,7 +68,7 @@ beforeEach(async () => {
   leader = 3;
   shortMembers = [];
   clock = new ManualClock();
-  access = new SoloStateAccess(clock);
+  access = new MemoryStateAccess(clock);
   server = new Server();
   const view = () => ({
     clusterId: '14841639068965178418',

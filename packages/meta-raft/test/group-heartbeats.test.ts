@@ -6,7 +6,7 @@ import type { GroupMessage, PeerTransport } from '../src/driver/peer-transport.j
 import { type MetaService, startMeta } from '../src/index.js';
 import type { LevelDatabase } from '../src/storage/level-database.js';
 import { openMemoryDatabase } from '../src/testing/level-memory-database.js';
-import { SimWires } from '../src/testing/simple-network.js';
+import { SimpleNetwork } from '../src/testing/simple-network.js';
 
 const GROUPS = ['metadata', 'mqtt', 'offset'] as const;
 
@@ -22,7 +22,7 @@ async function settled(clock: ManualClock, work: Promise<unknown>): Promise<void
 
 it('the heartbeats of all groups travel in one frame to each peer, and there are turns for them alone', async () => {
   const clock = new ManualClock();
-  const wires = new SimWires(clock, 2);
+  const wires = new SimpleNetwork(clock, 2);
   const frames: { readonly from: number; readonly atMs: number; readonly messages: readonly GroupMessage[] }[] = [];
   const watched = (node: number): PeerTransport => {
     const transport = wires.transport(node);

@@ -2,7 +2,7 @@ import { expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { isOver } from '@robustmq/stdx/moment';
 import { pause } from '@robustmq/stdx/pause';
-import { settled } from '../src/client/abortable.js';
+import { abortable } from '../src/client/abortable.js';
 import { LeaseRenewer, type LeaseRenewerOptions } from '../src/client/lease-renewer.js';
 import { createMemoryMeta } from '../src/testing/index.js';
 
@@ -27,7 +27,7 @@ async function setUp(options: Partial<LeaseRenewerOptions> = {}) {
       const delayMs = delaysMs.shift();
       const delay = delayMs === undefined ? new Promise(() => {}) : pause(clock, delayMs);
       const response = renew(id);
-      return settled(
+      return abortable(
         Promise.allSettled([response, delay]).then(() => response),
         signal,
       );

@@ -5,10 +5,10 @@ import { connectMeta } from '../src/client/connect-meta.js';
 import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
 import { MetaProposalServiceService } from '../src/gen/robustmq/raft/v1/proposal.js';
 import { createMemoryMeta } from '../src/memory/memory-meta.js';
-import { SoloStateAccess } from '../src/memory/memory-state-access.js';
+import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
 import { mountEtcdServices } from '../src/service/etcd-services.js';
 import { createProposalService } from '../src/service/proposal-service.js';
-import { ProposalMeasure } from '../src/service/proposal-target.js';
+import { ProposalCounters } from '../src/service/proposal-target.js';
 import { type ContractSubject, describeMetaClient } from './meta-client-contract.js';
 
 describeMetaClient('memory', async (): Promise<ContractSubject> => {
@@ -25,7 +25,7 @@ describeMetaClient('memory', async (): Promise<ContractSubject> => {
 
 async function overGrpc(writes: 'calls' | 'streams'): Promise<ContractSubject> {
   const clock = new ManualClock();
-  const access = new SoloStateAccess(clock);
+  const access = new MemoryStateAccess(clock);
   const server = new Server();
   mountEtcdServices(
     {
@@ -54,7 +54,7 @@ async function overGrpc(writes: 'calls' | 'streams'): Promise<ContractSubject> {
       leader: () => undefined,
       limits: DEFAULT_REQUEST_LIMITS,
       window: { proposalsMax: 3, bytesMax: 1000 },
-      measure: new ProposalMeasure(),
+      measure: new ProposalCounters(),
     });
     server.addService(MetaProposalServiceService, service);
   }

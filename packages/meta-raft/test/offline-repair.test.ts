@@ -13,7 +13,7 @@ import type { Entry } from '../src/core/types.js';
 import { GROUP_IDS } from '../src/driver/group-id.js';
 import type { LogWrite } from '../src/driver/log-store.js';
 import { IdentityFile } from '../src/driver/node-identity.js';
-import { mendMetadata } from '../src/repair/repair-metadata.js';
+import { repairMetadata } from '../src/repair/repair-metadata.js';
 import { repairQuorum } from '../src/repair/repair-quorum.js';
 import { openLevelDatabase } from '../src/storage/level-database.js';
 import { MetaStateMachine } from '../src/storage/meta-state-machine.js';
@@ -85,21 +85,21 @@ describe('The repair of damaged metadata', () => {
   it('keeps the entries up to the damage, and counts the rest as lost', async () => {
     await stoppedNode([1], THREE_WRITES);
     await damage('entry 3');
-    expect(await mendMetadata(options(), deps)).toMatchObject({ refusal: undefined, lostChanges: 2 });
+    expect(await repairMetadata(options(), deps)).toMatchObject({ refusal: undefined, lostChanges: 2 });
     expect(await positions()).toEqual(['2/1']);
   });
 
   it('does not bring back entries that a later leader overwrote', async () => {
     await stoppedNode([1], [...THREE_WRITES, { entries: [entry(2, 2)] }, { entries: [entry(3, 2)] }]);
     await fs.writeFile(join(directory, 'raft-log', 'checkpoint'), 'damaged');
-    expect(await mendMetadata(options(), deps)).toMatchObject({ refusal: undefined, lostChanges: 0 });
+    expect(await repairMetadata(options(), deps)).toMatchObject({ refusal: undefined, lostChanges: 0 });
     expect(await positions()).toEqual(['2/2', '3/2']);
   });
 
   it('refuses a member of a cluster, which may have acknowledged what it lost', async () => {
     await stoppedNode([1, 2, 3], THREE_WRITES);
     await damage('entry 3');
-    expect((await mendMetadata(options(), deps)).refusal).toContain('member of a cluster with node 2, 3');
+    expect((await repairMetadata(options(), deps)).refusal).toContain('member of a cluster with node 2, 3');
     await expect(openLog()).rejects.toMatchObject({ code: 'DAMAGED' });
   });
 
@@ -107,12 +107,12 @@ describe('The repair of damaged metadata', () => {
     await stoppedNode([1, 2, 3], THREE_WRITES);
     await damage('entry 3');
     await fs.rm(join(directory, 'state'), { recursive: true });
-    expect((await mendMetadata(options(), deps)).refusal).toBe('both the log and the state are damaged');
+    expect((await repairMetadata(options(), deps)).refusal).toBe('both the log and the state are damaged');
     await expect(openLog()).rejects.toMatchObject({ code: 'DAMAGED' });
   });
 
   it('refuses a state that the compacted log cannot rebuild', async () => {
     await stoppedNode([1], [{ reset: { index: 9, term: 2 }, entries: [entry(10, 2)] }]);
-    expect((await mendMetadata(options(), deps)).refusal).toContain('the log does not go back far enough');
+    expect((await repairMetadata(options(), deps)).refusal).toContain('the log does not go back far enough');
   });
 });

@@ -6,7 +6,7 @@ import type { KnownMembers } from '../src/client/member-discovery.js';
 import { type ClusterServer, ClusterService, type Member } from '../src/gen/etcdserverpb/rpc.js';
 import { MetaProposalServiceService } from '../src/gen/robustmq/raft/v1/proposal.js';
 import { createProposalService } from '../src/service/proposal-service.js';
-import { ProposalMeasure, type ProposalTarget, type ProposalWindow } from '../src/service/proposal-target.js';
+import { ProposalCounters, type ProposalTarget, type ProposalWindow } from '../src/service/proposal-target.js';
 
 export interface ProposalServer {
   readonly address: string;
@@ -14,7 +14,7 @@ export interface ProposalServer {
   leader: string | undefined;
   /** How many messages with proposals it was sent on all streams, and the sizes of them. */
   readonly batches: number[];
-  readonly measure: ProposalMeasure;
+  readonly measure: ProposalCounters;
   /** What it answers when it is asked who the members are; by default nothing. */
   members: KnownMembers | undefined;
   /** Breaks every stream. */
@@ -26,7 +26,7 @@ export async function startProposalServer(
   window: ProposalWindow = { proposalsMax: 100, bytesMax: 1_000_000 },
 ): Promise<ProposalServer> {
   const server = new Server();
-  const measure = new ProposalMeasure();
+  const measure = new ProposalCounters();
   const state: Omit<ProposalServer, 'address' | 'stop'> = {
     leader: undefined,
     members: undefined,

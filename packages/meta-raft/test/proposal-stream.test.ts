@@ -12,7 +12,7 @@ import {
   ReadConsistency,
   type SubmitResponse,
 } from '../src/gen/robustmq/raft/v1/proposal.js';
-import { SoloStateAccess } from '../src/memory/memory-state-access.js';
+import { MemoryStateAccess } from '../src/memory/memory-state-access.js';
 import type { ProposalTarget } from '../src/service/proposal-target.js';
 import type { CommandBody, CommandResult } from '../src/state/command.js';
 import { encodeCommand } from '../src/state/command-codec.js';
@@ -39,7 +39,7 @@ interface Asked {
 }
 
 /** The state, with its writes in the test's hands. */
-function submittingBy(access: SoloStateAccess, submit: ProposalTarget['submit']): ProposalTarget {
+function submittingBy(access: MemoryStateAccess, submit: ProposalTarget['submit']): ProposalTarget {
   return {
     ...{ state: access.state, readBarrier: () => access.readBarrier(), proposeHere: submit, submit },
     keepLeaseAliveHere: (id) => access.keepLeaseAliveHere(id),
@@ -49,7 +49,7 @@ function submittingBy(access: SoloStateAccess, submit: ProposalTarget['submit'])
 /** Holds every proposal until the test answers it. */
 class HeldTarget {
   readonly asked: Asked[] = [];
-  readonly access = new SoloStateAccess(new ManualClock());
+  readonly access = new MemoryStateAccess(new ManualClock());
   readonly target = submittingBy(this.access, (command) => this.#hold(command));
   #waiting: { count: number; resolve: () => void } | undefined;
 
@@ -82,8 +82,8 @@ describe('a stream of proposals', () => {
     return server;
   }
 
-  function solo(): SoloStateAccess {
-    const access = new SoloStateAccess(new ManualClock());
+  function solo(): MemoryStateAccess {
+    const access = new MemoryStateAccess(new ManualClock());
     closing.push(() => access.close());
     return access;
   }

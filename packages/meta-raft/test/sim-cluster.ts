@@ -13,7 +13,7 @@ import { MetaNode } from '../src/meta-node.js';
 import { resolveMetaOptions } from '../src/options.js';
 import type { LevelDatabase } from '../src/storage/level-database.js';
 import { openMemoryDatabase } from '../src/testing/level-memory-database.js';
-import { SimWires } from '../src/testing/simple-network.js';
+import { SimpleNetwork } from '../src/testing/simple-network.js';
 
 export const IDS = [1, 2, 3];
 const PEERS = Object.fromEntries(IDS.map((id) => [id, `node-${id}:1`]));
@@ -38,7 +38,7 @@ class PausableClock extends ManualClock {
 
 export class SimCluster {
   readonly clock = new PausableClock();
-  readonly wires = new SimWires(this.clock, 2);
+  readonly wires = new SimpleNetwork(this.clock, 2);
   readonly #prng = createPrng('sim-cluster');
   readonly #disks = new Map(IDS.map((id) => [id, new SimDisk(this.#prng.fork(`disk ${id}`))]));
   readonly #services = new Map<number, MetaService>();

@@ -122,7 +122,7 @@ export const PLANTED_FAULTS = [
     what: 'nobody tells a leader that it was succeeded, nor a candidate that its term has passed',
     from: 362,
     file: `${CORE}/handle-message.ts`,
-    changes: [['answerPassedTerm(state, message);\n    return;', 'return;']],
+    changes: [['respondToStaleTerm(state, message);\n    return;', 'return;']],
   },
   {
     name: 'two-pending-changes',
@@ -325,6 +325,6 @@ export const PLANTED_FAULTS = [
     what: 'a follower whose appends were lost is never sent another',
     from: 2,
     file: `${CORE}/progress.ts`,
-    changes: [['    this.heardAtTick = tick;\n    this.#resume();', '    this.heardAtTick = tick;']],
+    changes: [['    this.lastActiveTick = tick;\n    this.#resume();', '    this.lastActiveTick = tick;']],
   },
 ];

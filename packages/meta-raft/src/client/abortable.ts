@@ -1,5 +1,5 @@
 /** Settles like `call`, or rejects with the signal's reason if the signal aborts first. */
-export function settled<T>(call: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+export function abortable<T>(call: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return call;
   return new Promise((resolve, reject) => {
     const onAbort = () => reject(signal.reason);

@@ -7,7 +7,7 @@ import { resolveConnectOptions } from './connect-options.js';
 import { Endpoints } from './endpoints.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
-import { type KnownMembers, MemberWatch } from './member-discovery.js';
+import { type KnownMembers, MemberDiscovery } from './member-discovery.js';
 import type { MetaClient } from './meta-client.js';
 
 export interface ConnectMetaDeps {
@@ -35,7 +35,7 @@ export function connectMeta(options: ConnectMetaOptions, deps: ConnectMetaDeps =
     credentials: options.credentials,
     ...(group === undefined ? {} : { headers: { [GROUP_KEY]: group } }),
   });
-  const members = new MemberWatch({ endpoints, known: options.members, onMembers, clock, logger });
+  const members = new MemberDiscovery({ endpoints, known: options.members, onMembers, clock, logger });
   return new GrpcMetaClient({
     group: group ?? 'metadata',
     endpoints,
@@ -46,7 +46,7 @@ export function connectMeta(options: ConnectMetaOptions, deps: ConnectMetaDeps =
     clock,
     prng: deps.prng ?? createPrng(randomBytes(8).toString('hex')),
     logger,
-    onAnswer: () => members.begin(),
+    onAnswer: () => members.start(),
     onClose: () => members.close(),
   });
 }

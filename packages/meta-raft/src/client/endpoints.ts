@@ -64,7 +64,7 @@ export class Endpoints {
   /** Never empty, because the configured addresses are never removed. */
   #list: readonly Endpoint[];
   #current: Endpoint;
-  readonly #given: ReadonlySet<string>;
+  readonly #configured: ReadonlySet<string>;
   readonly #opening: { readonly credentials: ChannelCredentials; readonly options: ChannelOptions };
   readonly #headers: Readonly<Record<string, string>>;
   readonly login: EtcdLogin | undefined;
@@ -88,8 +88,8 @@ export class Endpoints {
       credentials: channelCredentials(options.credentials),
       options: { ...CHANNEL_OPTIONS, ...channelOptions },
     };
-    this.#given = new Set(options.addresses);
-    this.#list = [...this.#given].map((address) => this.open(address));
+    this.#configured = new Set(options.addresses);
+    this.#list = [...this.#configured].map((address) => this.open(address));
     this.#current = at(this.#list, 0);
   }
 
@@ -102,7 +102,7 @@ export class Endpoints {
   }
 
   /** Fails over to the next endpoint, unless another caller already has. */
-  moveOn(from: Endpoint): void {
+  failOver(from: Endpoint): void {
     if (this.#current !== from) return;
     const next = (this.#list.indexOf(from) + 1) % this.#list.length;
     this.#current = at(this.#list, next);
@@ -123,7 +123,7 @@ export class Endpoints {
 
   /** Removes all endpoints except these and the configured ones. */
   keepOnly(addresses: readonly string[]): void {
-    const isKept = ({ address }: Endpoint) => this.#given.has(address) || addresses.includes(address);
+    const isKept = ({ address }: Endpoint) => this.#configured.has(address) || addresses.includes(address);
     const left = this.#list.filter((endpoint) => !isKept(endpoint));
     if (left.length === 0) return;
     this.#list = this.#list.filter(isKept);

@@ -76,23 +76,23 @@ export class EtcdLogin {
   }
 
   /** Returns a retryable error if the call failed only because its token was rejected; otherwise undefined. */
-  expired(error: unknown, shown: string | undefined): MetaError | undefined {
+  expired(error: unknown, sentToken: string | undefined): MetaError | undefined {
     if (!(error instanceof MetaError) || error.code !== 'UNAUTHENTICATED') return undefined;
-    if (!this.refused(errorMessage(error.cause), shown)) return undefined;
+    if (!this.refused(errorMessage(error.cause), sentToken)) return undefined;
     return new MetaError('UNAVAILABLE', 'The etcd auth token has expired; nothing was done.', { cause: error });
   }
 
   /** Returns whether etcd rejected only the token, so that the call can be retried after ready(). */
-  refused(reason: string, shown: string | undefined): boolean {
+  refused(reason: string, sentToken: string | undefined): boolean {
     if (!TOKEN_REFUSED.some((text) => reason.includes(text))) return false;
-    this.forget(shown);
+    this.invalidate(sentToken);
     return true;
   }
 
   /** Invalidates a rejected token, unless it was already replaced. The next call then logs in again. */
-  forget(shown: string | undefined): void {
+  invalidate(sentToken: string | undefined): void {
     const current = this.#state.kind === 'not wanted' ? undefined : this.token;
-    if (this.#state.kind !== 'under way' && current === shown) this.#state = { kind: 'out' };
+    if (this.#state.kind !== 'under way' && current === sentToken) this.#state = { kind: 'out' };
   }
 
   #authenticate({ address, auth }: LoginServer): Promise<LoginState> {

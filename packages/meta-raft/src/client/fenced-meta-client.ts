@@ -29,13 +29,13 @@ export interface Fence {
 export async function raiseFence(meta: MetaClient, fence: Fence, options?: CallOptions): Promise<void> {
   const { key, epoch } = fence;
   for (;;) {
-    const held = await meta.get(key, options);
-    const standing = held ? Number(held.value.toString()) : 0;
-    if (standing === epoch) return;
-    if (standing > epoch) throw overtaken(fence, held);
+    const stored = await meta.get(key, options);
+    const current = stored ? Number(stored.value.toString()) : 0;
+    if (current === epoch) return;
+    if (current > epoch) throw fencedError(fence, stored);
     const { succeeded } = await meta.transact(
       {
-        when: [unchanged(key, held)],
+        when: [unchanged(key, stored)],
         then: [{ put: { key, value: Buffer.from(String(epoch)) } }],
       },
       options,
@@ -46,16 +46,16 @@ export async function raiseFence(meta: MetaClient, fence: Fence, options?: CallO
 
 /** A client whose writes can also reject with FENCED. Reads, watches and leases are delegated unchanged. */
 export class FencedMetaClient implements MetaClient {
-  readonly #under: MetaClient;
+  readonly #inner: MetaClient;
   readonly #fence: Fence;
-  readonly #stands: Compare;
-  #overtaken: MetaError | undefined;
+  readonly #fenceCondition: Compare;
+  #fencedError: MetaError | undefined;
 
-  constructor(under: MetaClient, fence: Fence) {
+  constructor(inner: MetaClient, fence: Fence) {
     const { key, epoch } = fence;
-    this.#under = under;
+    this.#inner = inner;
     this.#fence = fence;
-    this.#stands = { key, target: 'value', is: 'equal', than: Buffer.from(String(epoch)) };
+    this.#fenceCondition = { key, target: 'value', is: 'equal', than: Buffer.from(String(epoch)) };
   }
 
   async put(
@@ -80,26 +80,26 @@ export class FencedMetaClient implements MetaClient {
   }
 
   async transact({ when, then, otherwise = [] }: Transaction, options?: CallOptions): Promise<TransactionResult> {
-    if (this.#overtaken) throw this.#overtaken; // fencing is permanent
-    const result = await this.#under.transact({ when: [...when, this.#stands], then, otherwise }, options);
+    if (this.#fencedError) throw this.#fencedError; // fencing is permanent
+    const result = await this.#inner.transact({ when: [...when, this.#fenceCondition], then, otherwise }, options);
     if (result.succeeded) return result;
     // Check the fence only after a failure, because most transactions succeed. The fence only rises, so if it matches
     // now, it matched then.
     const { key, epoch } = this.#fence;
-    const standing = await this.#under.get(key, options);
-    if (standing?.value.toString() === String(epoch)) return result;
-    const refusal = overtaken(this.#fence, standing);
-    if (Number(standing?.value.toString()) > epoch) this.#overtaken = refusal;
+    const current = await this.#inner.get(key, options);
+    if (current?.value.toString() === String(epoch)) return result;
+    const refusal = fencedError(this.#fence, current);
+    if (Number(current?.value.toString()) > epoch) this.#fencedError = refusal;
     throw refusal;
   }
 
-  get: MetaClient['get'] = (key, options) => this.#under.get(key, options);
-  range: MetaClient['range'] = (selector, options) => this.#under.range(selector, options);
-  grantLease: MetaClient['grantLease'] = (ttlMs, options) => this.#under.grantLease(ttlMs, options);
-  keepLeaseAlive: MetaClient['keepLeaseAlive'] = (id, options) => this.#under.keepLeaseAlive(id, options);
-  revokeLease: MetaClient['revokeLease'] = (id, options) => this.#under.revokeLease(id, options);
-  watch: MetaClient['watch'] = (selector, options) => this.#under.watch(selector, options);
-  close: MetaClient['close'] = () => this.#under.close();
+  get: MetaClient['get'] = (key, options) => this.#inner.get(key, options);
+  range: MetaClient['range'] = (selector, options) => this.#inner.range(selector, options);
+  grantLease: MetaClient['grantLease'] = (ttlMs, options) => this.#inner.grantLease(ttlMs, options);
+  keepLeaseAlive: MetaClient['keepLeaseAlive'] = (id, options) => this.#inner.keepLeaseAlive(id, options);
+  revokeLease: MetaClient['revokeLease'] = (id, options) => this.#inner.revokeLease(id, options);
+  watch: MetaClient['watch'] = (selector, options) => this.#inner.watch(selector, options);
+  close: MetaClient['close'] = () => this.#inner.close();
 
   async #change(operation: Operation, options: CallOptions | undefined): Promise<TransactionResult> {
     const result = await this.transact({ when: [], then: [operation] }, options);
@@ -108,7 +108,7 @@ export class FencedMetaClient implements MetaClient {
   }
 }
 
-function overtaken({ key, epoch }: Fence, standing: KeyValue | undefined): MetaError {
-  const found = standing ? `epoch ${standing.value.toString()}` : 'nothing';
+function fencedError({ key, epoch }: Fence, current: KeyValue | undefined): MetaError {
+  const found = current ? `epoch ${current.value.toString()}` : 'nothing';
   return new MetaError('FENCED', `${key} holds ${found}, not ${epoch}: another process has taken over`);
 }

@@ -12,7 +12,7 @@ export interface AskedNode {
 }
 
 /** A healthy node responds within milliseconds. */
-const ANSWER_MS_MAX = 2_000;
+const TIMEOUT_MS = 2_000;
 
 /**
  * Resolves with a node's cluster id, even without a quorum. Undefined if the node does not respond, for example because
@@ -27,7 +27,7 @@ export async function clusterIdAt(
   if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
   try {
     return await new Promise((resolve) => {
-      client.status({}, metadata, { deadline: clock.wallTime() + ANSWER_MS_MAX }, (error, answer) =>
+      client.status({}, metadata, { deadline: clock.wallTime() + TIMEOUT_MS }, (error, answer) =>
         resolve(error ? undefined : answer.header?.clusterId),
       );
     });

@@ -4,7 +4,7 @@
 import { type CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
 
 /** The timeout for the server's first bytes. */
-const ANSWER_MS_MAX = 2_000;
+const FIRST_BYTE_TIMEOUT_MS = 2_000;
 
 /** Wraps the given credentials (plaintext by default) with the first-byte timeout. */
 export function channelCredentials(given: ChannelCredentials | undefined): ChannelCredentials {
@@ -44,9 +44,10 @@ class LimitedCredentials extends ChannelCredentials {
         // On rejection, grpc-js destroys the socket.
         if (phase === 'closed') return Promise.reject(new Error('the channel was closed'));
         connected = socket;
-        socket.setTimeout(ANSWER_MS_MAX, () => {
+        socket.setTimeout(FIRST_BYTE_TIMEOUT_MS, () => {
           socket.setTimeout(0);
-          if (isSilent(socket)) socket.destroy(new Error(`no response within ${ANSWER_MS_MAX} ms of connecting`));
+          if (isSilent(socket))
+            socket.destroy(new Error(`no response within ${FIRST_BYTE_TIMEOUT_MS} ms of connecting`));
         });
         return connector.connect(socket);
       },

@@ -71,7 +71,7 @@ export class GrpcCalls {
           return answer;
         } catch (error) {
           const known = endpoints.login?.expired(error, token) ?? error;
-          if (known instanceof MetaError && isTransient(known)) endpoints.moveOn(endpoint);
+          if (known instanceof MetaError && isTransient(known)) endpoints.failOver(endpoint);
           throw known;
         }
       },

@@ -4,12 +4,12 @@ import { MetaError } from '../errors.js';
 import type { Command, CommandResult, RangeQuery, RequestIdentity, StateTransaction } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
 import type { LeaseId } from '../state/record-codec.js';
-import { settled } from './abortable.js';
+import { abortable } from './abortable.js';
 import { queryToWire, transactionToWire } from './etcd-requests.js';
 import { rangeAnswerFromWire, transactionResultFromWire } from './etcd-responses.js';
 import { GrpcCalls, type GrpcCallsInit } from './grpc-calls.js';
 import { GrpcWatch } from './grpc-watch.js';
-import { guardsItself, unclearRepeat } from './idempotent-writes.js';
+import { ambiguousRetry, isAppliedAtMostOnce } from './idempotent-writes.js';
 import { KeepAliveStream } from './keep-alive-stream.js';
 import type {
   CallOptions,
@@ -153,7 +153,7 @@ export class GrpcMetaClient implements MetaClient {
       () => true,
       async (attempt) => {
         const { current } = this.#init.endpoints;
-        return this.#calls.within(attempt, current, this.#keepAlives.ask(id, current));
+        return this.#calls.within(attempt, current, this.#keepAlives.renew(id, current));
       },
     );
     if (ttlMs > 0) return { ttlMs };
@@ -168,7 +168,7 @@ export class GrpcMetaClient implements MetaClient {
         this.#calls.call(({ lease }) => lease.leaseRevoke.bind(lease), { request, attempt, options, identity }),
       );
     } catch (error) {
-      const byEarlier = this.#forgetful && tally.ambiguous > 0;
+      const byEarlier = this.#lacksDeduplication && tally.ambiguous > 0;
       if (!byEarlier || !(error instanceof MetaError) || error.code !== 'LEASE_NOT_FOUND') throw error;
     }
   }
@@ -205,11 +205,11 @@ export class GrpcMetaClient implements MetaClient {
 
   async #transact(transaction: StateTransaction, options: CallOptions): Promise<Transacted> {
     const tally = { ambiguous: 0 };
-    const twice = this.#forgetful && guardsItself(transaction) ? 'harmless' : 'unsafe';
+    const twice = this.#lacksDeduplication && isAppliedAtMostOnce(transaction) ? 'harmless' : 'unsafe';
     const result = await this.#write({ options, twice, tally }, (attempt, identity) =>
       this.#transactOnce(transaction, { attempt, options, identity }),
     );
-    if (this.#forgetful && tally.ambiguous > 0 && result.branch === 'otherwise') throw unclearRepeat();
+    if (this.#lacksDeduplication && tally.ambiguous > 0 && result.branch === 'otherwise') throw ambiguousRetry();
     return result;
   }
 
@@ -229,7 +229,7 @@ export class GrpcMetaClient implements MetaClient {
   }
 
   /** True if the service does not deduplicate retries. */
-  get #forgetful(): boolean {
+  get #lacksDeduplication(): boolean {
     return this.#init.writeRetries === 'when-safe';
   }
 
@@ -251,7 +251,7 @@ export class GrpcMetaClient implements MetaClient {
   /** Sends a command over the proposal stream. Resolves with undefined, without effect, if the endpoint has none. */
   async #streamed(command: Command, options: SubmitOptions): Promise<Transacted | undefined> {
     const endpoint = this.#init.endpoints.current;
-    if (this.#forgetful || !this.#proposals.isOfferedBy(endpoint)) return undefined;
+    if (this.#lacksDeduplication || !this.#proposals.isOfferedBy(endpoint)) return undefined;
     try {
       return accepted(await this.#proposals.submit(endpoint, encodeCommand(command), options), 'transacted');
     } catch (error) {
@@ -264,10 +264,10 @@ export class GrpcMetaClient implements MetaClient {
     { options, twice, tally }: Write,
     call: (attempt: Attempt, identity: RequestIdentity) => Promise<Result>,
   ): Promise<Result> {
-    const repeats = !this.#forgetful;
+    const repeats = !this.#lacksDeduplication;
     if (repeats)
-      await settled(
-        this.#requests.introduced((identity) => this.#introduce(identity)),
+      await abortable(
+        this.#requests.ensureRegistered((identity) => this.#register(identity)),
         options.signal,
       );
     const identity = this.#requests.begin();
@@ -285,7 +285,7 @@ export class GrpcMetaClient implements MetaClient {
     }
   }
 
-  async #introduce(identity: RequestIdentity): Promise<void> {
+  async #register(identity: RequestIdentity): Promise<void> {
     const nothing: StateTransaction = { when: [], then: [], otherwise: [] };
     await this.#calls.attempts(
       {},

@@ -215,7 +215,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
     const denied = DENIED.test(cancelReason);
     if (denied && this.#phase.phase === 'streaming' && this.#init.endpoints.login && this.#denials++ === 0) {
       const { endpoint, token } = this.#phase;
-      this.#init.endpoints.login.forget(token);
+      this.#init.endpoints.login.invalidate(token);
       this.#phase = { phase: 'logging in', endpoint };
       call.cancel();
       this.#retry(endpoint, new MetaError('UNAVAILABLE', `The etcd auth token may have expired: ${cancelReason}.`));
@@ -236,7 +236,7 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
       return;
     }
     const { clock, endpoints, logger } = this.#init;
-    endpoints.moveOn(endpoint);
+    endpoints.failOver(endpoint);
     const delayMs = this.#backoff.nextDelayMs();
     logger.debug({ delayMs, fromRevision: this.#nextRevision, reason: error.message }, 'reconnecting a watch');
     const timer = clock.setTimer(delayMs, () => {

@@ -8,7 +8,7 @@ import type { StateTransaction } from '../state/command.js';
  * Revisions are never reused, so the condition fails permanently after the first success. Conditions on `version`,
  * `value` or absence give no such guarantee, because other writes can make them true again.
  */
-export function guardsItself({ when, then, otherwise }: StateTransaction): boolean {
+export function isAppliedAtMostOnce({ when, then, otherwise }: StateTransaction): boolean {
   if (otherwise.some(({ op }) => op !== 'range')) return false;
   return when.some((condition) => {
     if (condition.is !== 'equal' || condition.range.end !== '') return false;
@@ -30,7 +30,7 @@ function changes(operation: Change, key: string): boolean {
 }
 
 /** Returns the error for a retry whose condition failed, possibly because an earlier attempt succeeded. */
-export function unclearRepeat(): MetaError {
+export function ambiguousRetry(): MetaError {
   return new MetaError(
     'OUTCOME_UNKNOWN',
     'The response to a transaction was lost, and its conditions failed on retry: either it was applied, or another client changed the keys first. Read the keys to find out.',

@@ -27,7 +27,7 @@ export class KeepAliveStream {
   }
 
   /** Resolves with the renewed TTL in milliseconds, or 0 if the lease does not exist. Rejects if the stream breaks. */
-  ask(id: LeaseId, endpoint: Endpoint): Promise<number> {
+  renew(id: LeaseId, endpoint: Endpoint): Promise<number> {
     // After a failover, close the stream to the previous endpoint.
     if (this.#open && this.#open.endpoint !== endpoint) this.close();
     const open = this.#open ?? this.#connect(endpoint);

@@ -2,7 +2,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { MetaError } from '../errors.js';
 import type { CommandBody, CommandResult, RequestIdentity } from '../state/command.js';
 import type { LeaseId } from '../state/record-codec.js';
-import { settled } from './abortable.js';
+import { abortable } from './abortable.js';
 import { LocalWatch } from './local-watch.js';
 import type {
   CallOptions,
@@ -63,7 +63,7 @@ export class LocalMetaClient implements MetaClient {
     this.#checkOpen();
     const query = toQuery(selector, options, this.#deps.limits);
     const { access } = this.#deps;
-    if (options.consistency !== 'serializable') await settled(access.readBarrier(options), options.signal);
+    if (options.consistency !== 'serializable') await abortable(access.readBarrier(options), options.signal);
     const answer = access.state.range(query);
     if ('kind' in answer) throw new MetaError(answer.code, answer.message);
     return toRangeResult(answer, access.state.versions.revision);
@@ -106,7 +106,7 @@ export class LocalMetaClient implements MetaClient {
 
   async keepLeaseAlive(id: LeaseId, options: CallOptions = {}): Promise<{ readonly ttlMs: number }> {
     this.#checkOpen();
-    return settled(this.#deps.access.keepLeaseAlive(toLeaseId(id), options), options.signal);
+    return abortable(this.#deps.access.keepLeaseAlive(toLeaseId(id), options), options.signal);
   }
 
   async revokeLease(id: LeaseId, options: CallOptions = {}): Promise<void> {
@@ -135,19 +135,19 @@ export class LocalMetaClient implements MetaClient {
 
   async #propose(body: CommandBody, options: CallOptions): Promise<CommandResult> {
     this.#checkOpen();
-    await settled(
-      this.#requests.introduced((identity) => this.#introduce(identity)),
+    await abortable(
+      this.#requests.ensureRegistered((identity) => this.#register(identity)),
       options.signal,
     );
     const identity = this.#requests.begin();
     try {
-      return await settled(this.#deps.access.propose({ body, identity }, options), options.signal);
+      return await abortable(this.#deps.access.propose({ body, identity }, options), options.signal);
     } finally {
       this.#requests.end(identity);
     }
   }
 
-  async #introduce(identity: RequestIdentity): Promise<void> {
+  async #register(identity: RequestIdentity): Promise<void> {
     const body: CommandBody = { kind: 'transact', when: [], then: [], otherwise: [] };
     accepted(await this.#deps.access.propose({ body, identity }), 'transacted');
   }

@@ -14,7 +14,7 @@ export interface KnownMembers {
   readonly addresses: readonly string[];
 }
 
-export interface MemberWatchInit {
+export interface MemberDiscoveryInit {
   readonly endpoints: Endpoints;
   /** The last known members, possibly from an earlier process. */
   readonly known: KnownMembers | undefined;
@@ -24,28 +24,28 @@ export interface MemberWatchInit {
 }
 
 /** The polling interval. */
-const LOOK_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 /** The polling interval while no member responds. */
-const SEARCH_MS = 500;
-const ANSWER_MS_MAX = 2_000;
+const RETRY_INTERVAL_MS = 500;
+const TIMEOUT_MS = 2_000;
 
-export class MemberWatch {
-  readonly #init: MemberWatchInit;
+export class MemberDiscovery {
+  readonly #init: MemberDiscoveryInit;
   #known: KnownMembers | undefined;
   #timer: Timer | undefined;
   #state: 'idle' | 'watching' | 'closed' = 'idle';
 
-  constructor(init: MemberWatchInit) {
+  constructor(init: MemberDiscoveryInit) {
     this.#init = init;
     this.#known = init.known;
-    if (init.known) this.begin();
+    if (init.known) this.start();
   }
 
   /** Starts polling. Called on use of the cluster; idempotent. */
-  begin(): void {
+  start(): void {
     if (this.#state !== 'idle') return;
     this.#state = 'watching';
-    void this.#look();
+    void this.#poll();
   }
 
   close(): void {
@@ -53,33 +53,34 @@ export class MemberWatch {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { endpoints, clock, logger } = this.#init;
-    const asked = endpoints.current;
-    let nextMs = LOOK_MS;
+    const endpoint = endpoints.current;
+    let nextMs = POLL_INTERVAL_MS;
     try {
-      const { header, members } = await this.#ask(asked, 'linearizable');
+      const { header, members } = await this.#listMembers(endpoint, 'linearizable');
       const addresses = members.flatMap(({ clientURLs: [address] }) => (address === undefined ? [] : [address]));
       if (header && addresses.length > 0) await this.#learn({ clusterId: header.clusterId, addresses });
     } catch (error) {
-      logger.debug(`${asked.address} did not return the member list: ${errorMessage(error)}`);
-      if (isOutOfReach(error)) {
-        nextMs = SEARCH_MS;
-        if (this.#known) await this.#tryOut(this.#known);
-        endpoints.moveOn(asked);
+      logger.debug(`${endpoint.address} did not return the member list: ${errorMessage(error)}`);
+      if (isUnreachable(error)) {
+        nextMs = RETRY_INTERVAL_MS;
+        if (this.#known) await this.#probe(this.#known);
+        endpoints.failOver(endpoint);
       }
     }
-    if (this.#state === 'watching') this.#timer = clock.setTimer(nextMs, () => void this.#look());
+    if (this.#state === 'watching') this.#timer = clock.setTimer(nextMs, () => void this.#poll());
   }
 
   async #learn(members: KnownMembers): Promise<void> {
     const { endpoints, onMembers } = this.#init;
-    await this.#tryOut(members);
+    await this.#probe(members);
     if (this.#state === 'closed') return;
     endpoints.keepOnly(members.addresses); // the configured endpoints also remain
     const reached = { ...members, addresses: members.addresses.filter((address) => endpoints.has(address)) };
-    const isNews = reached.clusterId !== this.#known?.clusterId || !areSame(reached.addresses, this.#known.addresses);
-    if (!isNews || reached.addresses.length === 0) return;
+    const hasChanged =
+      reached.clusterId !== this.#known?.clusterId || !areSame(reached.addresses, this.#known.addresses);
+    if (!hasChanged || reached.addresses.length === 0) return;
     this.#known = reached;
     onMembers(reached);
   }
@@ -88,22 +89,22 @@ export class MemberWatch {
    * Probes new addresses, and adds those at which a node of this cluster responds. A member's address may be
    * unreachable from this client, and a stored address may now belong to another cluster.
    */
-  async #tryOut({ clusterId, addresses }: KnownMembers): Promise<void> {
+  async #probe({ clusterId, addresses }: KnownMembers): Promise<void> {
     const { endpoints } = this.#init;
-    const strangers = addresses.filter((address) => !endpoints.has(address));
+    const unknown = addresses.filter((address) => !endpoints.has(address));
     await Promise.all(
-      strangers.map(async (address) => {
+      unknown.map(async (address) => {
         const endpoint = endpoints.open(address);
-        const found = await this.#ask(endpoint, 'as known there').catch(() => undefined);
+        const found = await this.#listMembers(endpoint, 'as known there').catch(() => undefined);
         if (found?.header?.clusterId === clusterId && this.#state === 'watching') endpoints.add(endpoint);
         else endpoint.close();
       }),
     );
   }
 
-  #ask({ cluster }: Endpoint, how: 'linearizable' | 'as known there'): Promise<MemberListResponse> {
+  #listMembers({ cluster }: Endpoint, how: 'linearizable' | 'as known there'): Promise<MemberListResponse> {
     const { endpoints, clock } = this.#init;
-    const deadline = clock.wallTime() + ANSWER_MS_MAX;
+    const deadline = clock.wallTime() + TIMEOUT_MS;
     return new Promise((resolve, reject) => {
       cluster.memberList(
         { linearizable: how === 'linearizable' },
@@ -119,7 +120,7 @@ export class MemberWatch {
  * Returns whether the endpoint is unreachable. A standalone node or another kind of server is reachable, but lists no
  * members.
  */
-function isOutOfReach(error: unknown): boolean {
+function isUnreachable(error: unknown): boolean {
   const { code } = error as ServiceError; // grpc-js only rejects with ServiceError
   return code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
 }

@@ -19,21 +19,21 @@ import type {
 
 /** A client that transparently prefixes all keys, and hides keys outside the prefix. */
 export class NamespacedMetaClient implements MetaClient {
-  readonly #under: MetaClient;
+  readonly #inner: MetaClient;
   readonly #namespace: string;
 
-  constructor(under: MetaClient, namespace: string) {
-    this.#under = under;
+  constructor(inner: MetaClient, namespace: string) {
+    this.#inner = inner;
     this.#namespace = namespace;
   }
 
   async get(key: string, options?: RangeOptions): Promise<KeyValue | undefined> {
-    const found = await this.#under.get(this.#longKey(key), this.#longRange(options));
+    const found = await this.#inner.get(this.#longKey(key), this.#longRange(options));
     return found && this.#shortened(found);
   }
 
   async range(selector: KeySelector, options?: RangeOptions): Promise<RangeResult> {
-    const { kvs, ...rest } = await this.#under.range(this.#longSelector(selector), this.#longRange(options));
+    const { kvs, ...rest } = await this.#inner.range(this.#longSelector(selector), this.#longRange(options));
     return { ...rest, kvs: kvs.map((kv) => this.#shortened(kv)) };
   }
 
@@ -42,14 +42,14 @@ export class NamespacedMetaClient implements MetaClient {
     value: Uint8Array,
     options?: CallOptions & { readonly lease?: LeaseId },
   ): Promise<{ readonly revision: number }> {
-    return this.#under.put(this.#longKey(key), value, options);
+    return this.#inner.put(this.#longKey(key), value, options);
   }
 
   delete(
     selector: KeySelector,
     options?: CallOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    return this.#under.delete(this.#longSelector(selector), options);
+    return this.#inner.delete(this.#longSelector(selector), options);
   }
 
   async transact(transaction: Transaction, options?: CallOptions): Promise<TransactionResult> {
@@ -59,29 +59,29 @@ export class NamespacedMetaClient implements MetaClient {
       then: then.map((operation) => this.#longOperation(operation)),
       ...(otherwise ? { otherwise: otherwise.map((operation) => this.#longOperation(operation)) } : {}),
     };
-    const { results, ...rest } = await this.#under.transact(wanted, options);
+    const { results, ...rest } = await this.#inner.transact(wanted, options);
     return { ...rest, results: results.map((result) => this.#shortResult(result)) };
   }
 
   grantLease(ttlMs: number, options?: CallOptions): Promise<Lease> {
-    return this.#under.grantLease(ttlMs, options);
+    return this.#inner.grantLease(ttlMs, options);
   }
 
   keepLeaseAlive(id: LeaseId, options?: CallOptions): Promise<{ readonly ttlMs: number }> {
-    return this.#under.keepLeaseAlive(id, options);
+    return this.#inner.keepLeaseAlive(id, options);
   }
 
   revokeLease(id: LeaseId, options?: CallOptions): Promise<void> {
-    return this.#under.revokeLease(id, options);
+    return this.#inner.revokeLease(id, options);
   }
 
   watch(selector: KeySelector, options?: WatchOptions): AsyncIterable<WatchBatch> {
-    const under = this.#under.watch(this.#longSelector(selector), options);
-    return { [Symbol.asyncIterator]: () => this.#shortWatch(under[Symbol.asyncIterator]()) };
+    const inner = this.#inner.watch(this.#longSelector(selector), options);
+    return { [Symbol.asyncIterator]: () => this.#shortWatch(inner[Symbol.asyncIterator]()) };
   }
 
   close(): Promise<void> {
-    return this.#under.close();
+    return this.#inner.close();
   }
 
   /** Adds the prefix. An empty key stays empty, so that it is rejected instead of addressing the namespace itself. */
@@ -122,7 +122,7 @@ export class NamespacedMetaClient implements MetaClient {
     return { ...event, key: this.#shortKey(event.key) };
   }
 
-  #shortWatch(under: AsyncIterator<WatchBatch>): AsyncIterableIterator<WatchBatch> {
+  #shortWatch(inner: AsyncIterator<WatchBatch>): AsyncIterableIterator<WatchBatch> {
     const shortened = ({ done, value }: IteratorResult<WatchBatch>): IteratorResult<WatchBatch, undefined> => {
       if (done) return { done: true, value: undefined };
       return {
@@ -131,9 +131,9 @@ export class NamespacedMetaClient implements MetaClient {
       };
     };
     const watch: AsyncIterableIterator<WatchBatch> = {
-      next: async () => shortened(await under.next()),
+      next: async () => shortened(await inner.next()),
       return: async () => {
-        await under.return?.();
+        await inner.return?.();
         return { done: true, value: undefined };
       },
       [Symbol.asyncIterator]: () => watch,

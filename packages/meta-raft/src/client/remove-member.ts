@@ -8,7 +8,7 @@ import { channelCredentials } from './first-byte-timeout.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 /** A removal needs a leader and a quorum. */
-const ANSWER_MS_MAX = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /**
  * Removes a node from the metadata membership, so that it no longer counts toward the quorum. Any member can serve the
@@ -24,7 +24,7 @@ export async function removeMember(
   if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
   try {
     return await new Promise((resolve, reject) => {
-      client.memberRemove({ ID: String(node) }, metadata, { deadline: clock.wallTime() + ANSWER_MS_MAX }, (failure) => {
+      client.memberRemove({ ID: String(node) }, metadata, { deadline: clock.wallTime() + TIMEOUT_MS }, (failure) => {
         const error = failure ? fromRpcFailure(failure, address) : undefined;
         if (error === undefined) resolve('removed');
         else if (error instanceof MetaError && error.code === 'MEMBER_NOT_FOUND') resolve('unknown');

@@ -20,15 +20,15 @@ it('lets the state know a client again that was quiet for long, so that a repeat
     introductions.push(identity);
     apply(identity);
   };
-  await quiet.introduced(introduce);
+  await quiet.ensureRegistered(introduce);
   clock.advance(61 * MINUTE_MS);
   apply({ client: 'other', sequence: 1, settledBelow: 1, attempt: 1 }); // the state forgets who is idle
-  await quiet.introduced(introduce);
+  await quiet.ensureRegistered(introduce);
   // The first attempt was lost with the leader.
   expect(apply({ ...quiet.begin(), attempt: 2 })).toMatchObject({ kind: 'transacted' });
 
   // One write is under way: after an introduction the state would take a repeat of it for a new one.
   clock.advance(61 * MINUTE_MS);
-  await quiet.introduced(introduce);
+  await quiet.ensureRegistered(introduce);
   expect(introductions).toHaveLength(2);
 });

@@ -5,7 +5,7 @@ import type { RequestIdentity } from '../state/command.js';
 import { REQUESTS_PER_CLIENT_MAX } from '../state/request-dedup-table.js';
 
 /** A third of the idle time after which the state evicts a client (request-dedup-table.ts). */
-const INTRODUCED_MS = 20 * 60_000;
+const REGISTRATION_INTERVAL_MS = 20 * 60_000;
 
 /**
  * Numbers a client's writes, so that the state machine can deduplicate retries.
@@ -17,8 +17,8 @@ export class RequestSequence {
   readonly #client: string;
   readonly #clock: Clock;
   #next = 1;
-  #introduction: Promise<void> | undefined;
-  #introducedMs = 0;
+  #registration: Promise<void> | undefined;
+  #registeredMs = 0;
   /** The outstanding sequence numbers, in ascending order. */
   readonly #outstanding = new Set<number>();
 
@@ -48,11 +48,11 @@ export class RequestSequence {
    * The state evicts clients after an idle hour, so the registration is renewed periodically. It is renewed only while
    * no write is in flight, because the state would treat the retry of an evicted write as new.
    */
-  introduced(introduce: (identity: RequestIdentity) => Promise<void>): Promise<void> {
-    const isOld = this.#clock.now() - this.#introducedMs > INTRODUCED_MS;
-    if (isOld && this.#outstanding.size === 0) this.#introduction = undefined;
-    this.#introduction ??= this.#introduce(introduce);
-    return this.#introduction;
+  ensureRegistered(register: (identity: RequestIdentity) => Promise<void>): Promise<void> {
+    const isOld = this.#clock.now() - this.#registeredMs > REGISTRATION_INTERVAL_MS;
+    if (isOld && this.#outstanding.size === 0) this.#registration = undefined;
+    this.#registration ??= this.#register(register);
+    return this.#registration;
   }
 
   /** Ends a write, regardless of its outcome. It will not be retried. */
@@ -60,14 +60,14 @@ export class RequestSequence {
     this.#outstanding.delete(identity.sequence);
   }
 
-  async #introduce(introduce: (identity: RequestIdentity) => Promise<void>): Promise<void> {
+  async #register(register: (identity: RequestIdentity) => Promise<void>): Promise<void> {
     const identity = this.begin();
     try {
-      const askedMs = this.#clock.now();
-      await introduce({ ...identity, attempt: 0 });
-      this.#introducedMs = askedMs;
+      const sentMs = this.#clock.now();
+      await register({ ...identity, attempt: 0 });
+      this.#registeredMs = sentMs;
     } catch (error) {
-      this.#introduction = undefined; // the next write tries again
+      this.#registration = undefined; // the next write tries again
       throw error;
     } finally {
       this.end(identity);

@@ -31,7 +31,7 @@ export async function retrying<T>(options: RetryOptions, call: (attempt: Attempt
   const { clock, signal } = options;
   const deadlineMs = clock.now() + options.timeoutMs;
   const backoff = new Backoff(RETRY_BACKOFF, options.prng);
-  let unclear: MetaError | undefined;
+  let ambiguousError: MetaError | undefined;
   for (let ambiguous = 0; ; ) {
     signal?.throwIfAborted();
     try {
@@ -39,18 +39,18 @@ export async function retrying<T>(options: RetryOptions, call: (attempt: Attempt
     } catch (error) {
       if (!(error instanceof MetaError) || signal?.aborted) throw error;
       if (error.next === 'unknown') {
-        unclear = error;
+        ambiguousError = error;
         ambiguous++;
       }
       const delayMs = backoff.nextDelayMs();
-      if (!options.isRetryable(error) || clock.now() + delayMs >= deadlineMs) throw outcome(error, unclear);
+      if (!options.isRetryable(error) || clock.now() + delayMs >= deadlineMs) throw outcome(error, ambiguousError);
       await pause(clock, delayMs, signal);
     }
   }
 }
 
-function outcome(last: MetaError, unclear: MetaError | undefined): MetaError {
+function outcome(last: MetaError, ambiguousError: MetaError | undefined): MetaError {
   // An invalid request fails definitively, regardless of earlier attempts.
-  if (!unclear || last.next === 'unknown' || last.next === 'never') return last;
-  return new MetaError(last.code, last.message, { next: 'unknown', cause: last.cause ?? unclear });
+  if (!ambiguousError || last.next === 'unknown' || last.next === 'never') return last;
+  return new MetaError(last.code, last.message, { next: 'unknown', cause: last.cause ?? ambiguousError });
 }

@@ -133,20 +133,23 @@ export function fromRpcFailure(failure: ServiceError, endpoint: string, backend:
 
 function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backend): MetaError {
   const advice = ADVICE[backend];
-  const said = `${endpoint} answered: ${failure.details || failure.message}.`;
+  const detail = `${endpoint} answered: ${failure.details || failure.message}.`;
   switch (failure.code) {
     case status.UNAVAILABLE:
       if (failure.details.startsWith(NEVER_SENT)) {
         return new MetaError(
           'UNAVAILABLE',
-          `${endpoint} cannot be reached${whyNot(failure.details, backend)}; nothing was done.`,
+          `${endpoint} cannot be reached${connectionErrorDetail(failure.details, backend)}; nothing was done.`,
           {
             cause: failure,
           },
         );
       }
       // A lost connection also yields this status, so the request may have been sent.
-      return new MetaError('UNAVAILABLE', `${said} The call may be tried again.`, { cause: failure, next: 'unknown' });
+      return new MetaError('UNAVAILABLE', `${detail} The call may be tried again.`, {
+        cause: failure,
+        next: 'unknown',
+      });
     case status.DEADLINE_EXCEEDED:
       if (NEVER_PICKED.test(failure.details)) {
         return new MetaError('UNAVAILABLE', `${endpoint} cannot be reached; nothing was done.`, { cause: failure });
@@ -155,38 +158,38 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
         cause: failure,
       });
     case status.CANCELLED:
-      return new MetaError('OUTCOME_UNKNOWN', said, { cause: failure });
+      return new MetaError('OUTCOME_UNKNOWN', detail, { cause: failure });
     case status.UNAUTHENTICATED:
     case status.PERMISSION_DENIED:
-      return new MetaError('UNAUTHENTICATED', `${said} ${advice.login}`, {
+      return new MetaError('UNAUTHENTICATED', `${detail} ${advice.login}`, {
         cause: failure,
       });
     case status.RESOURCE_EXHAUSTED:
       // gRPC rejects oversized messages. If the oversized message was the response, the write may have been applied.
-      return new MetaError('OVERLOADED', said, { cause: failure, next: 'unknown' });
+      return new MetaError('OVERLOADED', detail, { cause: failure, next: 'unknown' });
     case status.INVALID_ARGUMENT:
     case status.OUT_OF_RANGE:
     case status.NOT_FOUND:
     case status.FAILED_PRECONDITION:
     case status.ALREADY_EXISTS:
-      return new MetaError('INVALID', said, { cause: failure });
+      return new MetaError('INVALID', detail, { cause: failure });
     case status.UNIMPLEMENTED:
-      return new MetaError('NOT_SUPPORTED', `${said} ${advice.address}`, { cause: failure });
+      return new MetaError('NOT_SUPPORTED', `${detail} ${advice.address}`, { cause: failure });
     default:
-      return new MetaError('OUTCOME_UNKNOWN', said, { cause: failure });
+      return new MetaError('OUTCOME_UNKNOWN', detail, { cause: failure });
   }
 }
 
 /** Returns a readable reason for a failed call, without grpc-js jargon for connection failures. */
 export function reasonOf({ details }: Pick<ServiceError, 'details'>): string {
-  return details.startsWith(NEVER_SENT) ? `no connection${whyNot(details, 'nodes')}` : details;
+  return details.startsWith(NEVER_SENT) ? `no connection${connectionErrorDetail(details, 'nodes')}` : details;
 }
 
 /** Returns the last connection error that grpc-js reports, if it has one. */
-function whyNot(details: string, backend: Backend): string {
-  const [, said = ''] = /Last error: (?:Error: )?([\s\S]*?)\. Resolution note/.exec(details) ?? [];
+function connectionErrorDetail(details: string, backend: Backend): string {
+  const [, detail = ''] = /Last error: (?:Error: )?([\s\S]*?)\. Resolution note/.exec(details) ?? [];
   // Only the last part of an OpenSSL error line gives the reason.
-  const last = /SSL routines:[^:]*:([^:]*):/.exec(said)?.[1] ?? said;
+  const last = /SSL routines:[^:]*:([^:]*):/.exec(detail)?.[1] ?? detail;
   if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(last)) return ` (${last}): ${ADVICE[backend].certificate}`;
   if (last.startsWith('Failed to connect'))
     return ` (the connection closed before the gRPC handshake: the server is stalled, or ${ADVICE[backend].tls})`;

@@ -26,7 +26,7 @@ export function preCampaign(state: RaftState): void {
   state.role = { kind: 'pre-candidate', votes };
   state.restartElectionTimer();
   if (quorumVote(state.membership, votes) === 'won') campaign(state, 'election');
-  else askForVotes(state, 'pre-vote-request', 'election');
+  else requestVotes(state, 'pre-vote-request', 'election');
 }
 
 /**
@@ -40,15 +40,15 @@ export function campaign(state: RaftState, reason: 'election' | 'transfer'): voi
   // The node's own vote counts only once it is durable (handleOwnVote), so that a crash cannot lead to a second vote.
   state.role = { kind: 'candidate', votes: new Map() };
   state.restartElectionTimer();
-  askForVotes(state, 'vote-request', reason);
+  requestVotes(state, 'vote-request', reason);
 }
 
-export function takeOwnVote(state: RaftState, candidate: Candidate): void {
+export function handleOwnVote(state: RaftState, candidate: Candidate): void {
   candidate.votes.set(state.id, true);
   count(state, candidate);
 }
 
-export function takeVoteResponse(state: RaftState, role: PreCandidate | Candidate, response: VoteResponse): void {
+export function handleVoteResponse(state: RaftState, role: PreCandidate | Candidate, response: VoteResponse): void {
   if (learnCommit(state, response.committed) && !mayCampaign(state)) {
     // A membership change turned out to be committed, so the campaign used an outdated voter set.
     becomeFollower(state, state.term, undefined);
@@ -66,7 +66,7 @@ export function takeVoteResponse(state: RaftState, role: PreCandidate | Candidat
 /** Adopts a peer's commit index if the logs match at that position. Returns whether the commit index advanced. */
 function learnCommit(state: RaftState, committed: LogPosition): boolean {
   const { log } = state;
-  if (committed.index <= log.commitIndex || !log.holds(committed)) return false;
+  if (committed.index <= log.commitIndex || !log.contains(committed)) return false;
   log.commitTo(committed.index);
   return true;
 }
@@ -88,7 +88,7 @@ function count(state: RaftState, role: PreCandidate | Candidate): void {
   }
 }
 
-function askForVotes(state: RaftState, type: VoteRequest['type'], reason: VoteRequest['reason']): void {
+function requestVotes(state: RaftState, type: VoteRequest['type'], reason: VoteRequest['reason']): void {
   const term = type === 'pre-vote-request' ? state.term + 1 : state.term;
   const voters = [...new Set([...state.membership.voters, ...state.membership.votersOutgoing])].sort((a, b) => a - b);
   for (const to of voters) {
@@ -101,7 +101,7 @@ function askForVotes(state: RaftState, type: VoteRequest['type'], reason: VoteRe
  * Handles a vote request from the current or a later term. Learners respond too: a learner may not yet know that it was
  * promoted, and the group may need its vote to elect a leader.
  */
-export function takeVoteRequest(state: RaftState, request: VoteRequest): void {
+export function handleVoteRequest(state: RaftState, request: VoteRequest): void {
   const isPreVote = request.type === 'pre-vote-request';
   const free =
     state.votedFor === request.from ||
@@ -112,12 +112,12 @@ export function takeVoteRequest(state: RaftState, request: VoteRequest): void {
     state.restartElectionTimer();
     state.voteFor(request.from);
   }
-  answerVote(state, request, granted ? 'granted' : 'rejected');
+  sendVoteResponse(state, request, granted ? 'granted' : 'rejected');
 }
 
 /** Sends the vote response. A rejection carries this node's term, so that a stale candidate learns the current term. */
-export function answerVote(state: RaftState, request: VoteRequest, verdict: VoteResponse['verdict']): void {
-  state.promise({
+export function sendVoteResponse(state: RaftState, request: VoteRequest, verdict: VoteResponse['verdict']): void {
+  state.sendWhenDurable({
     type: request.type === 'pre-vote-request' ? 'pre-vote-response' : 'vote-response',
     from: state.id,
     to: request.from,
@@ -128,6 +128,6 @@ export function answerVote(state: RaftState, request: VoteRequest, verdict: Vote
 }
 
 /** Returns whether the leader was active within the last election timeout. If so, this node supports no election. */
-export function hasFreshLeader(state: RaftState): boolean {
+export function hasActiveLeader(state: RaftState): boolean {
   return state.leader !== undefined && state.electionElapsed < state.config.electionTicks;
 }

@@ -43,10 +43,10 @@ export function acceptLeader(state: RaftState, leader: NodeId): void {
   }
 }
 
-export function takeAppend(state: RaftState, request: AppendRequest): void {
+export function handleAppend(state: RaftState, request: AppendRequest): void {
   const outcome = mergeEntries(state, request);
   if (request.answer === 'spared' && outcome.result === 'accepted') return;
-  state.promise({ type: 'append-response', from: state.id, to: request.from, term: state.term, outcome });
+  state.sendWhenDurable({ type: 'append-response', from: state.id, to: request.from, term: state.term, outcome });
 }
 
 function mergeEntries(state: RaftState, request: AppendRequest): AppendOutcome {
@@ -54,7 +54,7 @@ function mergeEntries(state: RaftState, request: AppendRequest): AppendOutcome {
   const { previous, entries } = request;
   // A stale request: the log matches every leader's log up to the commit index.
   if (previous.index < log.commitIndex) return { result: 'accepted', matchIndex: log.commitIndex };
-  if (!log.holds(previous)) {
+  if (!log.contains(previous)) {
     const hint = log.lastAtOrBelow(previous.index, previous.term);
     return { result: 'rejected', rejectedIndex: previous.index, hint };
   }
@@ -65,7 +65,7 @@ function mergeEntries(state: RaftState, request: AppendRequest): AppendOutcome {
   return { result: 'accepted', matchIndex: verified };
 }
 
-export function takeHeartbeat(state: RaftState, heartbeat: Heartbeat): void {
+export function handleHeartbeat(state: RaftState, heartbeat: Heartbeat): void {
   // The leader caps the commit index at this node's match index, so a shorter log has lost acknowledged entries.
   state.log.commitTo(heartbeat.commitIndex);
   state.send({
@@ -77,9 +77,9 @@ export function takeHeartbeat(state: RaftState, heartbeat: Heartbeat): void {
   });
 }
 
-export function takeSnapshot(state: RaftState, message: InstallSnapshot): void {
+export function handleSnapshot(state: RaftState, message: InstallSnapshot): void {
   const matchIndex = restore(state, message.snapshot) ? state.log.lastIndex : state.log.commitIndex;
-  state.promise({
+  state.sendWhenDurable({
     type: 'append-response',
     from: state.id,
     to: message.from,
@@ -94,7 +94,7 @@ export function takeSnapshot(state: RaftState, message: InstallSnapshot): void {
 function restore(state: RaftState, snapshot: SnapshotMetadata): boolean {
   const { log } = state;
   if (snapshot.index <= log.commitIndex) return false;
-  if (log.holds(snapshot)) {
+  if (log.contains(snapshot)) {
     log.commitTo(snapshot.index);
     return false;
   }
@@ -105,6 +105,6 @@ function restore(state: RaftState, snapshot: SnapshotMetadata): boolean {
   return true;
 }
 
-export function takeReadIndexResponse(state: RaftState, response: ReadIndexResponse): void {
+export function handleReadIndexResponse(state: RaftState, response: ReadIndexResponse): void {
   state.reads.push({ requestId: response.requestId, index: response.readIndex });
 }

@@ -1,30 +1,37 @@
 // Checks a message's term, then dispatches the message according to this node's role.
 
-import { answerVote, campaign, hasFreshLeader, mayCampaign, takeVoteRequest, takeVoteResponse } from './candidate.js';
+import {
+  campaign,
+  handleVoteRequest,
+  handleVoteResponse,
+  hasActiveLeader,
+  mayCampaign,
+  sendVoteResponse,
+} from './candidate.js';
 import {
   acceptLeader,
   becomeFollower,
-  takeAppend,
-  takeHeartbeat,
-  takeReadIndexResponse,
-  takeSnapshot,
+  handleAppend,
+  handleHeartbeat,
+  handleReadIndexResponse,
+  handleSnapshot,
 } from './follower.js';
 import * as leading from './leader.js';
 import type { RaftState } from './raft-state.js';
 import type { Message } from './types.js';
 
-export function takeMessage(state: RaftState, message: Message): void {
-  if (state.voting === 'suspended' && asksForVote(message)) return;
+export function handleMessage(state: RaftState, message: Message): void {
+  if (state.voting === 'suspended' && isVoteRequest(message)) return;
   if (message.term > state.term) {
     if (!admitsHigherTerm(state, message)) return;
   } else if (message.term < state.term) {
-    answerPassedTerm(state, message);
+    respondToStaleTerm(state, message);
     return;
   }
   dispatch(state, message);
 }
 
-function asksForVote({ type }: Message): boolean {
+function isVoteRequest({ type }: Message): boolean {
   return type === 'vote-request' || type === 'pre-vote-request';
 }
 
@@ -34,7 +41,7 @@ function admitsHigherTerm(state: RaftState, message: Message): boolean {
     case 'pre-vote-request':
     case 'vote-request':
       // A partitioned or removed node must not depose an active leader (thesis §4.2.3).
-      if (message.reason === 'election' && hasFreshLeader(state)) return false;
+      if (message.reason === 'election' && hasActiveLeader(state)) return false;
       // A pre-vote refers to a future term, so it does not advance ours.
       if (message.type === 'vote-request') becomeFollower(state, message.term, undefined);
       return true;
@@ -52,12 +59,12 @@ function admitsHigherTerm(state: RaftState, message: Message): boolean {
   }
 }
 
-function answerPassedTerm(state: RaftState, message: Message): void {
+function respondToStaleTerm(state: RaftState, message: Message): void {
   switch (message.type) {
     case 'append-request':
     case 'heartbeat':
       // With pre-vote enabled, only this response tells a returning leader that it has been replaced.
-      state.promise({
+      state.sendWhenDurable({
         type: 'append-response',
         from: state.id,
         to: message.from,
@@ -66,7 +73,7 @@ function answerPassedTerm(state: RaftState, message: Message): void {
       });
       return;
     case 'pre-vote-request':
-      answerVote(state, message, 'rejected');
+      sendVoteResponse(state, message, 'rejected');
       return;
     default:
   }
@@ -77,36 +84,36 @@ function dispatch(state: RaftState, message: Message): void {
   switch (message.type) {
     case 'vote-request':
     case 'pre-vote-request':
-      takeVoteRequest(state, message);
+      handleVoteRequest(state, message);
       return;
     case 'vote-response':
     case 'pre-vote-response':
-      if (role.kind === 'candidate' || role.kind === 'pre-candidate') takeVoteResponse(state, role, message);
+      if (role.kind === 'candidate' || role.kind === 'pre-candidate') handleVoteResponse(state, role, message);
       return;
     case 'append-request':
       acceptLeader(state, message.from);
-      takeAppend(state, message);
+      handleAppend(state, message);
       return;
     case 'heartbeat':
       acceptLeader(state, message.from);
-      takeHeartbeat(state, message);
+      handleHeartbeat(state, message);
       return;
     case 'install-snapshot':
       acceptLeader(state, message.from);
-      takeSnapshot(state, message);
+      handleSnapshot(state, message);
       return;
     case 'append-response':
-      if (role.kind === 'leader') leading.takeAppendResponse(state, role, message);
+      if (role.kind === 'leader') leading.handleAppendResponse(state, role, message);
       return;
     case 'heartbeat-response':
-      if (role.kind === 'leader') leading.takeHeartbeatResponse(state, role, message);
+      if (role.kind === 'leader') leading.handleHeartbeatResponse(state, role, message);
       return;
     case 'read-index-request':
       if (role.kind === 'leader')
-        leading.takeRead(state, role, { from: message.from, requestId: message.requestId }, 'at once');
+        leading.handleRead(state, role, { from: message.from, requestId: message.requestId }, 'at once');
       return;
     case 'read-index-response':
-      takeReadIndexResponse(state, message);
+      handleReadIndexResponse(state, message);
       return;
     case 'timeout-now':
       if (role.kind === 'follower' && mayCampaign(state)) campaign(state, 'transfer');

@@ -49,7 +49,7 @@ export function becomeLeader(state: RaftState): void {
   state.role = leader;
   trackMembers(state, leader);
   // Peers count as inactive until they respond, so that no snapshot is sent to a dead peer.
-  for (const progress of leader.peers.values()) progress.heardAtTick = Number.NEGATIVE_INFINITY;
+  for (const progress of leader.peers.values()) progress.lastActiveTick = Number.NEGATIVE_INFINITY;
   appendOwn(state, leader, { kind: 'empty', payloads: [NO_PAYLOAD] });
 }
 
@@ -113,10 +113,10 @@ export function leaderTick(state: RaftState, leader: Leader): void {
   if (state.ticks % state.config.heartbeatTicks === 0) sendHeartbeats(state, leader);
 }
 
-export function takeAppendResponse(state: RaftState, leader: Leader, response: AppendResponse): void {
+export function handleAppendResponse(state: RaftState, leader: Leader, response: AppendResponse): void {
   const progress = leader.peers.get(response.from);
   if (!progress) return; // the peer was removed
-  progress.heardAtTick = state.ticks;
+  progress.lastActiveTick = state.ticks;
   const { outcome } = response;
   if (outcome.result === 'rejected') {
     // Skip whole terms on both sides. For example, given the terms of entries 1 to 9:
@@ -136,10 +136,10 @@ export function takeAppendResponse(state: RaftState, leader: Leader, response: A
   if (leader.transfer?.to === response.from) sendTimeoutNowWhenCaughtUp(state, leader);
 }
 
-export function takeHeartbeatResponse(state: RaftState, leader: Leader, response: HeartbeatResponse): void {
+export function handleHeartbeatResponse(state: RaftState, leader: Leader, response: HeartbeatResponse): void {
   const progress = leader.peers.get(response.from);
   if (!progress) return;
-  progress.heard(state.ticks);
+  progress.markActive(state.ticks);
   // Send another append if earlier appends may have been lost, or if the peer is still in the probe state.
   progress.probeDue = progress.match < state.log.lastIndex || progress.state.kind === 'probe';
   progress.readToken = Math.max(progress.readToken, response.readToken);
@@ -147,7 +147,7 @@ export function takeHeartbeatResponse(state: RaftState, leader: Leader, response
 }
 
 /** Handles a completed write to the leader's own disk. */
-export function takeOwnWrite(state: RaftState, leader: Leader): void {
+export function handleOwnWrite(state: RaftState, leader: Leader): void {
   if (advanceCommit(state, leader)) afterCommit(state, leader);
 }
 
@@ -155,15 +155,15 @@ export function takeOwnWrite(state: RaftState, leader: Leader): void {
  * Handles a read request from this node or a follower. With the pace `with heartbeats`, the next scheduled heartbeats
  * confirm it.
  */
-export function takeRead(state: RaftState, leader: Leader, request: ReadRequest, pace: ReadPace): void {
+export function handleRead(state: RaftState, leader: Leader, request: ReadRequest, pace: ReadPace): void {
   const { log } = state;
   if (leader.reads.isFull) {
-    answerRead(state, request, undefined);
+    respondToRead(state, request, undefined);
   } else if (log.commitIndex < leader.firstIndex) {
     leader.reads.hold(request);
   } else {
     leader.reads.add(request, log.commitIndex);
-    if (pace === 'at once') askForConfirmation(state, leader);
+    if (pace === 'at once') requestConfirmation(state, leader);
     else confirmReads(state, leader); // a single-node leader confirms immediately
   }
 }
@@ -199,11 +199,11 @@ function sendTimeoutNowWhenCaughtUp(state: RaftState, leader: Leader): void {
 function afterCommit(state: RaftState, leader: Leader): void {
   const { commitIndex } = state.log;
   if (commitIndex < leader.firstIndex) return;
-  if (leader.reads.release(commitIndex)) askForConfirmation(state, leader);
+  if (leader.reads.release(commitIndex)) requestConfirmation(state, leader);
 }
 
 /** Sends heartbeats with the latest read token. A single-node leader confirms the reads immediately. */
-function askForConfirmation(state: RaftState, leader: Leader): void {
+function requestConfirmation(state: RaftState, leader: Leader): void {
   if (leader.reads.tokenToConfirm === 0) return;
   confirmReads(state, leader);
   if (leader.reads.tokenToConfirm > 0) sendHeartbeats(state, leader);
@@ -213,10 +213,10 @@ function confirmReads(state: RaftState, leader: Leader): void {
   const confirmed = quorumReached(state.membership, (voter) =>
     voter === state.id ? Number.POSITIVE_INFINITY : (leader.peers.get(voter)?.readToken ?? 0),
   );
-  for (const read of leader.reads.confirmThrough(confirmed)) answerRead(state, read, read.index);
+  for (const read of leader.reads.confirmThrough(confirmed)) respondToRead(state, read, read.index);
 }
 
-function answerRead(state: RaftState, request: ReadRequest, index: LogIndex | undefined): void {
+function respondToRead(state: RaftState, request: ReadRequest, index: LogIndex | undefined): void {
   const { from, requestId } = request;
   if (from === state.id) {
     state.reads.push({ requestId, index });
@@ -252,6 +252,6 @@ function trackMembers(state: RaftState, leader: Leader): void {
 function newProgress(state: RaftState): Progress {
   const progress = new Progress(state.log.lastIndex + 1, state.config.inflight);
   // A new member counts as active, so that it has time to respond.
-  progress.heardAtTick = state.ticks;
+  progress.lastActiveTick = state.ticks;
   return progress;
 }

@@ -36,7 +36,7 @@ export type RefusedChange =
 export function changeMembership(current: Membership, change: MembershipChange): MembershipOutcome {
   switch (change.kind) {
     case 'initial':
-      return found(current, change);
+      return bootstrap(current, change);
     case 'simple':
       return changeSimply(current, change.steps);
     case 'joint':
@@ -70,7 +70,7 @@ export function incarnationOf({ incarnations }: Membership, node: NodeId): Incar
   return incarnations?.find((member) => member.node === node)?.incarnation;
 }
 
-function found(
+function bootstrap(
   current: Membership,
   {
     voters,
@@ -79,7 +79,7 @@ function found(
 ): MembershipOutcome {
   if (current.voters.length > 0) return illegal('the cluster is already bootstrapped');
   if (voters.length === 0) return illegal('a cluster needs at least one voter');
-  return changed(incarnations.reduce(name, { ...NO_MEMBERSHIP, voters: sorted(voters) }));
+  return changed(incarnations.reduce(setIncarnation, { ...NO_MEMBERSHIP, voters: sorted(voters) }));
 }
 
 /** Makes `voter` the only member and retires all others. */
@@ -96,9 +96,9 @@ function force(current: Membership, voter: NodeId): MembershipOutcome {
 }
 
 function changeSimply(current: Membership, steps: readonly MembershipStep[]): MembershipOutcome {
-  if (revives(current, steps)) return illegal(ID_USED);
+  if (reusesRetiredId(current, steps)) return illegal(ID_USED);
   if (isJoint(current)) return notYet('a joint configuration must be left first');
-  const next = takeSteps(current, steps);
+  const next = applySteps(current, steps);
   if (next.voters.length === 0) return illegal('the last voter cannot be removed');
   const joined = next.voters.filter((node) => !current.voters.includes(node)).length;
   const left = current.voters.filter((node) => !next.voters.includes(node)).length;
@@ -112,10 +112,10 @@ function enterJoint(
   steps: readonly MembershipStep[],
   leave: 'auto' | 'explicit',
 ): MembershipOutcome {
-  if (revives(current, steps)) return illegal(ID_USED);
+  if (reusesRetiredId(current, steps)) return illegal(ID_USED);
   if (isJoint(current)) return notYet('a joint configuration must be left first');
   if (current.voters.length === 0) return illegal('there is no configuration to join with');
-  const next = takeSteps({ ...current, votersOutgoing: current.voters, autoLeave: leave === 'auto' }, steps);
+  const next = applySteps({ ...current, votersOutgoing: current.voters, autoLeave: leave === 'auto' }, steps);
   if (next.voters.length === 0) return illegal('the last voter cannot be removed');
   return changed(next);
 }
@@ -131,14 +131,14 @@ function leaveJoint(current: Membership): MembershipOutcome {
   });
 }
 
-function takeSteps(from: Membership, steps: readonly MembershipStep[]): Membership {
-  return steps.reduce(takeStep, from);
+function applySteps(from: Membership, steps: readonly MembershipStep[]): Membership {
+  return steps.reduce(applyStep, from);
 }
 
-function takeStep(from: Membership, step: MembershipStep): Membership {
+function applyStep(from: Membership, step: MembershipStep): Membership {
   const { node } = step;
-  if (step.change === 'address') return moveTo(from, step);
-  if (step.change === 'incarnation') return name(from, step);
+  if (step.change === 'address') return setAddress(from, step);
+  if (step.change === 'incarnation') return setIncarnation(from, step);
   const voters = without(from.voters, node);
   const learners = without(from.learners, node);
   const learnersNext = without(from.learnersNext, node);
@@ -157,13 +157,13 @@ function takeStep(from: Membership, step: MembershipStep): Membership {
   }
 }
 
-function moveTo(from: Membership, { node, address }: MemberAddress): Membership {
+function setAddress(from: Membership, { node, address }: MemberAddress): Membership {
   const others = (from.addresses ?? []).filter((other) => other.node !== node);
   return { ...from, addresses: [...others, { node, address }].sort((a, b) => a.node - b.node) };
 }
 
 /** Records a member's incarnation, unless one is already recorded. */
-function name(from: Membership, { node, incarnation }: MemberIncarnation): Membership {
+function setIncarnation(from: Membership, { node, incarnation }: MemberIncarnation): Membership {
   if (incarnationOf(from, node) !== undefined) return from;
   const all = [...(from.incarnations ?? []), { node, incarnation }];
   return { ...from, incarnations: all.sort((a, b) => a.node - b.node) };
@@ -171,12 +171,12 @@ function name(from: Membership, { node, incarnation }: MemberIncarnation): Membe
 
 const ID_USED = 'the id was used by a node that was removed; give the new node another id';
 
-function revives({ retired = [] }: Membership, steps: readonly MembershipStep[]): boolean {
+function reusesRetiredId({ retired = [] }: Membership, steps: readonly MembershipStep[]): boolean {
   return steps.some(({ change, node }) => change.startsWith('add-') && retired.includes(node));
 }
 
 /** Drops the addresses and incarnations of non-members. */
-function withoutStrangers(membership: Membership): Membership {
+function withoutNonMembers(membership: Membership): Membership {
   const { addresses, incarnations, ...rest } = membership;
   const isHere = ({ node }: { readonly node: NodeId }) => isMember(membership, node);
   const kept = { addresses: addresses?.filter(isHere) ?? [], incarnations: incarnations?.filter(isHere) ?? [] };
@@ -188,7 +188,7 @@ function withoutStrangers(membership: Membership): Membership {
 }
 
 function changed(given: Membership): MembershipOutcome {
-  const membership = withoutStrangers(given);
+  const membership = withoutNonMembers(given);
   const { voters, votersOutgoing, learners, learnersNext } = membership;
   assert(voters.length > 0, 'there is a voter');
   assert(!learners.some((node) => isVoter(membership, node)), 'no node is a voter and a learner');

@@ -28,7 +28,7 @@ export class Progress {
   /** The highest commit index sent to this peer. */
   sentCommit: LogIndex = 0;
   /** The tick (RaftState.ticks) of the peer's last response. */
-  heardAtTick = Number.NEGATIVE_INFINITY;
+  lastActiveTick = Number.NEGATIVE_INFINITY;
   /** The highest read token that the peer has acknowledged. */
   readToken = 0;
   /** The index of the snapshot from which the peer is catching up, or Infinity. */
@@ -108,7 +108,7 @@ export class Progress {
   }
 
   /** Whether the leader needs the response to an empty append. If not, losing the append is harmless. */
-  get asks(): boolean {
+  get needsResponse(): boolean {
     return this.probeDue || this.#state.kind !== 'replicate' || this.#state.inflights.isFull;
   }
 
@@ -130,8 +130,8 @@ export class Progress {
   }
 
   /** Records that the peer is active, and unpauses it because an awaited response may have been lost. */
-  heard(tick: number): void {
-    this.heardAtTick = tick;
+  markActive(tick: number): void {
+    this.lastActiveTick = tick;
     this.#resume();
   }
 
@@ -156,8 +156,8 @@ export class Progress {
    * for example) back off for 1, 2, 4, 8 and then 16 election timeouts.
    */
   isSnapshotDue(tick: number, electionTicks: number): boolean {
-    const { inARow, atTick } = this.#failedSnapshots;
-    return inARow < 2 || tick - atTick >= electionTicks * 2 ** Math.min(inARow - 2, 4);
+    const { inARow: consecutive, atTick } = this.#failedSnapshots;
+    return consecutive < 2 || tick - atTick >= electionTicks * 2 ** Math.min(consecutive - 2, 4);
   }
 
   becomeReplicate(): void {

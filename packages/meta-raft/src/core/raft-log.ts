@@ -37,7 +37,7 @@ export class RaftLog {
   #commit: LogIndex;
   #applying: LogIndex;
   #applied: LogIndex;
-  #snapshot: { readonly metadata: SnapshotMetadata; handedOut: boolean } | undefined;
+  #snapshot: { readonly metadata: SnapshotMetadata; submitted: boolean } | undefined;
 
   constructor(restored: RestoredLog) {
     this.#base = { index: restored.base.index, term: restored.base.term };
@@ -104,7 +104,7 @@ export class RaftLog {
     return this.#entries[index - this.firstIndex]?.term;
   }
 
-  holds(position: LogPosition): boolean {
+  contains(position: LogPosition): boolean {
     return this.termAt(position.index) === position.term;
   }
 
@@ -153,8 +153,8 @@ export class RaftLog {
    * delayed or duplicate request must not shorten the log.
    */
   merge(previous: LogPosition, entries: readonly Entry[]): void {
-    assert(this.holds(previous), 'entries are merged where the logs agree');
-    const firstNew = entries.findIndex((entry) => !this.holds(entry));
+    assert(this.contains(previous), 'entries are merged where the logs agree');
+    const firstNew = entries.findIndex((entry) => !this.contains(entry));
     const conflict = entries[firstNew];
     if (!conflict) return;
     assert(conflict.index > this.#commit, 'a committed entry is never replaced (Raft §5.4)');
@@ -187,20 +187,20 @@ export class RaftLog {
   }
 
   takeSnapshot(): SnapshotMetadata | undefined {
-    if (!this.#snapshot || this.#snapshot.handedOut) return undefined;
-    this.#snapshot.handedOut = true;
+    if (!this.#snapshot || this.#snapshot.submitted) return undefined;
+    this.#snapshot.submitted = true;
     return this.#snapshot.metadata;
   }
 
   get hasUnwritten(): boolean {
-    return this.#written < this.lastIndex || this.#snapshot?.handedOut === false;
+    return this.#written < this.lastIndex || this.#snapshot?.submitted === false;
   }
 
   /**
    * Marks the log as durable up to `position`. The caller has checked that the term did not change during the write.
    */
   durableTo(position: LogPosition): void {
-    if (position.index <= this.#durable || !this.holds(position)) return;
+    if (position.index <= this.#durable || !this.contains(position)) return;
     this.#durable = position.index;
     this.#check();
   }
@@ -240,7 +240,7 @@ export class RaftLog {
     this.#commit = metadata.index;
     this.#written = metadata.index;
     this.#durable = metadata.index;
-    this.#snapshot = { metadata, handedOut: false };
+    this.#snapshot = { metadata, submitted: false };
     this.#check();
   }
 
@@ -261,8 +261,8 @@ export class RaftLog {
     const through = Math.min(index, this.#applied, this.#durable);
     const term = this.termAt(through);
     if (through <= this.#base.index || term === undefined) return undefined;
-    const gone = this.#entries.splice(0, through - this.#base.index);
-    this.#bytes -= totalBytes(gone);
+    const removed = this.#entries.splice(0, through - this.#base.index);
+    this.#bytes -= totalBytes(removed);
     this.#base = { index: through, term };
     this.#check();
     return this.#base;
@@ -274,8 +274,8 @@ export class RaftLog {
 
   #truncateFrom(index: LogIndex): void {
     if (index > this.lastIndex) return;
-    const gone = this.#entries.splice(index - this.firstIndex);
-    this.#bytes -= totalBytes(gone);
+    const removed = this.#entries.splice(index - this.firstIndex);
+    this.#bytes -= totalBytes(removed);
     this.#written = Math.min(this.#written, this.lastIndex);
     this.#durable = Math.min(this.#durable, this.lastIndex);
   }

@@ -137,7 +137,7 @@ export class RaftState {
   }
 
   /** Sends the message after the next write is durable. */
-  promise(message: Message): void {
+  sendWhenDurable(message: Message): void {
     assert(message.to !== this.id, 'a node sends nothing to itself');
     this.promises.push(message);
   }

@@ -9,9 +9,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Prng } from '@robustmq/stdx/prng';
-import { mayCampaign, preCampaign, takeOwnVote } from './candidate.js';
+import { handleOwnVote, mayCampaign, preCampaign } from './candidate.js';
 import { checkConfig, type RaftConfig } from './config.js';
-import { takeMessage } from './handle-message.js';
+import { handleMessage } from './handle-message.js';
 import * as leading from './leader.js';
 import { changeMembership } from './membership.js';
 import { decodeMembershipChange } from './membership-codec.js';
@@ -153,7 +153,7 @@ export class Raft {
 
   step(message: Message): void {
     assert(message.to === this.#state.id, 'a message is addressed to this node', message.to);
-    takeMessage(this.#state, message);
+    handleMessage(this.#state, message);
   }
 
   propose(payloads: readonly Buffer[]): leading.ProposeOutcome | NotLeader {
@@ -174,7 +174,7 @@ export class Raft {
   readIndex(requestId: number, pace: ReadPace = 'at once'): void {
     const { role, id, leader, term } = this.#state;
     if (role.kind === 'leader') {
-      leading.takeRead(this.#state, role, { from: id, requestId }, pace);
+      leading.handleRead(this.#state, role, { from: id, requestId }, pace);
     } else if (leader === undefined) {
       this.#state.reads.push({ requestId, index: undefined });
     } else {
@@ -236,7 +236,7 @@ export class Raft {
   }
 
   /** Returns whether this node is the leader and the peer responded within the last election timeout. */
-  hears(peer: NodeId): boolean {
+  isPeerActive(peer: NodeId): boolean {
     const { role } = this.#state;
     const progress = role.kind === 'leader' ? role.peers.get(peer) : undefined;
     return progress !== undefined && isActive(this.#state, progress);
@@ -288,8 +288,9 @@ export class Raft {
     if (write.term !== this.#state.term) return;
     this.#log.durableTo(write.last);
     const { role } = this.#state;
-    if (role.kind === 'leader') leading.takeOwnWrite(this.#state, role);
-    else if (role.kind === 'candidate' && write.hardState?.votedFor === this.#state.id) takeOwnVote(this.#state, role);
+    if (role.kind === 'leader') leading.handleOwnWrite(this.#state, role);
+    else if (role.kind === 'candidate' && write.hardState?.votedFor === this.#state.id)
+      handleOwnVote(this.#state, role);
   }
 
   /** Records that the slice is applied. Its membership changes take effect now. */

@@ -10,7 +10,7 @@ import type { Entry, EntryKind, LogIndex, NodeId } from './types.js';
 /**
  * The number of election timeouts for which the log is retained for an unresponsive peer. A restart takes less time.
  */
-const GONE_AFTER_ELECTIONS = 50;
+const DEAD_AFTER_ELECTIONS = 50;
 
 export interface OwnEntries {
   readonly kind: EntryKind;
@@ -65,8 +65,8 @@ function sendAppend(state: RaftState, peer: NodeId, progress: Progress): boolean
   const previousTerm = log.termAt(previousIndex);
   if (previousTerm === undefined) return sendSnapshot(state, peer, progress);
   const entries = nextEntries(state, progress);
-  const told = Math.min(log.commitIndex, previousIndex + entries.length);
-  if (entries.length === 0 && !progress.probeDue && told <= progress.sentCommit) return false;
+  const announcedCommit = Math.min(log.commitIndex, previousIndex + entries.length);
+  if (entries.length === 0 && !progress.probeDue && announcedCommit <= progress.sentCommit) return false;
   state.send({
     type: 'append-request',
     from: state.id,
@@ -75,9 +75,9 @@ function sendAppend(state: RaftState, peer: NodeId, progress: Progress): boolean
     previous: { index: previousIndex, term: previousTerm },
     entries,
     commitIndex: log.commitIndex,
-    ...(entries.length === 0 && !progress.asks ? { answer: 'spared' as const } : {}),
+    ...(entries.length === 0 && !progress.needsResponse ? { answer: 'spared' as const } : {}),
   });
-  progress.sent(entries.length, totalBytes(entries), told);
+  progress.sent(entries.length, totalBytes(entries), announcedCommit);
   return entries.length > 0;
 }
 
@@ -109,16 +109,16 @@ function sendSnapshot(state: RaftState, peer: NodeId, progress: Progress): false
 
 /** Returns whether the peer responded within the last election timeout. */
 export function isActive({ ticks, config }: RaftState, progress: Progress): boolean {
-  return ticks - progress.heardAtTick <= config.electionTicks;
+  return ticks - progress.lastActiveTick <= config.electionTicks;
 }
 
 /** Returns the lowest Progress.catchesUpFrom among peers that can still catch up from the log, or Infinity. */
 export function peersCatchUpFrom({ log, ticks, config }: RaftState, leader: Leader): LogIndex {
   let from = Number.POSITIVE_INFINITY;
-  for (const { next, heardAtTick, catchesUpFrom } of leader.peers.values()) {
-    const isGone = ticks - heardAtTick > config.electionTicks * GONE_AFTER_ELECTIONS;
+  for (const { next, lastActiveTick, catchesUpFrom } of leader.peers.values()) {
+    const isDead = ticks - lastActiveTick > config.electionTicks * DEAD_AFTER_ELECTIONS;
     // A peer that needs compacted entries gets another snapshot anyway.
-    if (!isGone && next > log.base.index) from = Math.min(from, catchesUpFrom);
+    if (!isDead && next > log.base.index) from = Math.min(from, catchesUpFrom);
   }
   return from;
 }

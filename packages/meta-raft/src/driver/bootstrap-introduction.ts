@@ -24,17 +24,17 @@ export function introductionOf({ identity }: IdentityFile, founders: readonly No
   return { cluster, node, incarnation, founders, standing, met, clusterId };
 }
 
-export type Answer = (other: Introduction) => Promise<Introduction>;
+export type IntroductionHandler = (other: Introduction) => Promise<Introduction>;
 
 /** Introductions without gRPC, for simulations. */
 export interface Introductions {
-  readonly meet: Meet;
+  readonly meet: Introduce;
   /** Sets the handler for incoming introductions. */
-  answerWith(answer: Answer): void;
+  answerWith(answer: IntroductionHandler): void;
 }
 
 /**
  * Introduces this node to a peer, and resolves with the peer's introduction. Rejects if the peer is unreachable or
  * rejects this node.
  */
-export type Meet = (peer: NodeId, introduction: Introduction) => Promise<Introduction>;
+export type Introduce = (peer: NodeId, introduction: Introduction) => Promise<Introduction>;

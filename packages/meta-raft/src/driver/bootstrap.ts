@@ -19,12 +19,12 @@ import type { Incarnations, NodeIdentity } from './identity-codec.js';
 import { clusterIdOf, type IdentityFile } from './node-identity.js';
 import { wrongIncarnation } from './peer-incarnations.js';
 
-export type FoundingState =
+export type BootstrapState =
   | { readonly state: 'meeting' | 'founded' }
   /** This node can never bootstrap the cluster, and the process should exit. */
   | { readonly state: 'refused'; readonly error: MetaError };
 
-export class Founding {
+export class Bootstrap {
   readonly #file: IdentityFile;
   readonly #founders: readonly NodeId[];
   readonly #logger: Logger;
@@ -43,7 +43,7 @@ export class Founding {
     this.#logger = logger;
   }
 
-  get state(): FoundingState {
+  get state(): BootstrapState {
     if (this.#file.identity.clusterId !== undefined) return { state: 'founded' };
     return this.#refusal ? { state: 'refused', error: this.#refusal } : { state: 'meeting' };
   }
@@ -72,17 +72,17 @@ export class Founding {
   }
 
   /** Records this node's own incarnation, and drops nodes that are no longer founders. */
-  async begin(): Promise<void> {
+  async start(): Promise<void> {
     await this.#file.change(({ agreed, founders, node, incarnation }) => {
       if (agreed) return undefined;
       const kept = [...founders].filter(([id]) => this.#founders.includes(id));
       return this.#met(new Map([...kept, [node, incarnation]]));
     });
-    await this.#foundIfAgreed();
+    await this.#createClusterIfAgreed();
   }
 
   /** Handles a peer's introduction. Resolves when the resulting changes are durable. */
-  async hear(other: Introduction): Promise<void> {
+  async handleIntroduction(other: Introduction): Promise<void> {
     if (this.state.state !== 'meeting') return;
     const complaint = this.#complaintAbout(other);
     if (complaint !== undefined) {
@@ -90,19 +90,19 @@ export class Founding {
       return;
     }
     if (other.standing === 'member') {
-      await this.#hearMember(other);
+      await this.#handleMember(other);
       return;
     }
     await this.#file.change(({ agreed, founders }) => {
       if (agreed || founders.get(other.node) === other.incarnation) return undefined;
       return this.#met(new Map([...founders, [other.node, other.incarnation]]));
     });
-    this.#note(other);
-    await this.#foundIfAgreed();
+    this.#compareWith(other);
+    await this.#createClusterIfAgreed();
   }
 
   /** Records that a founder rejected this node. */
-  hearRefusal(node: NodeId, reason: string): void {
+  handleRejection(node: NodeId, reason: string): void {
     this.#complain(node, reason);
   }
 
@@ -125,10 +125,10 @@ export class Founding {
    * Handles the introduction of an existing member. A node whose incarnation is not among the cluster's founders must
    * neither bootstrap nor vote.
    */
-  async #hearMember({ node: member, met, clusterId }: Introduction): Promise<void> {
+  async #handleMember({ node: member, met, clusterId }: Introduction): Promise<void> {
     const { node, incarnation, agreed, founders } = this.#file.identity;
     if (agreed && isEqual(met, founders) && clusterId === clusterIdOf(this.#file.identity.cluster, founders)) {
-      await this.#found();
+      await this.#createCluster();
       return;
     }
     const expected = met.get(node);
@@ -140,7 +140,7 @@ export class Founding {
     this.#refusal = new MetaError('ALREADY_FOUNDED', message);
   }
 
-  #note(other: Introduction): void {
+  #compareWith(other: Introduction): void {
     const { node, incarnation, agreed, founders, cluster } = this.#file.identity;
     const known = founders.get(other.node);
     const ofMe = other.met.get(node);
@@ -166,12 +166,12 @@ export class Founding {
    * Creates the cluster once all founders are agreed on the same incarnations. From then on every founder rejects other
    * incarnations, so no founder can be replaced unnoticed before its first vote.
    */
-  async #foundIfAgreed(): Promise<void> {
+  async #createClusterIfAgreed(): Promise<void> {
     const { node, agreed } = this.#file.identity;
-    if (agreed && this.#founders.every((id) => id === node || this.#agreeing.has(id))) await this.#found();
+    if (agreed && this.#founders.every((id) => id === node || this.#agreeing.has(id))) await this.#createCluster();
   }
 
-  async #found(): Promise<void> {
+  async #createCluster(): Promise<void> {
     await this.#file.change(({ cluster, clusterId, founders }) =>
       clusterId === undefined ? { clusterId: clusterIdOf(cluster, founders) } : undefined,
     );

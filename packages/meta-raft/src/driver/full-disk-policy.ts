@@ -13,7 +13,7 @@ export interface LogSpace {
   /** Returns whether writes are blocked until space is freed. */
   isFull(): boolean;
   /** Returns false if so many bytes are waiting for disk space that a leader's entries should be dropped. */
-  takesEntries(): boolean;
+  acceptsEntries(): boolean;
   readonly space: MemberSpace;
 }
 
@@ -76,19 +76,19 @@ export class GroupSpace {
     return new MetaError('UNAVAILABLE', message);
   }
 
-  takesEntries(): boolean {
+  acceptsEntries(): boolean {
     const { disk, logger, group } = this.#options;
-    const takes = disk.takesEntries();
-    if (takes) this.#entries = 'taken';
+    const accepts = disk.acceptsEntries();
+    if (accepts) this.#entries = 'taken';
     else if (this.#entries === 'taken') {
       this.#entries = 'refused';
       logger.warn({ group }, 'the disk is full and the write buffer is at its limit; dropping entries');
     }
-    return takes;
+    return accepts;
   }
 
   /** Transfers leadership if this leader is low on disk and another voter is not. */
-  yieldWhenShort(nowMs: number): void {
+  transferIfLowOnDisk(nowMs: number): void {
     const { group, raft, disk, logger } = this.#options;
     const { role, log } = raft;
     if (role.kind !== 'leader' || role.transfer || disk.space.own === 'enough' || this.ofQuorum === 'short') {

@@ -20,13 +20,20 @@ import { allMembers, changeMembership, isMember, isVoter } from '../core/members
 import { quorumVote } from '../core/quorum/joint.js';
 import type { Membership, MembershipStep, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import { factsAbout, nextSteps } from './membership-steps.js';
+import { attributesOf, nextSteps } from './membership-steps.js';
 import type { RaftGroup } from './raft-group.js';
 
 /** The part of a Raft group that alignment uses. */
 export type AlignedGroup = Pick<
   RaftGroup<unknown>,
-  'group' | 'status' | 'matchOf' | 'hears' | 'onLeadership' | 'changeMembership' | 'transferLeadership' | 'handOver'
+  | 'group'
+  | 'status'
+  | 'matchOf'
+  | 'isPeerActive'
+  | 'onLeadership'
+  | 'changeMembership'
+  | 'transferLeadership'
+  | 'handOver'
 >;
 
 export interface GroupAlignmentDeps {
@@ -42,7 +49,7 @@ export interface GroupAlignmentDeps {
 const CAUGHT_UP_ENTRIES = 1_000;
 
 /** The polling interval while a membership change waits for a condition. */
-const LOOK_AGAIN_MS = 20;
+const POLL_INTERVAL_MS = 20;
 
 /**
  * The number of election timeouts without a leader in the first group after which this node gives up leading another
@@ -62,14 +69,14 @@ export class GroupAlignment {
 
   constructor(deps: GroupAlignmentDeps) {
     this.#deps = deps;
-    this.#unsubscribe = [deps.first, ...deps.others].map((group) => group.onLeadership(() => this.look()));
+    this.#unsubscribe = [deps.first, ...deps.others].map((group) => group.onLeadership(() => this.schedulePass()));
   }
 
   /**
    * Schedules an alignment pass after a leadership or membership change. A failed pass is retried until all groups are
    * aligned.
    */
-  look(): void {
+  schedulePass(): void {
     if (this.#phase === 'closed' || this.#deps.others.length === 0) return;
     if (this.#pass !== 'none') {
       this.#pass = 'again';
@@ -93,7 +100,7 @@ export class GroupAlignment {
     const { first, others, retryMs, clock } = this.#deps;
     const untilMs = clock.now() + timeoutMs;
     const { membership: before, node: self } = first.status();
-    const leadsAll = () => [first, ...others].every(isLedHere);
+    const leadsAll = () => [first, ...others].every(isLocalLeader);
     await this.#until(leadsAll, timeoutMs, () =>
       unavailable('This node is not currently the leader of all metadata groups'),
     );
@@ -103,7 +110,8 @@ export class GroupAlignment {
     if (outcome.outcome !== 'changed') return first.changeMembership(change, { basis: before });
     const after = outcome.membership;
     // A newly elected leader may not have had a response from every peer yet.
-    if (`${after.voters}` !== `${before.voters}`) await this.#until(() => lives(first, after), 2 * retryMs, unhealthy);
+    if (`${after.voters}` !== `${before.voters}`)
+      await this.#until(() => hasLiveQuorum(first, after), 2 * retryMs, unhealthy);
     const leaving = others.length === 0 ? [] : allMembers(before).filter((node) => !isMember(after, node));
     if (leaving.includes(self)) throw unavailable(`Node ${self} is the leader, and no other node can take over yet`);
     for (const node of leaving) this.#leaving.add(node);
@@ -129,7 +137,7 @@ export class GroupAlignment {
       return made;
     } finally {
       for (const node of leaving) this.#leaving.delete(node);
-      this.look();
+      this.schedulePass();
     }
   }
 
@@ -145,8 +153,8 @@ export class GroupAlignment {
     const untilMs = clock.now() + timeoutMs;
     while (!holds()) {
       if (clock.now() >= untilMs || this.#phase === 'closed') throw failure();
-      this.look();
-      await pause(clock, LOOK_AGAIN_MS);
+      this.schedulePass();
+      await pause(clock, POLL_INTERVAL_MS);
     }
   }
 
@@ -157,17 +165,17 @@ export class GroupAlignment {
     const again = this.#pass === 'again';
     this.#pass = 'none';
     if (this.#phase === 'closed') return;
-    if (again) this.look();
+    if (again) this.schedulePass();
     else if (outcomes.includes('later')) {
       this.#timer ??= this.#deps.clock.setTimer(this.#deps.retryMs, () => {
         this.#timer = undefined;
-        this.look();
+        this.schedulePass();
       });
     }
   }
 
   async #align(group: AlignedGroup): Promise<'done' | 'later'> {
-    if (!isLedHere(group)) return 'done'; // the group's leader aligns it
+    if (!isLocalLeader(group)) return 'done'; // the group's leader aligns it
     const { first, logger, clock, retryMs } = this.#deps;
     const { leader, node } = first.status();
     try {
@@ -178,7 +186,7 @@ export class GroupAlignment {
         return 'later';
       }
       if (leader === node) return await this.#follow(group);
-      await this.#letIn(group, leader);
+      await this.#addAsVoter(group, leader);
       await group.transferLeadership(leader);
       return 'done';
     } catch (error) {
@@ -188,12 +196,12 @@ export class GroupAlignment {
   }
 
   /** Makes the first group's leader a voter in another group, so that it can become leader there. */
-  async #letIn(group: AlignedGroup, leader: NodeId): Promise<void> {
+  async #addAsVoter(group: AlignedGroup, leader: NodeId): Promise<void> {
     const { membership } = group.status();
     if (isVoter(membership, leader)) return;
     const wanted = this.#deps.first.status().membership;
     if (!isMember(membership, leader)) {
-      const steps: MembershipStep[] = [{ change: 'add-learner', node: leader }, ...factsAbout(wanted, leader)];
+      const steps: MembershipStep[] = [{ change: 'add-learner', node: leader }, ...attributesOf(wanted, leader)];
       await group.changeMembership({ kind: 'simple', steps });
     }
     // The promotion or the subsequent transfer fails until the node has caught up. Both are retried.
@@ -208,7 +216,7 @@ export class GroupAlignment {
   async #follow(group: AlignedGroup): Promise<'done' | 'later'> {
     for (;;) {
       const { first, logger } = this.#deps;
-      if (this.#phase === 'closed' || !isLedHere(first) || !isLedHere(group)) return 'done';
+      if (this.#phase === 'closed' || !isLocalLeader(first) || !isLocalLeader(group)) return 'done';
       const wanted = without(first.status().membership, this.#leaving);
       const { membership } = group.status();
       const steps = nextSteps(membership, wanted, (node) => hasCaughtUp(group, node));
@@ -226,9 +234,9 @@ export function hasCaughtUp(group: AlignedGroup, node: NodeId): boolean {
 }
 
 /** Returns whether a quorum of the voters was recently active. */
-function lives(group: AlignedGroup, membership: Membership): boolean {
+function hasLiveQuorum(group: AlignedGroup, membership: Membership): boolean {
   const self = group.status().node;
-  const alive = membership.voters.map((node) => [node, node === self || group.hears(node)] as const);
+  const alive = membership.voters.map((node) => [node, node === self || group.isPeerActive(node)] as const);
   return quorumVote(membership, new Map(alive)) === 'won';
 }
 
@@ -252,6 +260,6 @@ function has(group: AlignedGroup, node: NodeId): boolean {
   return isMember(group.status().membership, node);
 }
 
-function isLedHere(group: AlignedGroup): boolean {
+function isLocalLeader(group: AlignedGroup): boolean {
   return group.status().role === 'leader';
 }

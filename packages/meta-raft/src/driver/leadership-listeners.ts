@@ -18,18 +18,18 @@ export class LeadershipListeners {
 
   listen(listener: (leadership: Leadership) => void): () => void {
     this.#listeners.add(listener);
-    this.#tell(listener);
+    this.#notify(listener);
     return () => this.#listeners.delete(listener);
   }
 
   update(leadership: Leadership): void {
     if (same(this.#current, leadership)) return;
     this.#current = leadership;
-    for (const listener of [...this.#listeners]) this.#tell(listener);
+    for (const listener of [...this.#listeners]) this.#notify(listener);
   }
 
   /** Calls one listener. A thrown error is logged and does not affect other listeners. */
-  #tell(listener: (leadership: Leadership) => void): void {
+  #notify(listener: (leadership: Leadership) => void): void {
     try {
       listener(this.#current);
     } catch (error) {

@@ -12,9 +12,9 @@ it('a ReadIndex response confirms no read that arrived after its request', () =>
   for (let i = 0; i < 4; i++) barriers.tick(); // nobody answers
   barriers.enqueue(later);
   const again = barriers.nextRequest()?.id ?? Number.NaN;
-  barriers.answered({ requestId: asked, index: 1 }, 1); // late
+  barriers.handleResponse({ requestId: asked, index: 1 }, 1); // late
   expect([first.isSettled, later.isSettled]).toEqual([true, false]);
-  barriers.answered({ requestId: again, index: 2 }, 2);
+  barriers.handleResponse({ requestId: again, index: 2 }, 2);
   expect(later.isSettled).toBe(true);
 });
 
@@ -22,7 +22,7 @@ it('a read waits until the commit index is applied', () => {
   const barriers = new ReadBarriers(10, 1_000);
   const call = newCall();
   barriers.enqueue(call);
-  barriers.answered({ requestId: barriers.nextRequest()?.id ?? Number.NaN, index: 5 }, 4);
+  barriers.handleResponse({ requestId: barriers.nextRequest()?.id ?? Number.NaN, index: 5 }, 4);
   expect(call.isSettled).toBe(false);
   barriers.applied(5);
   expect(call.isSettled).toBe(true);

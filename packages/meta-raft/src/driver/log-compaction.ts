@@ -5,15 +5,15 @@ import type { LogIndex, Membership } from '../core/types.js';
  * The entry limit for a single-node group. No follower needs applied entries, so they only use memory. Each compaction
  * costs an fsync of the state.
  */
-const ALONE_ENTRIES_MAX = 2000;
+const SINGLE_NODE_ENTRIES_MAX = 2000;
 /** The byte limit for a single-node group: enough for a few thousand sessions written at once. */
-const ALONE_BYTES_MAX = 2 * MiB;
+const SINGLE_NODE_BYTES_MAX = 2 * MiB;
 
 /**
  * The multiple of `bytesMax` retained for a follower that is catching up from a snapshot. Sending 150 MB at 20 Mbit/s
  * takes a minute, during which a busy cluster writes 64 MiB.
  */
-const CATCH_UP_TIMES = 4;
+const CATCH_UP_FACTOR = 4;
 
 export interface CompactionLimits {
   /** The log is compacted when it exceeds this many applied entries, or `bytesMax`. */
@@ -38,8 +38,8 @@ export function limitsFor(
 ): CompactionLimits {
   if (voters.length + votersOutgoing.length + learners.length > 1) return limits;
   return {
-    entriesMax: Math.min(limits.entriesMax, ALONE_ENTRIES_MAX),
-    bytesMax: Math.min(limits.bytesMax, ALONE_BYTES_MAX),
+    entriesMax: Math.min(limits.entriesMax, SINGLE_NODE_ENTRIES_MAX),
+    bytesMax: Math.min(limits.bytesMax, SINGLE_NODE_BYTES_MAX),
     entriesKept: 0,
   };
 }
@@ -61,7 +61,7 @@ export function compactionPoint(
   const half = Math.floor(applied / 2);
   let kept = isLarge ? Math.min(limits.entriesKept, half) : limits.entriesKept;
   if (neededFrom < log.appliedIndex - kept) {
-    if (log.bytes <= CATCH_UP_TIMES * limits.bytesMax) return undefined;
+    if (log.bytes <= CATCH_UP_FACTOR * limits.bytesMax) return undefined;
     kept = half;
   }
   const through = log.appliedIndex - kept;

@@ -11,7 +11,7 @@ export type Space = 'enough' | 'short';
 export class MemberSpace {
   readonly #node: NodeId;
   readonly #own: () => Space;
-  readonly #shortPeers = new Set<NodeId>();
+  readonly #lowPeers = new Set<NodeId>();
 
   constructor(node: NodeId, own: () => Space) {
     this.#node = node;
@@ -25,23 +25,23 @@ export class MemberSpace {
   /** Returns the node's last reported disk state. */
   of(node: NodeId): Space {
     if (node === this.#node) return this.#own();
-    return this.#shortPeers.has(node) ? 'short' : 'enough';
+    return this.#lowPeers.has(node) ? 'short' : 'enough';
   }
 
   /** Returns whether a quorum has enough space. */
   ofQuorum(membership: Membership): Space {
     // fast path: called for every turn and proposal
-    if (this.#shortPeers.size === 0 && this.own === 'enough') return 'enough';
+    if (this.#lowPeers.size === 0 && this.own === 'enough') return 'enough';
     return quorumReached(membership, (voter) => (this.of(voter) === 'enough' ? 1 : 0)) > 0 ? 'enough' : 'short';
   }
 
-  heard({ from, space }: HeartbeatResponse): void {
-    if (space === 'short') this.#shortPeers.add(from);
-    else this.#shortPeers.delete(from);
+  record({ from, space }: HeartbeatResponse): void {
+    if (space === 'short') this.#lowPeers.add(from);
+    else this.#lowPeers.delete(from);
   }
 
   /** Adds this node's disk state to the response. */
-  told(response: HeartbeatResponse): HeartbeatResponse {
+  annotate(response: HeartbeatResponse): HeartbeatResponse {
     return this.#own() === 'short' ? { ...response, space: 'short' } : response;
   }
 }

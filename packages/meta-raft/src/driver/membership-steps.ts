@@ -10,10 +10,10 @@ export function nextSteps(
   caughtUp: (node: NodeId) => boolean,
 ): readonly MembershipStep[] {
   if (current.voters.length === 0) return [];
-  const known = factsOf(current, wanted);
+  const known = attributeSteps(current, wanted);
   if (known.length > 0) return known;
   for (const node of allMembers(wanted)) {
-    if (!isMember(current, node)) return [{ change: 'add-learner', node }, ...factsAbout(wanted, node)];
+    if (!isMember(current, node)) return [{ change: 'add-learner', node }, ...attributesOf(wanted, node)];
   }
   for (const node of wanted.voters) {
     if (!isVoter(current, node) && caughtUp(node)) return [{ change: 'add-voter', node }];
@@ -31,10 +31,10 @@ export function nextSteps(
 }
 
 /** Returns the steps that update the addresses and incarnations of remaining members, and that retire removed nodes. */
-function factsOf(current: Membership, wanted: Membership): MembershipStep[] {
+function attributeSteps(current: Membership, wanted: Membership): MembershipStep[] {
   const common = allMembers(wanted).filter((node) => isMember(current, node));
   const facts = common.flatMap((node) =>
-    factsAbout(wanted, node).filter((step) =>
+    attributesOf(wanted, node).filter((step) =>
       step.change === 'address'
         ? addressOf(current, node) !== step.address
         : step.change === 'incarnation' && incarnationOf(current, node) === undefined,
@@ -44,7 +44,7 @@ function factsOf(current: Membership, wanted: Membership): MembershipStep[] {
   return [...facts, ...gone.map((node) => ({ change: 'retire', node }) as const)];
 }
 
-export function factsAbout(wanted: Membership, node: NodeId): MembershipStep[] {
+export function attributesOf(wanted: Membership, node: NodeId): MembershipStep[] {
   const address = addressOf(wanted, node);
   const incarnation = incarnationOf(wanted, node);
   return [

@@ -127,7 +127,7 @@ export class MultiRaft implements GroupHost {
     return this.#options.logStore.isFull === true;
   }
 
-  takesEntries(): boolean {
+  acceptsEntries(): boolean {
     const { isFull, waitingBytes = 0 } = this.#options.logStore;
     return !isFull || waitingBytes < FULL_LOG_BYTES_MAX;
   }
@@ -188,11 +188,11 @@ export class MultiRaft implements GroupHost {
       const output: TurnOutput = { messages: [], writes: [] };
       group.turn(output);
       for (const message of output.messages) {
-        if (this.#disk === 'stalled' && isLeadersWord(message)) continue;
-        const said = message.type === 'heartbeat-response' ? this.space.told(message) : message;
+        if (this.#disk === 'stalled' && isLeaderMessage(message)) continue;
+        const annotated = message.type === 'heartbeat-response' ? this.space.annotate(message) : message;
         const frame = outgoing.get(message.to);
-        if (frame) frame.push({ group: id, message: said });
-        else outgoing.set(message.to, [{ group: id, message: said }]);
+        if (frame) frame.push({ group: id, message: annotated });
+        else outgoing.set(message.to, [{ group: id, message: annotated }]);
       }
       for (const write of output.writes) {
         parts.push(toLogWrite(id, write));
@@ -236,7 +236,7 @@ export class MultiRaft implements GroupHost {
         for (const { group, message } of messages) {
           // Drop messages for another node or an unknown group.
           if (message.to !== this.#options.node) continue;
-          if (message.type === 'heartbeat-response') this.space.heard(message);
+          if (message.type === 'heartbeat-response') this.space.record(message);
           const known = this.#groups.get(group);
           if (known) known.step(message);
           else this.#unknownGroup(group, message.from);
@@ -263,7 +263,7 @@ export class MultiRaft implements GroupHost {
 }
 
 /** Returns whether the message tells a follower that its leader is alive. Such messages are safe to drop. */
-function isLeadersWord({ type }: Message): boolean {
+function isLeaderMessage({ type }: Message): boolean {
   return type === 'heartbeat' || type === 'append-request';
 }
 

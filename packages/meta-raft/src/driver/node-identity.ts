@@ -59,7 +59,7 @@ export class IdentityFile {
     if (found && found.node !== node) throw mismatch(directory, `node ${found.node}, not ${node}`);
     const file = new IdentityFile(disk, directory, { ...freshIdentity(cluster, node), ...found });
     // Persist the incarnation before any peer sees it.
-    if (file.#identity.incarnation === '') await file.change(() => ({ incarnation: drawIncarnation(prng) }));
+    if (file.#identity.incarnation === '') await file.change(() => ({ incarnation: generateIncarnation(prng) }));
     return file;
   }
 
@@ -128,7 +128,7 @@ function freshIdentity(cluster: string, node: NodeId): NodeIdentity {
   };
 }
 
-function drawIncarnation(prng: Prng): Incarnation {
+function generateIncarnation(prng: Prng): Incarnation {
   const word = () => Math.floor(prng.next() * 2 ** 32);
   return [word(), word()].map((half) => half.toString(16).padStart(8, '0')).join('');
 }

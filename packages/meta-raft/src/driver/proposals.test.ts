@@ -13,7 +13,7 @@ function proposeAndApply(term: number) {
   const call = new Call<string | Membership>({}, { nowMs: 0, timeoutMs: 1_000 });
   proposals.enqueue({ payload, onlyInTerm: undefined, call });
   const leader = { propose: () => ({ outcome: 'appended', firstIndex: 7, term: 2 }) };
-  proposals.giveTo(leader as unknown as Raft, 1024); // nothing else is called
+  proposals.submitTo(leader as unknown as Raft, 1024); // nothing else is called
   const slice = { entries: [{ index: 7, term, kind: 'command', payload }] };
   proposals.applied(slice as unknown as CommittedSlice, ['result']); // no membership entry
   return call.promise;

@@ -61,8 +61,8 @@ export class Proposals<Result> {
   }
 
   /** Submits the queued proposals to the core in batches. Each batch is replicated as a unit. */
-  giveTo(raft: Raft, batchBytesMax: number): void {
-    for (const change of this.#changes.splice(0)) this.#giveMembership(raft, change);
+  submitTo(raft: Raft, batchBytesMax: number): void {
+    for (const change of this.#changes.splice(0)) this.#submitMembership(raft, change);
     if (this.#queued.length === 0) return;
     const queued = this.#queued;
     this.#queued = [];
@@ -77,11 +77,11 @@ export class Proposals<Result> {
       batch.push(proposal);
       bytes += proposal.payload.length;
       if (bytes < batchBytesMax) continue;
-      this.#giveBatch(raft, batch);
+      this.#submitBatch(raft, batch);
       batch = [];
       bytes = 0;
     }
-    if (batch.length > 0) this.#giveBatch(raft, batch);
+    if (batch.length > 0) this.#submitBatch(raft, batch);
   }
 
   /** Settles the proposals of an applied slice. `results` has one element per command. */
@@ -134,9 +134,9 @@ export class Proposals<Result> {
     }
   }
 
-  #giveMembership(raft: Raft, { change, basis, call }: RequestedChange<Result>): void {
+  #submitMembership(raft: Raft, { change, basis, call }: RequestedChange<Result>): void {
     if (basis && basis !== raft.membership) {
-      call.reject(changesMeanwhile('a concurrent change was applied first'));
+      call.reject(concurrentChange('a concurrent change was applied first'));
       return;
     }
     const outcome = raft.proposeMembership(change);
@@ -145,13 +145,13 @@ export class Proposals<Result> {
     } else if (outcome.outcome === 'illegal') {
       call.reject(new MetaError('INVALID', `The membership was not changed: ${outcome.reason}.`));
     } else if (outcome.outcome === 'not-yet') {
-      call.reject(changesMeanwhile(outcome.reason));
+      call.reject(concurrentChange(outcome.reason));
     } else {
       call.reject(refusal(outcome));
     }
   }
 
-  #giveBatch(raft: Raft, batch: readonly QueuedProposal<Result>[]): void {
+  #submitBatch(raft: Raft, batch: readonly QueuedProposal<Result>[]): void {
     const outcome = raft.propose(batch.map((proposal) => proposal.payload));
     if (outcome.outcome !== 'appended') {
       const error = refusal(outcome);
@@ -164,7 +164,7 @@ export class Proposals<Result> {
 }
 
 /** Returns the retryable error for a change that conflicts with another change. */
-function changesMeanwhile(reason: string): MetaError {
+function concurrentChange(reason: string): MetaError {
   const message = `The members of the cluster are being changed: ${reason}. Nothing was done; try again in a moment.`;
   return new MetaError('UNAVAILABLE', message);
 }

@@ -93,7 +93,7 @@ export class RaftGroup<Result> implements Replication<Result> {
   #phase: Phase = { kind: 'running' };
   #inbox: Message[] = [];
   #droppedMessages = 0;
-  #toldMembership: Membership | undefined;
+  #reportedMembership: Membership | undefined;
   #knownLeader: NodeId | undefined;
   /** The error for new calls once the group is closing or has failed. */
   #refusal: MetaError | undefined;
@@ -210,8 +210,8 @@ export class RaftGroup<Result> implements Replication<Result> {
   }
 
   /** See Raft.isPeerActive(). */
-  hears(peer: NodeId): boolean {
-    return this.#raft.hears(peer);
+  isPeerActive(peer: NodeId): boolean {
+    return this.#raft.isPeerActive(peer);
   }
 
   /**
@@ -228,8 +228,8 @@ export class RaftGroup<Result> implements Replication<Result> {
   /** Queues the message for the next turn. A `dropped` message is equivalent to a lost one. */
   step(message: Message): 'taken' | 'dropped' {
     const { limits } = this.#options;
-    const brings = message.type === 'append-request' && message.entries.length > 0;
-    if (this.#inbox.length >= limits.inboxMax || (brings && !this.#space.takesEntries())) {
+    const hasEntries = message.type === 'append-request' && message.entries.length > 0;
+    if (this.#inbox.length >= limits.inboxMax || (hasEntries && !this.#space.acceptsEntries())) {
       this.#droppedMessages++;
       return 'dropped';
     }
@@ -276,8 +276,8 @@ export class RaftGroup<Result> implements Replication<Result> {
       this.#space.suspendVotingWhenFull();
       this.#raft.tick();
       this.#reads.tick();
-      if (this.isFull) this.#reads.refuseBehind();
-      this.#space.yieldWhenShort(nowMs);
+      if (this.isFull) this.#reads.rejectLagging();
+      this.#space.transferIfLowOnDisk(nowMs);
     });
     this.expire(nowMs);
   }
@@ -302,10 +302,10 @@ export class RaftGroup<Result> implements Replication<Result> {
         this.#checkComplete(message);
         this.#raft.step(message);
       }
-      this.#giveCallsToCore();
+      this.#submitCalls();
       const ready = this.#raft.ready();
       this.#executor.execute(ready, output);
-      for (const read of ready?.reads ?? []) this.#reads.answered(read, this.#raft.log.appliedIndex);
+      for (const read of ready?.reads ?? []) this.#reads.handleResponse(read, this.#raft.log.appliedIndex);
       if (this.#reads.hasRequests) this.#options.host.requestTurn();
       for (const message of inbox) if (message.type === 'install-snapshot') this.#executor.snapshotStepped(message);
       this.#observe();
@@ -365,9 +365,9 @@ export class RaftGroup<Result> implements Replication<Result> {
     return call.promise;
   }
 
-  #giveCallsToCore(): void {
+  #submitCalls(): void {
     this.#transfer.enter();
-    this.#proposals.giveTo(this.#raft, this.#options.limits.batchBytesMax);
+    this.#proposals.submitTo(this.#raft, this.#options.limits.batchBytesMax);
     const request = this.#reads.nextRequest();
     if (request !== undefined) this.#raft.readIndex(request.id, request.pace);
   }
@@ -393,16 +393,16 @@ export class RaftGroup<Result> implements Replication<Result> {
     throw new MetaError('DAMAGED', `The log of group ${this.group} has lost entries: ${lost}. ${advice}.`);
   }
 
-  #tellMembership(): void {
+  #reportMembership(): void {
     const { membership } = this.#raft;
-    if (membership === this.#toldMembership) return;
-    this.#toldMembership = membership;
+    if (membership === this.#reportedMembership) return;
+    this.#reportedMembership = membership;
     this.#options.host.membershipChanged(this.group, membership);
   }
 
   /** Propagates the core's state to pending calls and listeners. */
   #observe(): void {
-    this.#tellMembership();
+    this.#reportMembership();
     const { role, term, leader, log } = this.#raft;
     this.#proposals.observe(this.#raft);
     this.#reads.applied(log.appliedIndex);

@@ -13,9 +13,9 @@ function asked(startedMs: number) {
 it('an answer to a read of the process that ran before answers none of this one', () => {
   const before = asked(1_000);
   const now = asked(1_001);
-  now.barriers.answered({ requestId: before.requestId, index: 1 }, 1);
+  now.barriers.handleResponse({ requestId: before.requestId, index: 1 }, 1);
   expect(now.call.isSettled).toBe(false);
-  now.barriers.answered({ requestId: now.requestId, index: 2 }, 2);
+  now.barriers.handleResponse({ requestId: now.requestId, index: 2 }, 2);
   expect(now.call.isSettled).toBe(true);
 });
 
@@ -30,10 +30,10 @@ it('a deferred read holds no other up, and is asked for at once when no heartbea
   barriers.enqueue(urgent);
   const { id = Number.NaN, pace } = barriers.nextRequest() ?? {};
   expect(pace).toBe('at once');
-  barriers.answered({ requestId: id, index: undefined }, 1); // nobody leads
+  barriers.handleResponse({ requestId: id, index: undefined }, 1); // nobody leads
   for (let i = 0; i < 4; i++) barriers.tick();
   const again = barriers.nextRequest();
   expect(again?.pace).toBe('at once');
-  barriers.answered({ requestId: again?.id ?? Number.NaN, index: 1 }, 1);
+  barriers.handleResponse({ requestId: again?.id ?? Number.NaN, index: 1 }, 1);
   expect([deferred.isSettled, urgent.isSettled]).toEqual([true, true]);
 });

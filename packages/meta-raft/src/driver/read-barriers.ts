@@ -36,7 +36,7 @@ export class ReadBarriers {
   readonly #max: number;
   #waiting: WaitingRead[] = [];
   #deferred: DeferredRead[] = [];
-  #asked: { readonly requestId: number; ticks: number } | undefined;
+  #inFlight: { readonly requestId: number; ticks: number } | undefined;
   #confirmed: ConfirmedReads[] = [];
   readonly #firstId: number;
   #requestId: number;
@@ -71,20 +71,20 @@ export class ReadBarriers {
   nextRequest(): { readonly id: number; readonly pace: ReadPace } | undefined {
     if (!this.hasRequests) return undefined;
     this.#waiting = this.#waiting.filter(({ call }) => !call.isSettled);
-    const pace = this.#asked || this.#waiting.length === 0 ? 'with heartbeats' : 'at once';
+    const pace = this.#inFlight || this.#waiting.length === 0 ? 'with heartbeats' : 'at once';
     if (pace === 'with heartbeats' && !this.#hasNewDeferred) return undefined;
     const id = ++this.#requestId;
     for (const read of this.#deferred) read.since ??= id;
     if (pace === 'with heartbeats') return { id, pace };
     for (const read of this.#waiting) read.since ??= id;
-    this.#asked = { requestId: id, ticks: 0 };
+    this.#inFlight = { requestId: id, ticks: 0 };
     return { id, pace };
   }
 
-  answered({ requestId, index }: ReadState, appliedIndex: LogIndex): void {
+  handleResponse({ requestId, index }: ReadState, appliedIndex: LogIndex): void {
     if (requestId < this.#firstId || requestId > this.#requestId) return;
-    const isNewest = this.#asked?.requestId === requestId;
-    if (isNewest) this.#asked = undefined;
+    const isNewest = this.#inFlight?.requestId === requestId;
+    if (isNewest) this.#inFlight = undefined;
     if (index === undefined) {
       if (isNewest) this.#pause = 1;
       return;
@@ -117,20 +117,20 @@ export class ReadBarriers {
 
   tick(): void {
     if (this.#pause > 0) this.#pause--;
-    this.#askForDeferred();
-    if (!this.#asked || ++this.#asked.ticks < this.#timeoutTicks) return;
-    this.#asked = undefined;
+    this.#expediteDeferred();
+    if (!this.#inFlight || ++this.#inFlight.ticks < this.#timeoutTicks) return;
+    this.#inFlight = undefined;
     this.#timeoutTicks = Math.min(2 * this.#timeoutTicks, LONGEST_TIMEOUT_TICKS);
   }
 
   /** Turns deferred reads into immediate reads if heartbeats did not confirm them in time. */
-  #askForDeferred(): void {
+  #expediteDeferred(): void {
     for (const read of this.#deferred) read.ticks++;
     while ((this.#deferred[0]?.ticks ?? 0) >= FIRST_TIMEOUT_TICKS) this.#waiting.push(...this.#deferred.splice(0, 1));
   }
 
   /** Rejects the reads that wait for a stalled state machine, so that clients retry on another member. */
-  refuseBehind(): void {
+  rejectLagging(): void {
     const message =
       'The disk of this node is full, and its state is out of date. Nothing was read; try another member.';
     for (const { calls } of this.#confirmed.splice(0))
@@ -145,7 +145,7 @@ export class ReadBarriers {
     for (const call of this.#all()) call.reject(error);
     this.#waiting = [];
     this.#deferred = [];
-    this.#asked = undefined;
+    this.#inFlight = undefined;
     this.#confirmed = [];
   }
 
@@ -153,7 +153,7 @@ export class ReadBarriers {
    * Whether nextRequest() would return a request. Scheduling turns for reads that must wait would cause a busy loop.
    */
   get hasRequests(): boolean {
-    return this.#pause === 0 && ((!this.#asked && this.#waiting.length > 0) || this.#hasNewDeferred);
+    return this.#pause === 0 && ((!this.#inFlight && this.#waiting.length > 0) || this.#hasNewDeferred);
   }
 
   get #hasNewDeferred(): boolean {

@@ -39,7 +39,7 @@ export class ReadyExecutor<Result> {
   readonly #apply: ApplyQueue;
   readonly #snapshots: SnapshotExchange;
   /** The write whose snapshot is being installed, and all later writes. */
-  #held: StorageWrite[] | undefined;
+  #blocked: StorageWrite[] | undefined;
   #released: StorageWrite[] = [];
   #compaction: 'idle' | 'running' = 'idle';
 
@@ -83,7 +83,7 @@ export class ReadyExecutor<Result> {
   /** Discards a snapshot that the core did not accept. Call it after stepping the message and executing the result. */
   snapshotStepped(message: InstallSnapshot): void {
     // The snapshot is queued after another one that is being installed.
-    if (this.#held?.some(({ snapshot }) => snapshot === message.snapshot)) return;
+    if (this.#blocked?.some(({ snapshot }) => snapshot === message.snapshot)) return;
     this.#snapshots.dropArrived(message.snapshot).catch(this.#options.failed);
   }
 
@@ -106,7 +106,7 @@ export class ReadyExecutor<Result> {
    */
   #pass(writes: readonly StorageWrite[], output: TurnOutput): void {
     for (const write of writes) {
-      if (this.#held) this.#held.push(write);
+      if (this.#blocked) this.#blocked.push(write);
       else if (write.snapshot && this.#options.stateMachine.applied.index < write.snapshot.index) this.#install(write);
       else output.writes.push(write);
     }
@@ -118,13 +118,13 @@ export class ReadyExecutor<Result> {
     assert(snapshot, 'only a write with a snapshot installs one');
     const spooled = this.#snapshots.take(snapshot);
     assert(spooled, 'the snapshot to install was received');
-    this.#held = [write];
+    this.#blocked = [write];
     this.#apply.add(async () => {
       await stateMachine.restore(snapshot, spooled.chunks());
       await spooled.discard();
       logger.info({ index: snapshot.index }, 'snapshot installed');
-      this.#released = this.#held ?? [];
-      this.#held = undefined;
+      this.#released = this.#blocked ?? [];
+      this.#blocked = undefined;
       requestTurn();
     });
   }
@@ -154,13 +154,13 @@ export class ReadyExecutor<Result> {
     const point = compactionPoint(limitsFor(compaction, raft.membership), raft.log, raft.membersCatchUpFrom);
     if (point === undefined || this.#compaction === 'running') return;
     this.#compaction = 'running';
-    const cut = () => this.#cut(point);
+    const cut = () => this.#compact(point);
     if (stateMachine.keepCopy) void stateMachine.keepCopy().then(cut);
     else cut();
   }
 
   /** Compacts the log up to `point`, but not beyond the durable state. */
-  #cut(point: LogIndex): void {
+  #compact(point: LogIndex): void {
     const { raft, stateMachine, compact, failed } = this.#options;
     this.#apply.add(async () => {
       // A full disk must not block this queue, because reads depend on it too.

@@ -55,6 +55,6 @@ export interface StateMachine<Result> {
   /** True while applied entries wait for disk space. */
   readonly isFull?: boolean;
   /** Aborts all current and future waits for disk space, because the node is shutting down. */
-  giveUpWaiting?(): void;
+  stopWaitingForSpace?(): void;
   close(): Promise<void>;
 }

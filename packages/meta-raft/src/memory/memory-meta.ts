@@ -5,7 +5,7 @@ import { LocalMetaClient } from '../client/local-meta-client.js';
 import type { MetaClient } from '../client/meta-client.js';
 import { RequestSequence } from '../client/request-sequence.js';
 import type { Digest } from '../state/record-writer.js';
-import { SoloStateAccess } from './memory-state-access.js';
+import { MemoryStateAccess } from './memory-state-access.js';
 
 export interface MemoryMetaOptions {
   /** The clock for leases and command timestamps. Defaults to the system clock. */
@@ -38,7 +38,7 @@ export interface MemoryMeta extends MetaClient {
  * the clients that they get from connect().
  */
 export function createMemoryMeta(options: MemoryMetaOptions = {}): MemoryMeta {
-  const access = new SoloStateAccess(options.clock ?? systemClock);
+  const access = new MemoryStateAccess(options.clock ?? systemClock);
   const prng = createPrng(options.seed ?? 'memory-meta');
   let clients = 0;
   const connect = () => {
@@ -54,11 +54,11 @@ export function createMemoryMeta(options: MemoryMetaOptions = {}): MemoryMeta {
 }
 
 class MemoryMetaClient implements MemoryMeta {
-  readonly #access: SoloStateAccess;
+  readonly #access: MemoryStateAccess;
   readonly #client: MetaClient;
   readonly connect: () => MetaClient;
 
-  constructor(access: SoloStateAccess, connect: () => MetaClient) {
+  constructor(access: MemoryStateAccess, connect: () => MetaClient) {
     this.#access = access;
     this.#client = connect();
     this.connect = connect;

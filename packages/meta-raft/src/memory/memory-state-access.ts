@@ -12,10 +12,10 @@ import { WatchHub } from '../state/watch-hub.js';
 
 /** The history size limit, and the fraction that is retained after the limit is exceeded. */
 const HISTORY_BYTES_MAX = 16 * MiB;
-const HISTORY_PART_KEPT = 0.9;
+const HISTORY_RETAINED_FRACTION = 0.9;
 
 /** State access without Raft, disk or network. A command is applied as soon as it is proposed. */
-export class SoloStateAccess implements StateAccess {
+export class MemoryStateAccess implements StateAccess {
   readonly state = new MetaState();
   readonly watches = new WatchHub(() => this.state.versions);
   readonly #clock: Clock;
@@ -96,7 +96,7 @@ export class SoloStateAccess implements StateAccess {
   #boundHistory(): void {
     const { versions } = this.state;
     if (versions.historyBytes <= HISTORY_BYTES_MAX) return;
-    const revision = versions.revisionLeaving(HISTORY_BYTES_MAX * HISTORY_PART_KEPT);
+    const revision = versions.revisionLeaving(HISTORY_BYTES_MAX * HISTORY_RETAINED_FRACTION);
     if (revision > versions.compactedRevision) this.#apply({ body: { kind: 'compact', revision } });
   }
 

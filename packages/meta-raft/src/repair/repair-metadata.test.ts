@@ -7,7 +7,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import type { MetaService } from '../meta-service.js';
 import { startMeta } from '../start-meta.js';
-import { mendMetadata } from './repair-metadata.js';
+import { repairMetadata } from './repair-metadata.js';
 
 jest.setTimeout(120_000); // a busy machine
 
@@ -84,7 +84,7 @@ describe('metadata of which a file is damaged', () => {
         (error: Error) => error.message,
       );
       const options = { ...OPTIONS, dataDirectory: directory, stamp: 'now' };
-      const mended = await mendMetadata(options, { disk: nodeDisk(), clock: systemClock, prng });
+      const mended = await repairMetadata(options, { disk: nodeDisk(), clock: systemClock, prng });
       await using meta = await start(directory);
       expect({ place, first, mended, values: await valuesOf(meta) }).toEqual({ place, first, mended, values });
     }

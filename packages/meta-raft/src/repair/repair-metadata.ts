@@ -31,7 +31,7 @@ import { decodeStateStream } from '../storage/state-stream.js';
 import { changedKeys } from './changed-keys.js';
 import { type DamagedFile, SalvagedRaftLog } from './salvaged-raft-log.js';
 
-export interface MendOptions {
+export interface RepairMetadataOptions {
   readonly nodeId: NodeId;
   readonly clusterName: string;
   readonly dataDirectory: string;
@@ -39,13 +39,13 @@ export interface MendOptions {
   readonly stamp: string;
 }
 
-export interface MendDeps {
+export interface RepairMetadataDeps {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly prng: Prng;
 }
 
-export interface MendedMetadata {
+export interface RepairedMetadata {
   readonly files: readonly DamagedFile[];
   /** The keys whose latest changes are lost, as far as they can be identified. */
   readonly lostKeys: readonly string[];
@@ -65,25 +65,28 @@ interface FoundState {
 }
 
 /** Repairs the directory in place. For a dry run, pass a copy. Rejects with DIRECTORY_MISMATCH or FAILED. */
-export async function mendMetadata(options: MendOptions, deps: MendDeps): Promise<MendedMetadata> {
-  return await new Mending(options, deps).run();
+export async function repairMetadata(
+  options: RepairMetadataOptions,
+  deps: RepairMetadataDeps,
+): Promise<RepairedMetadata> {
+  return await new MetadataRepair(options, deps).run();
 }
 
-class Mending {
-  readonly #options: MendOptions;
-  readonly #deps: MendDeps;
+class MetadataRepair {
+  readonly #options: RepairMetadataOptions;
+  readonly #deps: RepairMetadataDeps;
   readonly #files: DamagedFile[] = [];
   readonly #lostKeys = new Set<string>();
   #lostChanges = 0;
   #mayLackChanges = false;
 
-  constructor(options: MendOptions, deps: MendDeps) {
+  constructor(options: RepairMetadataOptions, deps: RepairMetadataDeps) {
     this.#options = options;
     this.#deps = deps;
   }
 
-  async run(): Promise<MendedMetadata> {
-    const refusal = await this.#mend();
+  async run(): Promise<RepairedMetadata> {
+    const refusal = await this.#repair();
     return {
       files: this.#files,
       lostKeys: [...this.#lostKeys],
@@ -94,7 +97,7 @@ class Mending {
   }
 
   /** Resolves with the reason if the repair is impossible. */
-  async #mend(): Promise<string | undefined> {
+  async #repair(): Promise<string | undefined> {
     const { dataDirectory, nodeId } = this.#options;
     const hasIdentity = await this.#readsIdentity();
     const states = await this.#readStates();
@@ -120,8 +123,8 @@ class Mending {
     const others = known.flatMap(allMembers).filter((member) => member !== nodeId);
     if (others.length > 0)
       return `${logs ? 'its identity' : 'its log'} is damaged, and it is a member of a cluster with node ${[...new Set(others)].sort((a, b) => a - b).join(', ')}: it may have lost votes or acknowledgements that they rely on`;
-    if (salvaged) await this.#renewLog(states, salvaged);
-    if (!hasIdentity) await this.#renewIdentity(known[0]);
+    if (salvaged) await this.#rebuildLog(states, salvaged);
+    if (!hasIdentity) await this.#rebuildIdentity(known[0]);
     return undefined;
   }
 
@@ -198,7 +201,7 @@ class Mending {
     const copy = await this.#openCopy(name);
     if (base > 0 && (copy?.index ?? 0) < base) return 'impossible';
     const directory = stateDirectoryIn(dataDirectory, name);
-    await this.#keep(directory);
+    await this.#backUp(directory);
     for (const file of await disk.list(directory)) await disk.remove(`${directory}/${file}`);
     if (base === 0 || !copy) return undefined; // startup replays the whole log
     const machine = await this.#openState(name);
@@ -240,39 +243,39 @@ class Mending {
   }
 
   /** Starts each group's log at its applied position, followed by the contiguous salvaged entries. */
-  async #renewLog(states: readonly FoundState[], salvaged: SalvagedRaftLog): Promise<void> {
+  async #rebuildLog(states: readonly FoundState[], salvaged: SalvagedRaftLog): Promise<void> {
     const { disk } = this.#deps;
     const directory = logDirectoryIn(this.#options.dataDirectory);
-    this.#mayLackChanges = salvaged.isCut;
+    this.#mayLackChanges = salvaged.isTruncated;
     const parts = states.flatMap(({ name, applied }) => {
       if (!applied) return [];
       const group = GROUP_IDS[name];
-      const { kept, lost, missing } = salvaged.behind(group, applied);
+      const { kept, lost, missing } = salvaged.entriesAfter(group, applied);
       this.#lostChanges += lost.length + missing;
       for (const key of lost.flatMap(changedKeys)) this.#lostKeys.add(key);
       const reset = { index: applied.index, term: applied.term };
       return [{ group, reset, base: undefined, entries: kept, hardState: salvaged.hardStateAt(group, applied) }];
     });
-    await this.#keep(directory);
+    await this.#backUp(directory);
     await replaceLog(disk, directory, [{ kind: TURN_FRAME, payload: encodeLogParts(parts) }]);
   }
 
   /** Recreates meta.json. A single-node cluster's id derives from its name and that node's incarnation. */
-  async #renewIdentity(membership: Membership | undefined): Promise<void> {
+  async #rebuildIdentity(membership: Membership | undefined): Promise<void> {
     const { dataDirectory: directory, clusterName: cluster, nodeId: node } = this.#options;
     const { disk, prng } = this.#deps;
-    await this.#keep(`${directory}/${IDENTITY_FILE}`);
+    await this.#backUp(`${directory}/${IDENTITY_FILE}`);
     await disk.remove(`${directory}/${IDENTITY_FILE}`);
     const file = await IdentityFile.open(disk, { directory, cluster, node, prng });
-    await file.change((drawn) => {
-      const incarnation = (membership && incarnationOf(membership, node)) ?? drawn.incarnation;
+    await file.change((generated) => {
+      const incarnation = (membership && incarnationOf(membership, node)) ?? generated.incarnation;
       const founders = new Map([[node, incarnation]]);
       return { incarnation, clusterId: clusterIdOf(cluster, founders), founders, agreed: true, begun: true };
     });
   }
 
   /** Backs up a file, or a directory's files, before they are changed. */
-  async #keep(path: string): Promise<void> {
+  async #backUp(path: string): Promise<void> {
     const { disk } = this.#deps;
     const { dataDirectory, stamp } = this.#options;
     const to = `${dataDirectory}/before-repair-${stamp}`;

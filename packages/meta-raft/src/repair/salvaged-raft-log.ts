@@ -21,7 +21,7 @@ interface SalvagedGroup {
 export class SalvagedRaftLog {
   readonly damaged: DamagedFile[] = [];
   /** True if the log's tail is lost, to an unknown extent. */
-  isCut = false;
+  isTruncated = false;
   readonly #groups = new Map<GroupId, SalvagedGroup>();
 
   static async read(disk: Disk, directory: string): Promise<SalvagedRaftLog> {
@@ -32,7 +32,7 @@ export class SalvagedRaftLog {
         log.damaged.push({ path: step.path, why: 'it no longer records where the log starts' });
       else if (step.kind === 'cut') {
         log.damaged.push({ path: step.path, why: step.why });
-        log.isCut = true;
+        log.isTruncated = true;
       } else {
         const [place] = step.places;
         const why = place ? `damaged from byte ${place.position} on` : `${step.frames} writes are missing`;
@@ -47,7 +47,7 @@ export class SalvagedRaftLog {
   }
 
   /** Splits the entries after a position into the contiguous ones (`kept`) and those after a gap (`lost`). */
-  behind(
+  entriesAfter(
     group: GroupId,
     { index }: LogPosition,
   ): { readonly kept: readonly Entry[]; readonly lost: readonly Entry[]; readonly missing: number } {

@@ -17,7 +17,7 @@ import { responseHeader, type ServiceContext } from './service-context.js';
 
 const FORWARDED_KEY = 'robustmq-forwarded';
 
-export async function answerAlarm(
+export async function serveAlarm(
   context: ServiceContext,
   request: AlarmRequest,
   metadata: Metadata,
@@ -30,20 +30,20 @@ export async function answerAlarm(
     const before = alarmsOf(context);
     await context.storage?.checkSpace();
     const after = new Set(alarmsOf(context).map(({ memberID }) => memberID));
-    return { header, alarms: before.filter((alarm) => asked(request, alarm) && !after.has(alarm.memberID)) };
+    return { header, alarms: before.filter((alarm) => matches(request, alarm) && !after.has(alarm.memberID)) };
   }
   // The leader knows all members' alarms, while a follower knows only its own.
   const leader = metadata.get(FORWARDED_KEY).length > 0 ? undefined : context.cluster?.leaderMaintenance();
   const known = leader ? await alarmsAt(leader, metadata).catch(() => []) : [];
   const own = alarmsOf(context).filter(({ memberID }) => !known.some((alarm) => alarm.memberID === memberID));
-  return { header, alarms: [...known, ...own].filter((alarm) => asked(request, alarm)) };
+  return { header, alarms: [...known, ...own].filter((alarm) => matches(request, alarm)) };
 }
 
 export function alarmsOf(context: ServiceContext): AlarmMember[] {
   return context.view().shortMembers.map((id) => ({ memberID: String(id), alarm: AlarmType.NOSPACE }));
 }
 
-function asked({ memberID, alarm }: AlarmRequest, of: AlarmMember): boolean {
+function matches({ memberID, alarm }: AlarmRequest, of: AlarmMember): boolean {
   return (memberID === '0' || memberID === of.memberID) && (alarm === AlarmType.NONE || alarm === of.alarm);
 }
 

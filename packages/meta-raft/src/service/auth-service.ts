@@ -17,10 +17,10 @@ const WRONG = {
 export function createAuthService(context: ServiceContext): AuthServer {
   const { secret } = context;
   return {
-    authenticate: ({ request }, answer) => {
-      if (secret === undefined) answer(NOT_ENABLED);
-      else if (!isSame(request.password, secret)) answer(WRONG);
-      else answer(null, { header: responseHeader(context), token: secret });
+    authenticate: ({ request }, callback) => {
+      if (secret === undefined) callback(NOT_ENABLED);
+      else if (!isSame(request.password, secret)) callback(WRONG);
+      else callback(null, { header: responseHeader(context), token: secret });
     },
   };
 }

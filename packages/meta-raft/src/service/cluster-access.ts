@@ -18,12 +18,12 @@ export interface ClusterAccess {
    * Transfers leadership before this node is removed. Resolves with the leader, which is still this node if there is no
    * successor.
    */
-  standDown(timeoutMs: number): Promise<'here' | ClusterClient>;
+  stepDown(timeoutMs: number): Promise<'here' | ClusterClient>;
   /**
    * On the leader, demotes another voter that is shutting down, if that makes the quorum smaller. For example, one of
    * two nodes can then continue by itself.
    */
-  goOnWithout(node: NodeId, timeoutMs: number): Promise<void>;
+  demoteStoppingVoter(node: NodeId, timeoutMs: number): Promise<void>;
   /** Returns a member's progress as seen by the leader. `unheard` means that it has acknowledged nothing yet. */
   progressOf(node: NodeId): 'unheard' | 'behind' | 'caught-up';
   /** Returns the leader, which handles membership changes; undefined if none is known. */

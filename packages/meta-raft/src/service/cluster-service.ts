@@ -31,13 +31,13 @@ export const STOPS_KEY = 'robustmq-stops';
 type Served = ServedCall<unknown, unknown>;
 
 /** Membership responses carry no revision. */
-const answerWith = (context: ServiceContext) => ({
+const membersResponse = (context: ServiceContext) => ({
   header: responseHeader(context, 0),
   members: membersOf(context),
 });
 
 export function createClusterService(context: ServiceContext): ClusterServer {
-  const answer = () => answerWith(context);
+  const answer = () => membersResponse(context);
   const change = async ({ cluster, remainingMs }: Served, steps: readonly MembershipStep[]) => {
     await cluster.change(steps, remainingMs);
     return answer();
@@ -50,7 +50,7 @@ export function createClusterService(context: ServiceContext): ClusterServer {
       if (isRepeated && cluster.membership().retired?.includes(Number(ID))) return answer();
       const node = memberNamed(cluster, ID);
       // A leader that is being removed first transfers leadership, and the new leader removes it.
-      const leader = node === context.stamp().memberId ? await cluster.standDown(remainingMs) : 'here';
+      const leader = node === context.stamp().memberId ? await cluster.stepDown(remainingMs) : 'here';
       return leader === 'here'
         ? change(served, [{ change: 'retire', node }])
         : forward(leader, {
@@ -94,11 +94,11 @@ async function addMember(
   served: ServedCall<MemberAddRequest, MemberAddResponse>,
 ): Promise<MemberAddResponse> {
   const { cluster, call, remainingMs } = served;
-  refuseStranger(context, call);
+  checkSameCluster(context, call);
   if (call.metadata.get(STOPS_KEY).length > 0) {
     const node = Number(call.metadata.get(NODE_ID_KEY)[0]?.toString());
-    if (node !== context.stamp().memberId) await cluster.goOnWithout(node, remainingMs);
-    return { ...answerWith(context), member: undefined };
+    if (node !== context.stamp().memberId) await cluster.demoteStoppingVoter(node, remainingMs);
+    return { ...membersResponse(context), member: undefined };
   }
   const address = addressIn(call.request.peerURLs);
   const node = idToAdd(context, served, address);
@@ -111,14 +111,14 @@ async function addMember(
     ] as const;
     await cluster.change(steps, remainingMs);
   } else {
-    await nameIncarnation(served, node);
+    await recordIncarnation(served, node);
   }
-  const all = answerWith(context);
+  const all = membersResponse(context);
   return { ...all, member: all.members.find(({ ID }) => ID === String(node)) };
 }
 
 /** Throws if the new node is configured for another cluster, because adding it would use up its id. */
-function refuseStranger({ clusterName, secret }: ServiceContext, { metadata }: ClusterCall<unknown, unknown>): void {
+function checkSameCluster({ clusterName, secret }: ServiceContext, { metadata }: ClusterCall<unknown, unknown>): void {
   const wanted = metadata.get(CLUSTER_KEY)[0]?.toString();
   if (wanted === undefined) return;
   if (wanted !== clusterName) {
@@ -177,7 +177,7 @@ function incarnationIn(call: ClusterCall<unknown, unknown>, node: NodeId): Membe
  * Records the incarnation of a learner that a stock client added, when the learner first connects. Throws for a
  * different incarnation.
  */
-async function nameIncarnation({ cluster, call, remainingMs }: Served, node: NodeId): Promise<void> {
+async function recordIncarnation({ cluster, call, remainingMs }: Served, node: NodeId): Promise<void> {
   const [step] = incarnationIn(call, node);
   if (step?.change !== 'incarnation') return;
   const { incarnation } = step;

@@ -77,18 +77,18 @@ interface AnyCall {
   emit(event: 'error', failure: object): void;
 }
 
-type AnyHandler = (call: AnyCall, answer?: (failure: object) => void) => void;
+type AnyHandler = (call: AnyCall, callback?: (failure: object) => void) => void;
 
 function byGroup(groups: ReadonlyMap<string, UntypedServiceImplementation>): UntypedServiceImplementation {
   const dispatched: UntypedServiceImplementation = {};
   for (const method of Object.keys(groups.get(FIRST_GROUP) ?? {})) {
-    const dispatch: AnyHandler = (call, answer) => {
+    const dispatch: AnyHandler = (call, callback) => {
       const name = call.metadata.get(GROUP_KEY)[0]?.toString() ?? FIRST_GROUP;
       // grpc-js passes every handler a call, plus a callback if the response is unary.
       const handler = groups.get(name)?.[method] as AnyHandler | undefined;
-      if (handler) return handler(call, answer);
+      if (handler) return handler(call, callback);
       const failure = toRpcFailure(new MetaError('NOT_SUPPORTED', `This node has no group "${name}" (${GROUP_KEY}).`));
-      return answer ? answer(failure) : void call.emit('error', failure);
+      return callback ? callback(failure) : void call.emit('error', failure);
     };
     dispatched[method] = dispatch as unknown as UntypedHandleCall; // as above
   }

@@ -32,7 +32,7 @@ const SAMPLES = 10;
 /** The size that one command compacts: about 2,500 small versions, which take 8 ms to apply. */
 const BYTES_PER_COMMAND = 0.75 * MiB;
 /** The fraction of bytesMax retained after it is exceeded, so that later writes do not each trigger a compaction. */
-const PART_KEPT = 0.9;
+const RETAINED_FRACTION = 0.9;
 
 interface Sample {
   readonly timeMs: number;
@@ -90,19 +90,19 @@ export class HistoryCompactor {
     const now = this.#deps.clock.now();
     const versions = this.#deps.versions();
     const old = this.#samples.findLast((sample) => sample.timeMs <= now - keepMs);
-    const large = versions.historyBytes > bytesMax ? versions.revisionLeaving(bytesMax * PART_KEPT) : 0;
+    const large = versions.historyBytes > bytesMax ? versions.revisionLeaving(bytesMax * RETAINED_FRACTION) : 0;
     return Math.max(old?.revision ?? 0, versions.revision - revisionsMax, large);
   }
 
   async #compact(): Promise<void> {
     if (this.#state === 'compacting' || this.#term === undefined) return;
     this.#state = 'compacting';
-    await this.#forget(this.#due());
+    await this.#compactTo(this.#due());
     this.#state = 'idle';
   }
 
   /** Proposes compaction up to a revision, split into several commands. Never rejects. */
-  async #forget(upTo: number): Promise<void> {
+  async #compactTo(upTo: number): Promise<void> {
     const { replication, versions, logger } = this.#deps;
     while (this.#term !== undefined && versions().compactedRevision < upTo) {
       const { compactedRevision: from, historyBytes } = versions();

@@ -46,7 +46,7 @@ export interface JoinedCluster {
 export async function joinCluster(
   options: JoinOptions & { readonly incarnation: Incarnation },
 ): Promise<JoinedCluster> {
-  const response = await ask(options, (client, metadata, deadline) => {
+  const response = await requestAnyMember(options, (client, metadata, deadline) => {
     metadata.set(NODE_ID_KEY, String(options.node));
     metadata.set(INCARNATION_KEY, options.incarnation);
     metadata.set(CLUSTER_KEY, Buffer.from(options.cluster));
@@ -70,7 +70,7 @@ export async function joinCluster(
 
 /** Resolves when this node is a voter. */
 export async function promoteSelf(options: JoinOptions): Promise<void> {
-  const promoted = ask(options, (client, metadata, deadline) => {
+  const promoted = requestAnyMember(options, (client, metadata, deadline) => {
     return new Promise<unknown>((resolve, reject) => {
       client.memberPromote({ ID: String(options.node) }, metadata, { deadline }, (failure, answer) => {
         if (failure) reject(failure);
@@ -85,8 +85,8 @@ export async function promoteSelf(options: JoinOptions): Promise<void> {
 }
 
 /** Asks the leader to demote this stopping node, if that helps the remaining nodes keep a quorum. */
-export async function giveUpVote(options: JoinOptions): Promise<void> {
-  await ask(options, (client, metadata, deadline) => {
+export async function demoteSelf(options: JoinOptions): Promise<void> {
+  await requestAnyMember(options, (client, metadata, deadline) => {
     metadata.set(NODE_ID_KEY, String(options.node));
     metadata.set(STOPS_KEY, '1');
     return new Promise<unknown>((resolve, reject) => {
@@ -102,9 +102,9 @@ function addressOf(url: string | undefined): string {
   return url?.replace(/^https?:\/\//, '') ?? '';
 }
 
-async function ask<Answer>(
+async function requestAnyMember<Answer>(
   options: JoinOptions,
-  question: (client: ClusterClient, metadata: Metadata, deadline: number) => Promise<Answer>,
+  send: (client: ClusterClient, metadata: Metadata, deadline: number) => Promise<Answer>,
 ): Promise<Answer> {
   const { members, credentials, secret, clock, logger, timeoutMs, signal } = options;
   const untilMs = clock.now() + timeoutMs;
@@ -112,17 +112,17 @@ async function ask<Answer>(
   do {
     // A node that is stopping, or is not yet a metadata node, does not represent the cluster, so try the other members
     // too.
-    let strangers = 0;
+    let unsupported = 0;
     for (const address of members) {
       signal?.throwIfAborted();
       const client = new ClusterClient(address, credentials, CHANNEL_OPTIONS);
       const metadata = new Metadata();
       if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
       try {
-        return await question(client, metadata, clock.wallTime() + Math.min(ATTEMPT_MS, timeoutMs));
+        return await send(client, metadata, clock.wallTime() + Math.min(ATTEMPT_MS, timeoutMs));
       } catch (failure) {
         const error = fromRpcFailure(failure as ServiceError, address); // grpc-js only rejects with ServiceError
-        if (error.code === 'NOT_SUPPORTED') strangers++;
+        if (error.code === 'NOT_SUPPORTED') unsupported++;
         else if (error.next === 'never' && error.code !== 'CLOSED') throw error;
         logger.debug({ address, error: errorMessage(error) }, 'a member has not accepted the request yet');
         last = error;
@@ -130,7 +130,7 @@ async function ask<Answer>(
         client.close();
       }
     }
-    if (strangers === members.length) throw last;
+    if (unsupported === members.length) throw last;
     await pause(clock, PAUSE_MS, signal);
   } while (clock.now() < untilMs);
   const message = `No member (${members.join(', ')}) let node ${options.node} join within ${timeoutMs / 1000} s. A majority of them must be running and reachable. Last error: ${errorMessage(last)}`;

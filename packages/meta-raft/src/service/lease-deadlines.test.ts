@@ -19,7 +19,7 @@ it('a standstill gives the leases that it may have cost a renewal their full tim
     confirm: async () => {
       if (quorum === 'silent') throw new Error('no quorum answers');
     },
-    stoodStill: (standstillMs, leases) => standstills.push(standstillMs, leases),
+    onStall: (standstillMs, leases) => standstills.push(standstillMs, leases),
   });
   deadlines.lead(1, [lease('gone', 2_000), lease('short', 4_000), lease('long', 30_000)]);
   await clock.advanceAndSettle(2_000);

@@ -16,7 +16,7 @@ export interface LeaseDeadlinesDeps {
    */
   readonly confirm?: () => Promise<void>;
   /** Called when leases were reset to their full TTL after a stall. */
-  readonly stoodStill?: (standstillMs: number, leases: number) => void;
+  readonly onStall?: (standstillMs: number, leases: number) => void;
 }
 
 export type KeepAliveOutcome =
@@ -28,7 +28,7 @@ interface Countdown {
   readonly lease: LeaseRecord;
   deadlineMs: number;
   /** The number of extensions due to stalls since the last renewal. */
-  putOff: number;
+  extensions: number;
   /**
    * `unclear` means that a proposed expiry has an unknown outcome and will be retried. Once an expiry is proposed,
    * keep-alives no longer renew the lease, because the expiry could still delete its keys.
@@ -46,18 +46,18 @@ const EXPIRING_MAX = 64;
 /** The retry delay for an expiry that could not be proposed, for example under overload. */
 const EXPIRE_RETRY_MS = 500;
 /** The interval between leadership checks. A stall is underestimated by at most this much. */
-const LOOK_MS = 500;
+const CHECK_INTERVAL_MS = 500;
 /**
  * A stall of a third of the TTL resets a lease to its full TTL, because a holder that renews three times per TTL may
  * have missed all but one renewal. Shorter stalls, as in a busy process, do not delay the expiry of a dead holder's
  * lease.
  */
-const STANDSTILLS_PER_TTL = 3;
+const STALLS_PER_TTL = 3;
 /**
  * The maximum number of consecutive extensions for an unrenewed lease. Checks can be permanently late, for example with
  * a slow disk under steady writes, even though live holders can renew.
  */
-const PUT_OFF_MAX = 2;
+const EXTENSIONS_MAX = 2;
 
 /**
  * Tracks lease deadlines on the leader. Keep-alives are not replicated: they only move a local deadline, and a new
@@ -74,9 +74,9 @@ export class LeaseDeadlines {
   #term: number | undefined;
   #timer: { readonly dueMs: number; readonly timer: Timer } | undefined;
   /** The unconfirmed check: when its first attempt was due, and whether an attempt is in flight. */
-  #look: { readonly dueMs: number; state: 'asking' | 'refused' } | undefined;
+  #check: { readonly dueMs: number; state: 'asking' | 'refused' } | undefined;
   /** The start time of the last confirmed check. Leases that were due by then may expire. */
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #checkedMs = Number.NEGATIVE_INFINITY;
   #expiring = 0;
 
   constructor(deps: LeaseDeadlinesDeps) {
@@ -96,7 +96,7 @@ export class LeaseDeadlines {
     this.#countdowns.clear();
     this.#due.clear();
     this.#expiring = 0;
-    this.#look = undefined;
+    this.#check = undefined;
     this.#timer?.timer.cancel();
     this.#timer = undefined;
   }
@@ -106,7 +106,7 @@ export class LeaseDeadlines {
     const countdown: Countdown = {
       lease,
       deadlineMs: this.#deps.clock.now() + lease.ttlMs,
-      putOff: 0,
+      extensions: 0,
       phase: 'running',
     };
     this.#countdowns.set(lease.id, countdown);
@@ -123,7 +123,7 @@ export class LeaseDeadlines {
     if (countdown?.phase !== 'running') return { outcome: 'not-found' };
     // The heap entry keeps the old deadline. When that is reached, the countdown is requeued with the new deadline.
     countdown.deadlineMs = this.#deps.clock.now() + countdown.lease.ttlMs;
-    countdown.putOff = 0;
+    countdown.extensions = 0;
     return { outcome: 'renewed', ttlMs: countdown.lease.ttlMs };
   }
 
@@ -141,11 +141,13 @@ export class LeaseDeadlines {
   /** Schedules the next check: when a lease is due, and at least every CHECK_INTERVAL_MS while there are leases. */
   #arm(): void {
     const next = this.#due.peek();
-    if (!next || this.#countdowns.size === 0 || this.#look?.state === 'asking') return;
+    if (!next || this.#countdowns.size === 0 || this.#check?.state === 'asking') return;
     const nowMs = this.#deps.clock.now();
     // Wait a full interval after a failed check, or if the next lease is only waiting for other expiries to finish.
-    const waits = next.deadlineMs <= this.#lookedMs || this.#look?.state === 'refused';
-    const dueMs = waits ? nowMs + LOOK_MS : Math.max(nowMs, Math.min(next.deadlineMs, nowMs + LOOK_MS));
+    const waits = next.deadlineMs <= this.#checkedMs || this.#check?.state === 'refused';
+    const dueMs = waits
+      ? nowMs + CHECK_INTERVAL_MS
+      : Math.max(nowMs, Math.min(next.deadlineMs, nowMs + CHECK_INTERVAL_MS));
     if (this.#timer && this.#timer.dueMs <= dueMs) return;
     this.#timer?.timer.cancel();
     this.#timer = { dueMs, timer: this.#deps.clock.setTimer(dueMs - nowMs, () => this.#onTimer(dueMs)) };
@@ -154,55 +156,55 @@ export class LeaseDeadlines {
   #onTimer(dueMs: number): void {
     this.#timer = undefined;
     const { clock, confirm } = this.#deps;
-    const look = { dueMs: this.#look?.dueMs ?? dueMs, state: 'asking' as const };
-    const beganMs = Math.max(dueMs, clock.now()); // a timer may fire a fraction of a millisecond early
-    this.#look = look;
+    const check = { dueMs: this.#check?.dueMs ?? dueMs, state: 'asking' as const };
+    const startedMs = Math.max(dueMs, clock.now()); // a timer may fire a fraction of a millisecond early
+    this.#check = check;
     if (!confirm) {
-      this.#confirmed(look.dueMs, beganMs);
+      this.#confirmed(check.dueMs, startedMs);
       return;
     }
     confirm().then(
       () => {
-        if (this.#look === look) this.#confirmed(look.dueMs, beganMs);
+        if (this.#check === check) this.#confirmed(check.dueMs, startedMs);
       },
       () => {
-        if (this.#look !== look) return; // leadership was lost
-        this.#look = { dueMs: look.dueMs, state: 'refused' };
+        if (this.#check !== check) return; // leadership was lost
+        this.#check = { dueMs: check.dueMs, state: 'refused' };
         this.#arm();
       },
     );
   }
 
-  #confirmed(dueMs: number, beganMs: number): void {
-    this.#look = undefined;
-    this.#lookedMs = beganMs;
-    this.#makeUpFor(this.#deps.clock.now() - dueMs);
+  #confirmed(dueMs: number, startedMs: number): void {
+    this.#check = undefined;
+    this.#checkedMs = startedMs;
+    this.#extendAfterStall(this.#deps.clock.now() - dueMs);
     this.#expireDue();
   }
 
   /** Resets the TTL of leases whose holders may have missed renewals during a stall. */
-  #makeUpFor(standstillMs: number): void {
-    const ttlMaxMs = standstillMs * STANDSTILLS_PER_TTL;
+  #extendAfterStall(standstillMs: number): void {
+    const ttlMaxMs = standstillMs * STALLS_PER_TTL;
     if (ttlMaxMs < LEASE_TTL_MS_MIN) return;
     const nowMs = this.#deps.clock.now();
     let leases = 0;
     for (const countdown of this.#countdowns.values()) {
       if (countdown.phase !== 'running' || countdown.lease.ttlMs > ttlMaxMs) continue;
-      if (countdown.putOff >= PUT_OFF_MAX) continue;
-      countdown.putOff++;
+      if (countdown.extensions >= EXTENSIONS_MAX) continue;
+      countdown.extensions++;
       countdown.deadlineMs = nowMs + countdown.lease.ttlMs;
       leases++;
     }
-    if (leases > 0) this.#deps.stoodStill?.(standstillMs, leases);
+    if (leases > 0) this.#deps.onStall?.(standstillMs, leases);
   }
 
   #expireDue(): void {
-    for (let next = this.#due.peek(); next && next.deadlineMs <= this.#lookedMs; next = this.#due.peek()) {
+    for (let next = this.#due.peek(); next && next.deadlineMs <= this.#checkedMs; next = this.#due.peek()) {
       if (this.#expiring >= EXPIRING_MAX) break; // resumes when an expiry finishes
       this.#due.shift();
       const { countdown } = next;
       if (this.#countdowns.get(countdown.lease.id) !== countdown || countdown.phase === 'expiring') continue; // stale
-      if (countdown.deadlineMs > this.#lookedMs) this.#due.push({ deadlineMs: countdown.deadlineMs, countdown });
+      if (countdown.deadlineMs > this.#checkedMs) this.#due.push({ deadlineMs: countdown.deadlineMs, countdown });
       else void this.#expire(countdown);
     }
     this.#arm();

@@ -3,7 +3,7 @@ import { MetaError } from '../errors.js';
 import type { HashKVResponse, MaintenanceServer, StatusResponse } from '../gen/etcdserverpb/rpc.js';
 import { keyFromText, prefixRange } from '../state/key-range.js';
 import { type Draft, encodeVersion, type Version } from '../state/record-codec.js';
-import { alarmsOf, answerAlarm } from './alarm-handler.js';
+import { alarmsOf, serveAlarm } from './alarm-handler.js';
 import { API_VERSION, responseHeader, type ServiceContext } from './service-context.js';
 import { type SnapshotGroup, serveSnapshot } from './snapshot-handler.js';
 import { unary } from './unary-handler.js';
@@ -24,7 +24,7 @@ export function createMaintenanceService(context: ServiceContext, groups: readon
       await context.transferLeadership(Number(targetID));
       return { header: responseHeader(context) };
     }),
-    alarm: unary((request, { metadata }) => answerAlarm(context, request, metadata)),
+    alarm: unary((request, { metadata }) => serveAlarm(context, request, metadata)),
     defragment: unary(async () => {
       await context.storage?.compact();
       return { header: responseHeader(context) };

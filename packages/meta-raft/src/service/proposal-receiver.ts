@@ -32,7 +32,7 @@ export class ProposalReceiver {
   #waitingBytes = 0;
   #phase: 'open' | 'asked-for-all' | 'gone' = 'open';
   #flush: 'idle' | 'due' = 'idle';
-  #leaderTold = '';
+  #announcedLeader = '';
 
   constructor(deps: ProposalServiceDeps, call: ServerDuplexStream<SubmitRequest, SubmitResponse>) {
     this.#deps = deps;
@@ -42,30 +42,30 @@ export class ProposalReceiver {
   start(): void {
     const { proposalsMax, bytesMax } = this.#deps.window;
     this.#deps.measure.streams++;
-    this.#call.on('data', (request: SubmitRequest) => this.#take(request));
+    this.#call.on('data', (request: SubmitRequest) => this.#receive(request));
     this.#call.on('end', () => {
       if (this.#phase === 'open') this.#phase = 'asked-for-all';
-      this.#endWhenAnswered();
+      this.#endWhenDrained();
     });
-    this.#call.on('cancelled', () => this.#gone());
-    this.#call.on('error', () => this.#gone());
+    this.#call.on('cancelled', () => this.#onClosed());
+    this.#call.on('error', () => this.#onClosed());
     this.#call.on('drain', () => this.#call.resume());
     this.#call.write({ window: { proposals: proposalsMax, bytes: bytesMax }, answers: [], leader: this.#leader() });
   }
 
-  #take({ group, here, proposals }: SubmitRequest): void {
+  #receive({ group, here, proposals }: SubmitRequest): void {
     const target = this.#deps.target(group);
     if (!target) {
-      for (const { id } of proposals) this.#answer(id, noSuchGroup(group));
+      for (const { id } of proposals) this.#respond(id, noSuchGroup(group));
       return;
     }
     let barrier: Promise<void> | undefined;
     for (const proposal of proposals) {
-      const command = this.#look(proposal);
+      const command = this.#validate(proposal);
       if (command instanceof MetaError) {
-        this.#answer(proposal.id, command);
+        this.#respond(proposal.id, command);
       } else if (command === undefined) {
-        this.#await(proposal, keptAlive(target, proposal));
+        this.#await(proposal, renewLease(target, proposal));
       } else if (proposal.read === ReadConsistency.UNSPECIFIED) {
         const { timeoutMs } = proposal;
         this.#await(
@@ -73,7 +73,7 @@ export class ProposalReceiver {
           here ? target.proposeHere(proposal.command, timeoutMs) : target.submit(proposal.command, timeoutMs),
         );
       } else if (proposal.read === ReadConsistency.SERIALIZABLE) {
-        this.#answer(proposal.id, readNow(target, command));
+        this.#respond(proposal.id, readNow(target, command));
       } else {
         barrier ??= target.readBarrier(); // one barrier serves all reads in this message
         this.#await(
@@ -89,7 +89,7 @@ export class ProposalReceiver {
     this.#count(1, bytes);
     const done = (outcome: CommandResult | unknown) => {
       this.#count(-1, -bytes);
-      this.#answer(id, outcome);
+      this.#respond(id, outcome);
     };
     answered.then(done, done);
   }
@@ -99,7 +99,7 @@ export class ProposalReceiver {
    * sender that ignores the window uses no memory. Returns undefined for a lease keep-alive, which is bounded as a read
    * elsewhere.
    */
-  #look({ command, read, keepAlive }: Proposal): Command | MetaError | undefined {
+  #validate({ command, read, keepAlive }: Proposal): Command | MetaError | undefined {
     if (keepAlive !== '') return undefined;
     const { window, limits } = this.#deps;
     const full =
@@ -113,7 +113,7 @@ export class ProposalReceiver {
   }
 
   /** Queues a response. Responses are batched into one message until the next tick. */
-  #answer(id: number, outcome: CommandResult | unknown): void {
+  #respond(id: number, outcome: CommandResult | unknown): void {
     if (this.#phase === 'gone') return;
     const answer = answerOf(id, outcome);
     this.#answers.push(answer);
@@ -134,20 +134,20 @@ export class ProposalReceiver {
     this.#answerBytes = 0;
     const taken = this.#call.write({ window: undefined, answers, leader: this.#leader() });
     if (!taken) this.#call.pause(); // backpressure: stop reading until the client reads its responses
-    this.#endWhenAnswered();
+    this.#endWhenDrained();
   }
 
   /** Returns the leader's address, or an empty string if it was already sent. */
   #leader(): string {
     const leader = this.#deps.leader() ?? '';
-    if (leader === this.#leaderTold) return '';
-    this.#leaderTold = leader;
+    if (leader === this.#announcedLeader) return '';
+    this.#announcedLeader = leader;
     return leader;
   }
 
-  #endWhenAnswered(): void {
+  #endWhenDrained(): void {
     if (this.#phase !== 'asked-for-all' || this.#waiting > 0 || this.#answers.length > 0) return;
-    this.#gone();
+    this.#onClosed();
     this.#call.end();
   }
 
@@ -159,7 +159,7 @@ export class ProposalReceiver {
     measure.waitingBytes += bytes;
   }
 
-  #gone(): void {
+  #onClosed(): void {
     if (this.#phase !== 'gone') this.#deps.measure.streams--;
     this.#phase = 'gone';
     this.#answers = [];
@@ -202,7 +202,7 @@ function legalRead(bytes: Buffer): Command | MetaError {
   return reads ? command : new MetaError('INVALID', 'A read has a condition, or something other than ranges.');
 }
 
-async function keptAlive(target: ProposalTarget, { keepAlive: id, timeoutMs }: Proposal): Promise<CommandResult> {
+async function renewLease(target: ProposalTarget, { keepAlive: id, timeoutMs }: Proposal): Promise<CommandResult> {
   const { ttlMs } = await target.keepLeaseAliveHere(id, timeoutMs);
   return { kind: 'lease-granted', id, ttlMs, revision: target.state.versions.revision };
 }

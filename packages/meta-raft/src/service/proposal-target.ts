@@ -18,7 +18,7 @@ export interface ProposalWindow {
 }
 
 /** Counters for all proposal streams of this node. */
-export class ProposalMeasure {
+export class ProposalCounters {
   streams = 0;
   waiting = 0;
   waitingBytes = 0;
@@ -32,5 +32,5 @@ export interface ProposalServiceDeps {
   readonly leader: () => string | undefined;
   readonly limits: RequestLimits;
   readonly window: ProposalWindow;
-  readonly measure: ProposalMeasure;
+  readonly measure: ProposalCounters;
 }

@@ -27,13 +27,13 @@ const FORMER_LEADER_MS = 250;
 const proposed = new PackedBytes();
 
 /** A pending call to the leader. */
-interface AskedLeader {
+interface PendingLeaderCall {
   readonly leader: number;
-  readonly giveUp: (error: MetaError) => void;
+  readonly abandon: (error: MetaError) => void;
 }
 
 /** Records calls for the node's metrics. */
-export interface CallMeasure {
+export interface CallMetrics {
   proposed(outcome: 'applied' | 'rejected' | 'failed', tookMs: number): void;
   readConfirmed(tookMs: number): void;
   leaderChanged(): void;
@@ -55,7 +55,7 @@ export interface ReplicatedStateAccessDeps {
   readonly logger: Logger;
   /** The timeout for a call including retries. */
   readonly requestTimeoutMs: number;
-  readonly metrics?: CallMeasure;
+  readonly metrics?: CallMetrics;
 }
 
 /**
@@ -72,7 +72,7 @@ export class ReplicatedStateAccess implements StateAccess {
   readonly #revision: Watermark;
   readonly #time: LogTime;
   readonly #unsubscribe: readonly (() => void)[];
-  readonly #asked = new Set<AskedLeader>();
+  readonly #leaderCalls = new Set<PendingLeaderCall>();
   #leaving: Timer | undefined;
 
   constructor(deps: ReplicatedStateAccessDeps) {
@@ -88,7 +88,7 @@ export class ReplicatedStateAccess implements StateAccess {
         // The confirming response may also have confirmed keep-alives. Let them run first.
         await new Promise<void>((resolve) => clock.setImmediate(resolve));
       },
-      stoodStill: (standstillMs, leases) =>
+      onStall: (standstillMs, leases) =>
         deps.logger.warn(
           { standstillMs: Math.round(standstillMs), leases },
           'lease renewals were stalled; the affected leases were reset to their full TTL',
@@ -101,7 +101,7 @@ export class ReplicatedStateAccess implements StateAccess {
         if (leadership.role === 'leader') this.#leases.lead(leadership.term, machine.state.leases.all());
         else this.#leases.follow();
         this.#leaving?.cancel();
-        this.#leaving = clock.setTimer(FORMER_LEADER_MS, () => this.#leaveFormerLeaders());
+        this.#leaving = clock.setTimer(FORMER_LEADER_MS, () => this.#abandonFormerLeaders());
       }),
     ];
   }
@@ -159,8 +159,8 @@ export class ReplicatedStateAccess implements StateAccess {
     return this.#retrying(anyTransient, options, async ({ remainingMs }) => {
       const leader = this.#otherLeader();
       if (leader === undefined) return this.keepLeaseAliveHere(id, remainingMs);
-      await this.#hearsOfChanges(remainingMs);
-      return this.#answerOf(leader, this.#deps.leader.keepLeaseAlive(leader, id));
+      await this.#checkNotStalled(remainingMs);
+      return this.#untilLeaderChange(leader, this.#deps.leader.keepLeaseAlive(leader, id));
     });
   }
 
@@ -182,7 +182,7 @@ export class ReplicatedStateAccess implements StateAccess {
       const leader = this.#otherLeader();
       return leader === undefined
         ? this.leaseRemainingHere(id, remainingMs)
-        : this.#answerOf(leader, this.#deps.leader.leaseRemaining(leader, id));
+        : this.#untilLeaderChange(leader, this.#deps.leader.leaseRemaining(leader, id));
     });
   }
 
@@ -209,20 +209,20 @@ export class ReplicatedStateAccess implements StateAccess {
       const attempt = identity && repeated(identity, ambiguous);
       const command = encodeCommand({ timeMs: 0, identity: attempt, body });
       if (body.kind !== 'grant-lease') return this.#attempt(command, remainingMs);
-      return this.#hearsOfChanges(remainingMs).then(() => this.#attempt(command, remainingMs));
+      return this.#checkNotStalled(remainingMs).then(() => this.#attempt(command, remainingMs));
     });
   }
 
   async #attempt(command: Buffer, timeoutMs: number): Promise<CommandResult> {
     const leader = this.#otherLeader();
     if (leader === undefined) return this.proposeHere(command, timeoutMs);
-    const result = await this.#answerOf(leader, this.#deps.leader.propose(leader, command, timeoutMs));
+    const result = await this.#untilLeaderChange(leader, this.#deps.leader.propose(leader, command, timeoutMs));
     if ('revision' in result) await this.#caughtUp(result.revision, timeoutMs);
     return result;
   }
 
   /** Rejects with UNAVAILABLE and `next: 'elsewhere'` if the disk is full and the state lags. */
-  async #hearsOfChanges(timeoutMs: number): Promise<void> {
+  async #checkNotStalled(timeoutMs: number): Promise<void> {
     const { replication } = this.#deps;
     if (replication.isFull) await replication.readBarrier({ timeoutMs });
   }
@@ -231,30 +231,30 @@ export class ReplicatedStateAccess implements StateAccess {
    * Settles like the leader's response, or rejects with OUTCOME_UNKNOWN after a leader change. Otherwise a call to a
    * silently failed machine would wait until the connection times out.
    */
-  #answerOf<T>(leader: number, answer: Promise<T>): Promise<T> {
+  #untilLeaderChange<T>(leader: number, answer: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const asked: AskedLeader = { leader, giveUp: reject };
-      this.#asked.add(asked);
+      const asked: PendingLeaderCall = { leader, abandon: reject };
+      this.#leaderCalls.add(asked);
       answer.then(
         (answered) => {
-          this.#asked.delete(asked);
+          this.#leaderCalls.delete(asked);
           resolve(answered);
         },
         (error: unknown) => {
-          this.#asked.delete(asked);
+          this.#leaderCalls.delete(asked);
           reject(error);
         },
       );
     });
   }
 
-  #leaveFormerLeaders(): void {
+  #abandonFormerLeaders(): void {
     this.#leaving = undefined;
     const { leader } = this.#deps.replication.status();
     if (leader === undefined) return; // runs again when a leader is elected
-    for (const { leader: asked, giveUp } of this.#asked) {
+    for (const { leader: asked, abandon } of this.#leaderCalls) {
       const message = `Node ${asked} did not respond before it lost leadership; the leader is now node ${leader}.`;
-      if (asked !== leader) giveUp(new MetaError('OUTCOME_UNKNOWN', message));
+      if (asked !== leader) abandon(new MetaError('OUTCOME_UNKNOWN', message));
     }
   }
 

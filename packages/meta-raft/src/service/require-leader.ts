@@ -11,7 +11,7 @@ import type { ServiceContext } from './service-context.js';
 /**
  * The check interval for streams. A stream ends after two consecutive failures, which is longer than an election takes.
  */
-const LOOK_EVERY_MS = 2_000;
+const CHECK_INTERVAL_MS = 2_000;
 
 /** The common part of unary and streaming calls. */
 interface AnyCall {
@@ -20,7 +20,7 @@ interface AnyCall {
   once(event: 'cancelled' | 'close' | 'end', listener: () => void): void;
 }
 
-type AnyHandler = (call: AnyCall, answer?: (failure: object) => void) => void;
+type AnyHandler = (call: AnyCall, callback?: (failure: object) => void) => void;
 
 /** Wraps a service so that it honors the require-leader metadata. */
 export function requiringLeader<Service extends UntypedServiceImplementation>(
@@ -31,11 +31,12 @@ export function requiringLeader<Service extends UntypedServiceImplementation>(
   for (const [name, handler] of Object.entries(implementation)) {
     // grpc-js passes every handler a call, plus a callback if the response is unary.
     const serve = handler as AnyHandler;
-    const guard: AnyHandler = (call, answer) => {
-      if (!isRequired(call)) return serve(call, answer);
-      if (context.view().leader === undefined) return answer ? answer(noLeader()) : void call.emit('error', noLeader());
-      if (!answer) watchLeader(context, call);
-      return serve(call, answer);
+    const guard: AnyHandler = (call, callback) => {
+      if (!isRequired(call)) return serve(call, callback);
+      if (context.view().leader === undefined)
+        return callback ? callback(noLeader()) : void call.emit('error', noLeader());
+      if (!callback) watchLeader(context, call);
+      return serve(call, callback);
     };
     guarded[name] = guard as unknown as UntypedHandleCall; // as above
   }
@@ -54,9 +55,9 @@ function watchLeader(context: ServiceContext, call: AnyCall): void {
     if (isOver) return;
     missed = failure ? missed + 1 : 0;
     if (failure && missed >= 2) call.emit('error', failure);
-    else timer = context.clock.setTimer(LOOK_EVERY_MS, look);
+    else timer = context.clock.setTimer(CHECK_INTERVAL_MS, check);
   };
-  const look = () => {
+  const check = () => {
     const { leader, memberId, shortMembers } = context.view();
     if (leader === undefined) judge(noLeader());
     else if (!shortMembers.includes(memberId)) judge(undefined);
@@ -68,7 +69,7 @@ function watchLeader(context: ServiceContext, call: AnyCall): void {
       );
     }
   };
-  timer = context.clock.setTimer(LOOK_EVERY_MS, look);
+  timer = context.clock.setTimer(CHECK_INTERVAL_MS, check);
   const end = () => {
     isOver = true;
     timer?.cancel();

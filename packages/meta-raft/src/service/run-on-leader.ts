@@ -21,7 +21,7 @@ const REPEATED_KEY = 'robustmq-repeated';
 const CHANGE_MS = 4_000;
 
 /** The margin between the last attempt and the caller's deadline, so that the error reaches the caller. */
-const ANSWER_MS = 500;
+const RESPONSE_MARGIN_MS = 500;
 
 export type ClusterMethod = 'memberAdd' | 'memberRemove' | 'memberUpdate' | 'memberPromote' | 'memberList';
 export type ClusterCall<Request, Response> = ServerUnaryCall<Request, Response>;
@@ -54,7 +54,12 @@ export function onLeader<Request, Response>(
       if (leader === 'here')
         return confirmed(cluster, remainingMs, () => here({ cluster, call, isRepeated, remainingMs }));
       if (leader !== undefined && !isForwarded) {
-        return forward(leader, { method, call, isRepeated, deadline: clock.wallTime() + remainingMs + ANSWER_MS });
+        return forward(leader, {
+          method,
+          call,
+          isRepeated,
+          deadline: clock.wallTime() + remainingMs + RESPONSE_MARGIN_MS,
+        });
       }
       throw new MetaError('UNAVAILABLE', 'This node knows no reachable leader; nothing was changed. Try again.');
     };
@@ -65,8 +70,8 @@ export function onLeader<Request, Response>(
       return isLinearizable ? serve(once) : here({ cluster, call, isRepeated: false, remainingMs: CHANGE_MS });
     }
     // For a forwarded call, the forwarding node finds the next leader.
-    const isRetryable = (error: MetaError) => mayPass(error) && (!isForwarded || cluster.leader() === 'here');
-    const given = Number(call.getDeadline()) - clock.wallTime() - ANSWER_MS;
+    const isRetryable = (error: MetaError) => isTransient(error) && (!isForwarded || cluster.leader() === 'here');
+    const given = Number(call.getDeadline()) - clock.wallTime() - RESPONSE_MARGIN_MS;
     const cancelled = new AbortController();
     call.once('cancelled', () => cancelled.abort(new MetaError('CLOSED', 'The caller cancelled the request.')));
     const options = { clock, prng, timeoutMs: Math.min(CHANGE_MS, given), signal: cancelled.signal, isRetryable };
@@ -118,7 +123,7 @@ export function forward<Request, Response>(
  * Returns whether the error is transient, such as a leader change or a concurrent change. Errors that need a node or an
  * operator to act are reported immediately.
  */
-function mayPass({ code, next }: MetaError): boolean {
+function isTransient({ code, next }: MetaError): boolean {
   return next === 'unknown' || code === 'UNAVAILABLE' || code === 'NOT_LEADER' || code === 'OVERLOADED';
 }
 

@@ -8,10 +8,10 @@ import type { RequestIdentity } from '../state/command.js';
 export function unary<Request, Response>(
   serve: (request: Request, call: ServerUnaryCall<Request, Response>) => Promise<Response>,
 ): handleUnaryCall<Request, Response> {
-  return (call, answer) => {
+  return (call, callback) => {
     serve(call.request, call).then(
-      (response) => answer(null, response),
-      (error: unknown) => answer(toRpcFailure(error)),
+      (response) => callback(null, response),
+      (error: unknown) => callback(toRpcFailure(error)),
     );
   };
 }

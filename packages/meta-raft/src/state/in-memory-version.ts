@@ -5,9 +5,9 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { KeyBytes } from './key-range.js';
-import { type Draft, isHeldAsText, type LeaseId, type StoredVersion, type Version } from './record-codec.js';
+import { type Draft, isStoredAsText, type LeaseId, type StoredVersion, type Version } from './record-codec.js';
 
-export class KeptVersion implements Version {
+export class MemoryVersion implements Version {
   readonly key: KeyBytes;
   readonly modRevision: number;
   readonly sub: number;
@@ -18,17 +18,17 @@ export class KeptVersion implements Version {
   /** Stored as a signed integer, which V8 does not box. */
   readonly #crc: number;
   /** The key's previous version; undefined if there is none or it was compacted. */
-  before: KeptVersion | undefined;
+  before: MemoryVersion | undefined;
 
   /** Copies the value. */
-  constructor(draft: Draft<StoredVersion>, crc: number, before: KeptVersion | undefined) {
+  constructor(draft: Draft<StoredVersion>, crc: number, before: MemoryVersion | undefined) {
     this.key = before === undefined ? draft.key : before.key; // shares the string between versions
     this.modRevision = draft.modRevision;
     this.sub = draft.sub;
     this.createRevision = draft.createRevision;
     this.version = draft.version;
     this.lease = draft.lease;
-    this.#value = draft.value === undefined ? undefined : kept(draft.value);
+    this.#value = draft.value === undefined ? undefined : toStoredValue(draft.value);
     this.#crc = crc | 0;
     this.before = before;
   }
@@ -55,9 +55,9 @@ export class KeptVersion implements Version {
   }
 }
 
-function kept(value: string | Buffer): string | Buffer {
+function toStoredValue(value: string | Buffer): string | Buffer {
   if (typeof value === 'string') return value;
-  if (isHeldAsText(value.length)) return value.toString('latin1');
+  if (isStoredAsText(value.length)) return value.toString('latin1');
   const own = Buffer.allocUnsafeSlow(value.length);
   value.copy(own);
   return own;

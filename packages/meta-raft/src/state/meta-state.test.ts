@@ -12,7 +12,7 @@ import {
   TRANSACTION_DEPTH_MAX,
 } from './command.js';
 import { decodeCommand, encodeCommand } from './command-codec.js';
-import { KeptVersion } from './in-memory-version.js';
+import { MemoryVersion } from './in-memory-version.js';
 import { type KeyBytes, keyFromBytes, keyFromText, keyToText, prefixRange, rangeContains } from './key-range.js';
 import { MetaState } from './meta-state.js';
 import { REQUESTS_PER_CLIENT_MAX } from './request-dedup-table.js';
@@ -352,7 +352,7 @@ function mutated(): fc.Arbitrary<Uint8Array> {
 
 /** With versions of the state as what they are made of. */
 function plain(value: unknown): unknown {
-  if (value instanceof KeptVersion) {
+  if (value instanceof MemoryVersion) {
     const { key, modRevision, sub, createRevision, version, lease, crc } = value;
     return { key, modRevision, sub, createRevision, version, lease, value: value.value, crc };
   }

@@ -67,7 +67,7 @@ export interface StoredVersion extends Omit<Version, 'value'> {
 /** Larger values are stored off-heap, so that the garbage collector does not copy them. */
 const TEXT_BYTES_MAX = 2048;
 
-export function isHeldAsText(bytes: number): boolean {
+export function isStoredAsText(bytes: number): boolean {
   return bytes <= TEXT_BYTES_MAX;
 }
 
@@ -164,7 +164,7 @@ export function decodeVersion(recordKey: string, record: Buffer): StoredVersion 
     const version = read.u64();
     const lease = read.string() || undefined;
     const key = read.latin1() as KeyBytes; // one character for each byte
-    const bytes = isHeldAsText(read.left) ? read.latin1() : read.bytes();
+    const bytes = isStoredAsText(read.left) ? read.latin1() : read.bytes();
     const value = kind === PUT ? bytes : undefined;
     if (!isRecordKeyOf(recordKey, modRevision, sub)) throw damaged(recordKey, `it is of revision ${modRevision}`);
     return { key, modRevision, sub, createRevision, version, lease, value, crc };

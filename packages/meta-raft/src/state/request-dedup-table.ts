@@ -9,7 +9,7 @@ const CLIENTS_MAX = 20_000;
 /** The number of results stored per client, which is also its limit of requests in flight. */
 export const REQUESTS_PER_CLIENT_MAX = 1024;
 /** The maximum number of evictions per request, which bounds the cost of one apply. */
-const FORGOTTEN_PER_REQUEST = 4;
+const EVICTIONS_PER_REQUEST = 4;
 /** A larger result is not stored, and a retry gets FORGOTTEN. */
 export const RESULT_BYTES_MAX = 64 * 1024;
 
@@ -65,7 +65,7 @@ export class RequestTable {
     // An unknown client that is not registering was evicted, so any of its earlier requests may have been applied.
     const settledBelow = identity.attempt === 0 ? 0 : identity.sequence;
     const entry = this.#clients.get(identity.client) ?? { requests: new Map(), settledBelow, lastTimeMs: 0 };
-    this.#forgetIdle(at.timeMs, identity.client);
+    this.#evictIdle(at.timeMs, identity.client);
     entry.lastTimeMs = at.timeMs;
     entry.settledBelow = Math.max(entry.settledBelow, identity.settledBelow);
     this.#trim(entry);
@@ -120,22 +120,22 @@ export class RequestTable {
         if (entry.requests.size < REQUESTS_PER_CLIENT_MAX) return;
         entry.settledBelow = sequence + 1;
       }
-      this.#forget(entry, request);
+      this.#evict(entry, request);
     }
   }
 
-  #forgetIdle(timeMs: number, except: string): void {
-    let left = FORGOTTEN_PER_REQUEST;
+  #evictIdle(timeMs: number, except: string): void {
+    let left = EVICTIONS_PER_REQUEST;
     for (const [client, entry] of this.#clients) {
       const idle = entry.lastTimeMs + CLIENT_IDLE_MS < timeMs;
       if (left-- === 0 || (!idle && this.#clients.size < CLIENTS_MAX)) return; // later clients are more recent
       if (client === except) continue;
-      for (const request of entry.requests.values()) this.#forget(entry, request);
+      for (const request of entry.requests.values()) this.#evict(entry, request);
       this.#clients.delete(client);
     }
   }
 
-  #forget(entry: ClientEntry, request: RequestRecord): void {
+  #evict(entry: ClientEntry, request: RequestRecord): void {
     this.#recordWriter.delete(requestRecordKey(request.client, request.sequence), request.crc);
     entry.requests.delete(request.sequence);
   }

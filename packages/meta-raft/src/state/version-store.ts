@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { RangeAnswer, RangeQuery, SortTarget } from './command.js';
-import { KeptVersion } from './in-memory-version.js';
+import { MemoryVersion } from './in-memory-version.js';
 import type { KeyBytes, KeyRange } from './key-range.js';
 import { OrderedIndex } from './ordered-index.js';
 import {
@@ -15,13 +15,13 @@ import {
 import type { RecordWriter } from './record-writer.js';
 
 /** All versions of one revision, ordered by sub number. */
-export type Change = readonly KeptVersion[];
+export type Change = readonly MemoryVersion[];
 
 /** The heap overhead of a version, excluding key and value. */
 const VERSION_BYTES = 300;
 
 /** Estimates a version's heap usage. */
-function heapBytesOf(version: KeptVersion): number {
+function heapBytesOf(version: MemoryVersion): number {
   return VERSION_BYTES + version.bytes;
 }
 
@@ -38,11 +38,11 @@ function heapBytesOf(version: KeptVersion): number {
 export class VersionStore {
   readonly #recordWriter: RecordWriter;
   /** The latest version of each key, linked to its older versions. */
-  readonly #keys = new OrderedIndex<KeptVersion>();
+  readonly #keys = new OrderedIndex<MemoryVersion>();
   /** The keys in `#keys` whose latest version is a deletion. */
   readonly #deleted = new OrderedIndex<true>();
   /** The changes of all revisions from #changesFrom onward. As in etcd, the empty store has revision 1. */
-  #changes: KeptVersion[][] = [[]];
+  #changes: MemoryVersion[][] = [[]];
   #changesFrom = 1;
   #revision = 1;
   #compactedRevision = 0;
@@ -200,7 +200,7 @@ export class VersionStore {
     return version;
   }
 
-  #record(version: KeptVersion): void {
+  #record(version: MemoryVersion): void {
     this.#historyBytes += heapBytesOf(version);
     const at = version.modRevision - this.#changesFrom;
     const change = this.#changes[at];
@@ -214,9 +214,9 @@ export class VersionStore {
   }
 
   /** Makes a version the key's latest. */
-  #index(draft: Draft<StoredVersion>, crc: number): KeptVersion {
+  #index(draft: Draft<StoredVersion>, crc: number): MemoryVersion {
     const before = this.#keys.get(draft.key);
-    const version = new KeptVersion(draft, crc, before);
+    const version = new MemoryVersion(draft, crc, before);
     this.#keys.set(version.key, version);
     const existed = before !== undefined && isLive(before);
     if (isLive(version)) this.#deleted.delete(version.key);
@@ -230,7 +230,7 @@ export class VersionStore {
    * too if it is a deletion from an earlier revision. Reads and watches at the compacted revision thus stay complete.
    */
   #prune(key: KeyBytes, revision: number): void {
-    let above: KeptVersion | undefined;
+    let above: MemoryVersion | undefined;
     let first = this.#keys.get(key);
     while (first !== undefined && first.modRevision > revision) {
       above = first;
@@ -238,7 +238,7 @@ export class VersionStore {
     }
     assert(first !== undefined, 'a key of a change has a version from then');
     const gone = first.modRevision < revision && !isLive(first);
-    const forgotten: KeptVersion[] = [];
+    const forgotten: MemoryVersion[] = [];
     for (let version = gone ? first : first.before; version !== undefined; version = version.before)
       forgotten.push(version);
     for (const { modRevision, sub, crc } of forgotten.reverse())
@@ -312,7 +312,7 @@ function withoutValue({ key, modRevision, sub, createRevision, version, lease, c
 }
 
 /** Returns the newest version at or below a revision, unless that is a deletion. */
-function newestUpTo(newest: KeptVersion | undefined, revision: number): LiveVersion | undefined {
+function newestUpTo(newest: MemoryVersion | undefined, revision: number): LiveVersion | undefined {
   let version = newest;
   while (version !== undefined && version.modRevision > revision) version = version.before;
   return version !== undefined && isLive(version) ? version : undefined;

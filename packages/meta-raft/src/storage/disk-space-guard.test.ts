@@ -65,7 +65,7 @@ it('makes room before anything is opened on a full disk', async () => {
   await first.stop();
   disk.capacityBytes = disk.usedBytes;
   const options = { directory: '/data', reserveBytes: 4 * MiB, ballastBytes: 2 * MiB, checkMs: 500 };
-  await new SpaceGuard(options, { disk, clock, logger: nullLogger }).makeRoom();
+  await new SpaceGuard(options, { disk, clock, logger: nullLogger }).freeSpaceForStartup();
   expect(await disk.freeBytes()).toBe(2 * MiB);
 });
 

@@ -34,7 +34,7 @@ export class SpaceGuard {
   #space: 'enough' | 'short' = 'enough';
   #freeBytes: number | undefined;
   /** The latest periodic check. */
-  #looking: Promise<void> = Promise.resolve();
+  #checking: Promise<void> = Promise.resolve();
 
   constructor(
     options: SpaceGuardOptions,
@@ -55,10 +55,10 @@ export class SpaceGuard {
   }
 
   /** Releases the ballast if there is too little space to open the log and the state. */
-  async makeRoom(): Promise<void> {
-    const freeBytes = await this.#look();
+  async freeSpaceForStartup(): Promise<void> {
+    const freeBytes = await this.#readFreeBytes();
     if (freeBytes === undefined || freeBytes >= this.#ballast.bytes) return;
-    await this.#giveBallastUp(); // also removes a partly written ballast file
+    await this.#releaseBallast(); // also removes a partly written ballast file
   }
 
   async start(): Promise<void> {
@@ -70,7 +70,7 @@ export class SpaceGuard {
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#timer?.cancel();
-    await this.#looking;
+    await this.#checking;
   }
 
   /** Checks the free space immediately. Never rejects, and keeps the previous result if the free space is unknown. */
@@ -78,7 +78,7 @@ export class SpaceGuard {
     const { logger } = this.#deps;
     const { directory } = this.#options;
     const reserveBytes = this.#reserveBytes;
-    const freeBytes = await this.#look();
+    const freeBytes = await this.#readFreeBytes();
     if (freeBytes === undefined) return this.#space;
     if (freeBytes <= reserveBytes) {
       if (this.#space === 'enough')
@@ -92,7 +92,7 @@ export class SpaceGuard {
       this.#space = 'enough';
     }
     // Release the ballast after the evaluation, so that it does not count as recovered space.
-    if (freeBytes < NEEDED_BYTES && (await this.#ballast.isHeld())) await this.#giveBallastUp();
+    if (freeBytes < NEEDED_BYTES && (await this.#ballast.isHeld())) await this.#releaseBallast();
     return this.#space;
   }
 
@@ -105,7 +105,7 @@ export class SpaceGuard {
     return this.#reserveBytes * RESUME_FACTOR + ((await this.#ballast.isHeld()) ? 0 : this.#ballast.bytes);
   }
 
-  async #look(): Promise<number | undefined> {
+  async #readFreeBytes(): Promise<number | undefined> {
     const { disk, logger } = this.#deps;
     const { directory } = this.#options;
     try {
@@ -117,11 +117,11 @@ export class SpaceGuard {
     return this.#freeBytes;
   }
 
-  async #giveBallastUp(): Promise<void> {
+  async #releaseBallast(): Promise<void> {
     const { directory } = this.#options;
     this.#deps.logger.warn({ directory, bytes: this.#ballast.bytes }, 'the disk is full: releasing the ballast file');
     await this.#ballast.giveUp();
-    await this.#look();
+    await this.#readFreeBytes();
   }
 
   async #checkAndHold(): Promise<void> {
@@ -133,7 +133,7 @@ export class SpaceGuard {
   #arm(delayMs: number): void {
     if (this.#state === 'stopped') return;
     this.#timer = this.#deps.clock.setTimer(delayMs, () => {
-      this.#looking = this.#checkAndHold().then(async () => this.#arm(await this.#nextCheckMs()));
+      this.#checking = this.#checkAndHold().then(async () => this.#arm(await this.#nextCheckMs()));
     });
   }
 

@@ -136,7 +136,7 @@ describe('the state on a full disk', () => {
     database.isFull = true;
     await machine.apply({ entries: puts(4, 5), membership });
     await expect(machine.flush()).rejects.toMatchObject({ code: 'NO_SPACE' });
-    machine.giveUpWaiting();
+    machine.stopWaitingForSpace();
     await expect(machine.close()).rejects.toMatchObject({ code: 'NO_SPACE' });
     database.isFull = false;
     const again = await MetaStateMachine.open(await database.open(), clock);

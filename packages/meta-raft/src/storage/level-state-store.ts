@@ -59,7 +59,7 @@ const RECORD_OVERHEAD_BYTES = 64;
 
 const FIRST_GENERATION = 1;
 /** Sorts after every key. */
-const BEHIND_ALL = '~';
+const AFTER_ALL_KEYS = '~';
 
 /**
  * Buffers the state's records and writes them to the database in background batches, one at a time. A batch contains
@@ -121,8 +121,8 @@ export class LevelStateStore implements RecordSink {
   }
 
   /** Treats a full disk as a failure from now on, so that closing does not wait for space. */
-  giveUpWaiting(): void {
-    this.#db.giveUp();
+  stopWaitingForSpace(): void {
+    this.#db.stopWaiting();
   }
 
   /** Resolves with the stored state, or undefined for a fresh store. Call it once, before any write. */
@@ -159,12 +159,12 @@ export class LevelStateStore implements RecordSink {
 
   /** Marks the changes since the last commit as complete, with this header. Resolves when the buffer has capacity. */
   async commit(header: StoredHeader): Promise<void> {
-    this.#checkSound();
+    this.#throwIfFailed();
     this.#pendingHeader = header;
     if (this.#pendingBytes < BATCH_BYTES) this.#writeLater();
     else void this.#write();
     while (this.#pendingBytes > PENDING_BYTES_MAX && !this.#failure) await this.#write();
-    this.#checkSound();
+    this.#throwIfFailed();
   }
 
   /** Resolves when all commits are durable. Rejects with NO_SPACE while the disk is full. */
@@ -177,7 +177,7 @@ export class LevelStateStore implements RecordSink {
     const wanted = this.#pendingHeader?.applied.index ?? 0;
     do {
       await this.#db.unlessFull(this.#write()); // a full drain would never finish under load
-      this.#checkSound();
+      this.#throwIfFailed();
     } while (this.#writing || (this.#written?.applied.index ?? 0) < wanted);
     assert(this.#written !== undefined, 'a view is taken of a state that was written');
     // No batch is in flight now, so the database matches #written.
@@ -213,7 +213,7 @@ export class LevelStateStore implements RecordSink {
     await this.#batch(async (db) => {
       // Make the earlier batches durable. compactRange() first flushes LevelDB's log to a table, and this range has
       // nothing else to compact. If the flush fails, the next batch reports the error.
-      await db.compactRange?.(BEHIND_ALL, BEHIND_ALL);
+      await db.compactRange?.(AFTER_ALL_KEYS, AFTER_ALL_KEYS);
       await db.batch(flip, SYNCED);
     });
     const old = this.#key('');
@@ -237,7 +237,7 @@ export class LevelStateStore implements RecordSink {
   }
 
   async close(): Promise<void> {
-    this.#db.giveUp();
+    this.#db.stopWaiting();
     try {
       if (!this.#failure) await this.#drain();
     } finally {
@@ -249,7 +249,7 @@ export class LevelStateStore implements RecordSink {
   async #drain(): Promise<void> {
     // Also wait for batches that start in the background.
     while ((this.#writing || this.#pendingHeader) && !this.#failure) await this.#write();
-    this.#checkSound();
+    this.#throwIfFailed();
   }
 
   #writeLater(): void {
@@ -287,7 +287,7 @@ export class LevelStateStore implements RecordSink {
   }
 
   async #batch(write: (db: LevelDatabase) => Promise<void>): Promise<void> {
-    this.#checkSound();
+    this.#throwIfFailed();
     try {
       await this.#db.write(write);
     } catch (error) {
@@ -332,7 +332,7 @@ export class LevelStateStore implements RecordSink {
     return generationKey(this.#generation, recordKey);
   }
 
-  #checkSound(): void {
+  #throwIfFailed(): void {
     if (this.#failure) throw this.#failure;
   }
 }

@@ -56,7 +56,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     const machine = new MetaStateMachine(store);
     const stored = await store.load();
     if (stored) {
-      const records = countedOnTheWay(stored.records(), onLoaded);
+      const records = withProgress(stored.records(), onLoaded);
       await loadState(machine.#state, stored.header, records);
       machine.#applied = stored.header.applied;
     }
@@ -90,8 +90,8 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     return this.#store.compactTables();
   }
 
-  giveUpWaiting(): void {
-    this.#store.giveUpWaiting();
+  stopWaitingForSpace(): void {
+    this.#store.stopWaitingForSpace();
   }
 
   onApplied(listener: ApplyListener): () => void {
@@ -156,7 +156,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     const applied: AppliedState = { index, term, membership: metadata.membership };
     const next = new MetaState(this.#store);
     next.loadHeader(header.state);
-    await this.#store.replace({ ...header, applied }, loadedOnTheWay(next, records), () => finishLoading(next, header));
+    await this.#store.replace({ ...header, applied }, loadingInto(next, records), () => finishLoading(next, header));
     this.#state = next;
     this.#applied = applied;
     for (const listener of this.#listeners) listener([]); // an awaited revision may now be available
@@ -194,7 +194,7 @@ async function loadState(
   finishLoading(state, header);
 }
 
-async function* countedOnTheWay(
+async function* withProgress(
   records: AsyncIterable<readonly StoredRecord[]>,
   onLoaded: (records: number) => void,
 ): AsyncGenerator<readonly StoredRecord[]> {
@@ -206,7 +206,7 @@ async function* countedOnTheWay(
   }
 }
 
-async function* loadedOnTheWay(
+async function* loadingInto(
   state: MetaState,
   records: AsyncIterable<readonly StoredRecord[]>,
 ): AsyncGenerator<readonly StoredRecord[]> {

@@ -43,7 +43,7 @@ export class ReopeningDatabase {
   #db: LevelDatabase;
   #space: Space = { kind: 'enough' };
   #verify: Verification = async () => {};
-  #whoIsTold: (() => void)[] = [];
+  #fullListeners: (() => void)[] = [];
 
   /** Without `reopening`, a full disk is an ordinary failure. */
   constructor(db: LevelDatabase, reopening: ReopeningDeps | undefined) {
@@ -76,7 +76,7 @@ export class ReopeningDatabase {
       } catch (error) {
         if (!this.#reopening || !isNoSpace(error) || this.#space.kind === 'given-up') throw error;
         // Verify before writing again, so that no acknowledged write follows a torn record.
-        await this.#spaceReturned(this.#reopening, error).catch((failure: unknown) => {
+        await this.#reopenWhenSpace(this.#reopening, error).catch((failure: unknown) => {
           this.#space = { kind: 'given-up' };
           throw failure;
         });
@@ -88,20 +88,20 @@ export class ReopeningDatabase {
   async unlessFull<T>(work: Promise<T>): Promise<T> {
     work.catch(() => {}); // prevents an unhandled rejection
     if (this.isFull) throw noSpace();
-    let told: (() => void) | undefined;
+    let notify: (() => void) | undefined;
     const full = new Promise<never>((_, reject) => {
-      told = () => reject(noSpace());
-      this.#whoIsTold.push(told);
+      notify = () => reject(noSpace());
+      this.#fullListeners.push(notify);
     });
     try {
       return await Promise.race([work, full]);
     } finally {
-      this.#whoIsTold = this.#whoIsTold.filter((other) => other !== told);
+      this.#fullListeners = this.#fullListeners.filter((other) => other !== notify);
     }
   }
 
   /** Fails current and future waits for space with NO_SPACE, so that shutdown does not block. */
-  giveUp(): void {
+  stopWaiting(): void {
     const space = this.#space;
     this.#space = { kind: 'given-up' };
     if (space.kind === 'waiting') space.stop(noSpace());
@@ -111,7 +111,7 @@ export class ReopeningDatabase {
     return this.#db.close();
   }
 
-  async #spaceReturned(reopening: ReopeningDeps, cause: unknown): Promise<void> {
+  async #reopenWhenSpace(reopening: ReopeningDeps, cause: unknown): Promise<void> {
     const { logger } = reopening;
     logger.error(
       { error: errorMessage(cause) },
@@ -121,7 +121,7 @@ export class ReopeningDatabase {
       this.#space = { kind: 'waiting', stop: reject };
     });
     stopped.catch(() => {}); // raced below
-    for (const told of this.#whoIsTold.splice(0)) told();
+    for (const notify of this.#fullListeners.splice(0)) notify();
     await this.#db.close().catch((error: unknown) => {
       logger.debug({ error: errorMessage(error) }, 'the database on the full disk did not close cleanly');
     });

@@ -113,7 +113,7 @@ class Search<State, Input, Output> {
   readonly #stack: Taken<State>[] = [];
   #state: State;
   /** The number of returned operations not yet applied. At 0, the history is linearizable. */
-  #owed: number;
+  #remaining: number;
   #longest: readonly number[] = [];
   #stuckAt = 0;
 
@@ -128,12 +128,12 @@ class Search<State, Input, Output> {
     this.#state = model.initial;
     this.#head = linkedList(operations);
     this.#bits = new TakenBits(operations.length);
-    this.#owed = operations.filter(isReturned).length;
+    this.#remaining = operations.filter(isReturned).length;
   }
 
   run(): LinearizabilityVerdict<Input, Output> {
     let entry = this.#head.next;
-    for (let steps = 0; this.#owed > 0; ) {
+    for (let steps = 0; this.#remaining > 0; ) {
       assert(entry, 'an owed return is in the list');
       if (entry.kind === 'call') {
         if (++steps > this.#stepsMax) return { verdict: 'unknown', partition: this.#partition(), steps };
@@ -144,7 +144,7 @@ class Search<State, Input, Output> {
         if (!last) return this.#violation();
         entry = this.#takeBack(last);
       }
-      if (this.#owed === 0) return { verdict: 'linearizable', steps };
+      if (this.#remaining === 0) return { verdict: 'linearizable', steps };
     }
     return { verdict: 'linearizable', steps: 0 };
   }
@@ -155,7 +155,7 @@ class Search<State, Input, Output> {
     if (state === undefined || !this.#isNew(entry.id, state)) return false;
     this.#stack.push({ entry, state: this.#state });
     this.#state = state;
-    if (entry.match) this.#owed--;
+    if (entry.match) this.#remaining--;
     lift(entry);
     return true;
   }
@@ -163,7 +163,7 @@ class Search<State, Input, Output> {
   #takeBack({ entry, state }: Taken<State>): ListEntry | undefined {
     this.#bits.flip(entry.id);
     this.#state = state;
-    if (entry.match) this.#owed++;
+    if (entry.match) this.#remaining++;
     putBack(entry);
     return entry.next;
   }

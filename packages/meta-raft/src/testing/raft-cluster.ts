@@ -17,7 +17,7 @@ import type { AppliedState, ApplyBatch, StateMachine, StateSnapshot } from '../d
 import type { MetaError } from '../errors.js';
 import { MemoryLogDisk, MemoryLogStore } from './memory-log-store.js';
 import { TEST_CONFIG } from './raft-peer.js';
-import { SimWires } from './simple-network.js';
+import { SimpleNetwork } from './simple-network.js';
 
 const TICK_MS = 50;
 const ELECTION_TICKS = 10;
@@ -160,7 +160,7 @@ export class ClusterNode {
       failed: (_group, error) => {
         this.failure = error;
       },
-      membershipChanged: () => alignment?.look(),
+      membershipChanged: () => alignment?.schedulePass(),
     });
     const groups = new Map<GroupName, RaftGroup<string>>();
     for (const [name, stateMachine] of this.#states) {
@@ -206,7 +206,7 @@ export class RaftCluster {
   readonly #nodes = new Map<NodeId, ClusterNode>();
   readonly #founders: readonly NodeId[];
   readonly groups: readonly GroupName[];
-  readonly wires = new SimWires(this.clock, WIRE_MS);
+  readonly wires = new SimpleNetwork(this.clock, WIRE_MS);
 
   private constructor(founders: readonly NodeId[], groups: readonly GroupName[]) {
     this.#founders = founders;

@@ -5,7 +5,7 @@ import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { RaftConfig } from '../core/config.js';
 import type { Entry, Message, NodeId } from '../core/types.js';
-import { type Parcel, RaftPeer, TEST_CONFIG } from './raft-peer.js';
+import { type Envelope, RaftPeer, TEST_CONFIG } from './raft-peer.js';
 
 export interface RaftNetworkOptions {
   readonly voters: readonly NodeId[];
@@ -134,18 +134,18 @@ export class RaftNetwork {
     let worked = peer.takeReady();
     while (peer.completeWrite()) worked = true;
     if (peer.applyNext()) worked = true;
-    for (const parcel of peer.outbox.splice(0)) {
-      this.#said.push(describe(parcel.message));
-      this.#deliver(parcel);
+    for (const envelope of peer.outbox.splice(0)) {
+      this.#said.push(describe(envelope.message));
+      this.#deliver(envelope);
       worked = true;
     }
     return worked;
   }
 
-  #deliver(parcel: Parcel): void {
-    const { from, to } = parcel.message;
-    if (this.#cut.has(`${from}-${to}`) || this.#lost(parcel.message)) return;
-    this.#peers.get(to)?.receive(parcel);
+  #deliver(envelope: Envelope): void {
+    const { from, to } = envelope.message;
+    if (this.#cut.has(`${from}-${to}`) || this.#lost(envelope.message)) return;
+    this.#peers.get(to)?.receive(envelope);
   }
 }
 

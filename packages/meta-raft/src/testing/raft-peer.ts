@@ -16,7 +16,7 @@ export interface PeerState extends LogPosition {
 }
 
 /** A message in transit, with the state if it is a snapshot. */
-export interface Parcel {
+export interface Envelope {
   readonly message: Message;
   readonly state: PeerState | undefined;
 }
@@ -59,7 +59,7 @@ export class RaftPeer {
   #toApply: CommittedSlice | undefined;
   readonly #incoming = new Map<number, PeerState>();
   readonly reads: ReadState[] = [];
-  readonly outbox: Parcel[] = [];
+  readonly outbox: Envelope[] = [];
 
   constructor(options: RaftPeerOptions) {
     this.id = options.id;
@@ -87,8 +87,8 @@ export class RaftPeer {
     return this.#toApply !== undefined;
   }
 
-  receive(parcel: Parcel): void {
-    const { message, state } = parcel;
+  receive(envelope: Envelope): void {
+    const { message, state } = envelope;
     if (message.type === 'install-snapshot') {
       assert(state, 'a snapshot travels with its state');
       this.#incoming.set(message.snapshot.index, state);
@@ -205,7 +205,7 @@ export class RaftPeer {
     if (write.hardState) disk.hardState = write.hardState;
   }
 
-  #pack(message: Message): Parcel {
+  #pack(message: Message): Envelope {
     if (message.type !== 'install-snapshot') return { message, state: undefined };
     const { index, term, membership } = this.state;
     assert(membership, 'a state that is sent has a membership');

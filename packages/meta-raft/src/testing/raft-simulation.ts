@@ -8,7 +8,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { isVoter } from '../core/membership.js';
 import type { MembershipChange, NodeId } from '../core/types.js';
 import { RaftOracle } from './raft-oracle.js';
-import { type Parcel, RaftPeer, TEST_CONFIG } from './raft-peer.js';
+import { type Envelope, RaftPeer, TEST_CONFIG } from './raft-peer.js';
 
 export interface SimulationOptions {
   readonly seed: number;
@@ -26,7 +26,7 @@ export interface SimulationReport {
   readonly trace: number;
 }
 
-interface Weather {
+interface FaultRates {
   readonly loss: number;
   readonly repeat: number;
   readonly reorder: number;
@@ -51,10 +51,10 @@ export function simulate(options: SimulationOptions): SimulationReport {
 class RaftSimulation {
   readonly #prng: Prng;
   readonly #steps: number;
-  readonly #weather: Weather;
+  readonly #rates: FaultRates;
   readonly #peers = new Map<NodeId, RaftPeer>();
   readonly #oracle = new RaftOracle();
-  readonly #wires: Parcel[] = [];
+  readonly #wires: Envelope[] = [];
   #cut: (from: NodeId, to: NodeId) => boolean = () => false;
   #commands = 0;
   #requests = 0;
@@ -66,7 +66,7 @@ class RaftSimulation {
   constructor(options: SimulationOptions) {
     this.#prng = createPrng(options.seed);
     this.#steps = options.steps;
-    this.#weather = drawWeather(this.#prng.fork('weather'));
+    this.#rates = pickFaultRates(this.#prng.fork('weather'));
     const setup = this.#prng.fork('setup');
     const founders = ALL_NODES.slice(0, setup.pick([1, 3, 3, 3, 5]));
     const config = {
@@ -102,7 +102,7 @@ class RaftSimulation {
 
   #step(): void {
     const prng = this.#prng;
-    const weather = this.#weather;
+    const weather = this.#rates;
     const peer = this.#peer(prng.pick(ALL_NODES));
     if (prng.chance(weather.crash)) this.#crash(peer);
     if (prng.chance(weather.partition)) this.#partition();
@@ -125,40 +125,41 @@ class RaftSimulation {
   #collect(peer: RaftPeer): void {
     peer.takeReady();
     this.#oracle.observeReads(peer);
-    for (const parcel of peer.outbox.splice(0)) {
-      this.#oracle.observeSent(peer, parcel.message);
-      this.#mix(parcel.message.term * 31 + parcel.message.from * 7 + parcel.message.to);
-      if (parcel.message.type === 'install-snapshot') this.#snapshots++;
-      if (this.#prng.chance(this.#weather.loss)) {
-        this.#drop(parcel);
+    for (const envelope of peer.outbox.splice(0)) {
+      this.#oracle.observeSent(peer, envelope.message);
+      this.#mix(envelope.message.term * 31 + envelope.message.from * 7 + envelope.message.to);
+      if (envelope.message.type === 'install-snapshot') this.#snapshots++;
+      if (this.#prng.chance(this.#rates.loss)) {
+        this.#drop(envelope);
         continue;
       }
-      this.#wires.push(parcel);
-      if (this.#prng.chance(this.#weather.repeat)) this.#wires.push(parcel);
+      this.#wires.push(envelope);
+      if (this.#prng.chance(this.#rates.repeat)) this.#wires.push(envelope);
     }
     // The network has limited capacity, and drops the oldest messages first.
-    for (const parcel of this.#wires.splice(0, Math.max(0, this.#wires.length - WIRE_PARCELS_MAX))) this.#drop(parcel);
+    for (const envelope of this.#wires.splice(0, Math.max(0, this.#wires.length - WIRE_PARCELS_MAX)))
+      this.#drop(envelope);
   }
 
   #deliver(): void {
     const { length } = this.#wires;
     if (length === 0) return;
-    const at = this.#prng.chance(this.#weather.reorder) ? this.#prng.between(0, length - 1) : 0;
-    const [parcel] = this.#wires.splice(at, 1);
-    assert(parcel, 'the wire is not empty');
-    const { from, to, type } = parcel.message;
+    const at = this.#prng.chance(this.#rates.reorder) ? this.#prng.between(0, length - 1) : 0;
+    const [envelope] = this.#wires.splice(at, 1);
+    assert(envelope, 'the wire is not empty');
+    const { from, to, type } = envelope.message;
     if (this.#cut(from, to)) {
       if (type === 'append-request') this.#peer(from).raft.peerUnreachable(to);
-      this.#drop(parcel);
+      this.#drop(envelope);
       return;
     }
-    this.#peer(to).receive(parcel);
+    this.#peer(to).receive(envelope);
     if (type === 'install-snapshot') this.#peer(from).raft.snapshotEnded(to, 'installed');
   }
 
   /** Drops a message. A transport may do that silently, but always reports a snapshot's outcome. */
-  #drop(parcel: Parcel): void {
-    const { from, to, type } = parcel.message;
+  #drop(envelope: Envelope): void {
+    const { from, to, type } = envelope.message;
     if (type === 'install-snapshot') this.#peer(from).raft.snapshotEnded(to, 'failed');
   }
 
@@ -238,15 +239,15 @@ class RaftSimulation {
       peer.takeReady();
       while (peer.completeWrite());
       peer.applyNext();
-      for (const parcel of peer.outbox.splice(0)) {
-        this.#oracle.observeSent(peer, parcel.message);
-        this.#wires.push(parcel);
+      for (const envelope of peer.outbox.splice(0)) {
+        this.#oracle.observeSent(peer, envelope.message);
+        this.#wires.push(envelope);
       }
     }
-    for (const parcel of this.#wires.splice(0)) {
-      this.#peer(parcel.message.to).receive(parcel);
-      if (parcel.message.type === 'install-snapshot') {
-        this.#peer(parcel.message.from).raft.snapshotEnded(parcel.message.to, 'installed');
+    for (const envelope of this.#wires.splice(0)) {
+      this.#peer(envelope.message.to).receive(envelope);
+      if (envelope.message.type === 'install-snapshot') {
+        this.#peer(envelope.message.from).raft.snapshotEnded(envelope.message.to, 'installed');
       }
     }
   }
@@ -279,7 +280,7 @@ class RaftSimulation {
 }
 
 /** Picks a seed's fault rates. Most faults are off in most seeds, so that rare combinations are not masked. */
-function drawWeather(prng: Prng): Weather {
+function pickFaultRates(prng: Prng): FaultRates {
   const sometimes = (probability: number, most: number) => (prng.chance(probability) ? prng.next() * most : 0);
   return {
     loss: sometimes(0.5, 0.3),

@@ -3,16 +3,16 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { NodeId } from '../core/types.js';
-import type { Answer, Introductions } from '../driver/bootstrap-introduction.js';
+import type { IntroductionHandler, Introductions } from '../driver/bootstrap-introduction.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from '../driver/peer-transport.js';
 import { MetaError } from '../errors.js';
 
-export class SimWires {
+export class SimpleNetwork {
   readonly #clock: Clock;
   /** The one-way delay in milliseconds. */
   delayMs: number;
   readonly #receivers = new Map<NodeId, PeerReceiver>();
-  readonly #answers = new Map<NodeId, Answer>();
+  readonly #answers = new Map<NodeId, IntroductionHandler>();
   readonly #cut = new Set<NodeId>();
   /** Decides whether each sent message is lost. */
   loses: (message: GroupMessage) => boolean = () => false;

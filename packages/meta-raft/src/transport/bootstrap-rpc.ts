@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { CHANNEL_OPTIONS } from '../client/endpoints.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
-import type { Answer, Introduction, Meet } from '../driver/bootstrap-introduction.js';
+import type { Introduce, Introduction, IntroductionHandler } from '../driver/bootstrap-introduction.js';
 import { MetaError } from '../errors.js';
 import {
   type MeetRequest,
@@ -36,18 +36,20 @@ export function introductionToWire(introduction: Introduction, to: NodeId): Wire
 
 /** Decodes an introduction. Throws MetaError WRONG_CLUSTER if it is for another node or protocol version. */
 export function introductionFromWire(wire: WireIntroduction | undefined, self: NodeId): Introduction {
-  if (wire === undefined) throw mistaken('A node sent an empty introduction');
+  if (wire === undefined) throw wrongCluster('A node sent an empty introduction');
   const { protocol, cluster, from, to, incarnation, founders, met, clusterId } = wire;
   if (protocol !== PROTOCOL)
-    throw mistaken(`Node ${from} speaks protocol ${protocol}, node ${self} ${PROTOCOL}: run the same version on both`);
+    throw wrongCluster(
+      `Node ${from} speaks protocol ${protocol}, node ${self} ${PROTOCOL}: run the same version on both`,
+    );
   if (to !== self)
-    throw mistaken(`Node ${from} expects node ${to} at the address of node ${self}: correct its list of peers`);
-  if (from === self) throw mistaken(`Two nodes have the id ${self}: give each node a unique id`);
+    throw wrongCluster(`Node ${from} expects node ${to} at the address of node ${self}: correct its list of peers`);
+  if (from === self) throw wrongCluster(`Two nodes have the id ${self}: give each node a unique id`);
   const standing = Object.entries(STANDINGS).find(([, code]) => code === wire.standing)?.[0] as
     | Introduction['standing'] // a key of STANDINGS
     | undefined;
   if (from < 1 || incarnation === '' || standing === undefined)
-    throw mistaken(`Node ${from} sent an incomplete identity`);
+    throw wrongCluster(`Node ${from} sent an incomplete identity`);
   return {
     cluster,
     node: from,
@@ -59,14 +61,14 @@ export function introductionFromWire(wire: WireIntroduction | undefined, self: N
   };
 }
 
-function mistaken(what: string): MetaError {
+function wrongCluster(what: string): MetaError {
   return new MetaError('WRONG_CLUSTER', `${what}.`);
 }
 
 /** The response timeout. The peer syncs its meta.json before it responds. */
 const MEET_TIMEOUT_MS = 2_000;
 
-export interface MeetOptions {
+export interface IntroduceOptions {
   readonly self: NodeId;
   readonly addresses: ReadonlyMap<NodeId, string>;
   readonly credentials: ChannelCredentials;
@@ -75,7 +77,7 @@ export interface MeetOptions {
 }
 
 /** Uses a new connection for each introduction, so that reconnect backoff causes no delay. */
-export function meetOverGrpc({ self, addresses, credentials, secret, clock }: MeetOptions): Meet {
+export function introduceOverGrpc({ self, addresses, credentials, secret, clock }: IntroduceOptions): Introduce {
   return async (peer, introduction) => {
     const address = addresses.get(peer);
     if (address === undefined) throw new MetaError('INVALID', `The address of node ${peer} is unknown.`);
@@ -111,11 +113,11 @@ type Streams = Pick<RaftPeerServiceServer, 'deliver' | 'installSnapshot'>;
 export class PeerService {
   readonly service: RaftPeerServiceServer;
   readonly #node: NodeId;
-  readonly #answer: Answer;
+  readonly #answer: IntroductionHandler;
   #streams: Streams | undefined;
 
   /** `answer` handles a peer's introduction and returns this node's. */
-  constructor(node: NodeId, answer: Answer) {
+  constructor(node: NodeId, answer: IntroductionHandler) {
     this.#node = node;
     this.#answer = answer;
     this.service = {

@@ -19,7 +19,7 @@ import {
   type RaftPeerServiceServer,
 } from '../gen/robustmq/raft/v1/raft.js';
 import { type Caller, checkHandshake, handshake, type PeerIdentity, PROTOCOL, refuseRemoved } from './handshake.js';
-import { ANSWERED_EVERY_MS } from './one-way-failure-detector.js';
+import { ACK_INTERVAL_MS } from './one-way-failure-detector.js';
 import { messageFromWire, snapshotFromWire, snapshotToWire } from './peer-message-codec.js';
 import { PeerStream } from './peer-stream.js';
 import { readSnapshot, StallTimer, writeSnapshot } from './snapshot-stream.js';
@@ -79,7 +79,7 @@ export class GrpcPeerTransport implements PeerTransport {
   /** The streams that peers have opened. */
   readonly #incoming = new Map<DeliverCall, Caller>();
   /** The last rejected incarnation of each node, so that it is logged only once. */
-  readonly #strangers = new Map<NodeId, string>();
+  readonly #rejectedIncarnations = new Map<NodeId, string>();
   readonly #refusals: LimitedLog;
 
   constructor(options: GrpcPeerTransportOptions, deps: GrpcPeerTransportDeps) {
@@ -111,7 +111,7 @@ export class GrpcPeerTransport implements PeerTransport {
     this.#members = peers;
     this.#retired = retired;
     // Notify removed nodes immediately, because a learner sends no request that could be rejected.
-    for (const [call, { from }] of this.#incoming) this.#turnAway(call, from);
+    for (const [call, { from }] of this.#incoming) this.#rejectIfRemoved(call, from);
     this.#openStreams();
   }
 
@@ -137,7 +137,7 @@ export class GrpcPeerTransport implements PeerTransport {
   }
 
   addressOf(peer: NodeId): string | undefined {
-    return this.#streams.get(peer)?.answersAt;
+    return this.#streams.get(peer)?.connectedAddress;
   }
 
   send(to: NodeId, messages: readonly GroupMessage[]): void {
@@ -220,10 +220,10 @@ export class GrpcPeerTransport implements PeerTransport {
       call.emit('error', peer);
       return;
     }
-    if (this.#turnAway(call, peer.from)) return;
+    if (this.#rejectIfRemoved(call, peer.from)) return;
     // Nothing is read until the peer is admitted; the call buffers incoming data.
     this.#admit(peer).then(
-      () => this.#welcome(call, peer),
+      () => this.#accept(call, peer),
       (error: unknown) => call.emit('error', { ...toRpcFailure(error), details: errorMessage(error) }),
     );
   }
@@ -233,8 +233,8 @@ export class GrpcPeerTransport implements PeerTransport {
     try {
       await this.#options.incarnations.learn(from, incarnation);
     } catch (error) {
-      if (this.#strangers.get(from) !== incarnation) {
-        this.#strangers.set(from, incarnation);
+      if (this.#rejectedIncarnations.get(from) !== incarnation) {
+        this.#rejectedIncarnations.set(from, incarnation);
         this.#deps.logger.error({ peer: from, error: errorMessage(error) }, 'rejected a node');
       }
       throw error;
@@ -242,24 +242,24 @@ export class GrpcPeerTransport implements PeerTransport {
   }
 
   /** Rejects the call if the node was removed. Returns whether it was. */
-  #turnAway(call: DeliverCall, from: NodeId): boolean {
+  #rejectIfRemoved(call: DeliverCall, from: NodeId): boolean {
     const isRetired = this.#retired.includes(from);
     if (isRetired) call.emit('error', refuseRemoved(from));
     return isRetired;
   }
 
-  #welcome(call: DeliverCall, peer: Caller): void {
-    if (this.#turnAway(call, peer.from)) return; // removed during admission
+  #accept(call: DeliverCall, peer: Caller): void {
+    if (this.#rejectIfRemoved(call, peer.from)) return; // removed during admission
     this.#incoming.set(call, peer);
     this.#openStreams();
     this.#streams.get(peer.from)?.connectNow();
     const { clock } = this.#deps;
     const answer = { protocol: PROTOCOL, incarnation: this.#options.incarnations.own };
-    let answeredMs = clock.now();
+    let ackedMs = clock.now();
     call.on('data', (request: DeliverRequest) => {
       if (!this.#incoming.has(call)) return; // already rejected as removed
-      if (clock.now() - answeredMs >= ANSWERED_EVERY_MS) {
-        answeredMs = clock.now();
+      if (clock.now() - ackedMs >= ACK_INTERVAL_MS) {
+        ackedMs = clock.now();
         call.write(answer);
       }
       try {
@@ -288,7 +288,7 @@ export class GrpcPeerTransport implements PeerTransport {
       messages.push(messageFromWire(wire));
     }
     this.#received += messages.length;
-    if (this.#streams.get(from)?.takes() !== false) this.#receiver?.receive(messages);
+    if (this.#streams.get(from)?.acceptsMessages() !== false) this.#receiver?.receive(messages);
   }
 
   #install(...[call, answer]: Parameters<RaftPeerServiceServer['installSnapshot']>): void {
@@ -299,7 +299,7 @@ export class GrpcPeerTransport implements PeerTransport {
     }
     const receiver = this.#receiver;
     const taken = receiver
-      ? this.#admit(peer).then(() => takeSnapshot(receiver, call, { from: peer.from, to: this.#options.node }))
+      ? this.#admit(peer).then(() => receiveSnapshot(receiver, call, { from: peer.from, to: this.#options.node }))
       : Promise.reject(new MetaError('UNAVAILABLE', 'This node has not started its groups yet.'));
     taken.then(
       () => answer(null, {}),
@@ -308,7 +308,7 @@ export class GrpcPeerTransport implements PeerTransport {
   }
 }
 
-async function takeSnapshot(
+async function receiveSnapshot(
   receiver: PeerReceiver,
   call: Parameters<RaftPeerServiceServer['installSnapshot']>[0],
   between: { readonly from: NodeId; readonly to: NodeId },

@@ -99,7 +99,7 @@ export function refuseRemoved(node: NodeId): HandshakeRefusal {
   };
 }
 
-export function saysRemoved(metadata: Metadata | undefined): boolean {
+export function isRemovalError(metadata: Metadata | undefined): boolean {
   return (metadata?.get(REMOVED_KEY).length ?? 0) > 0;
 }
 

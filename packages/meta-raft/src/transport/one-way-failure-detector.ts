@@ -7,33 +7,33 @@
 import { assert } from '@robustmq/stdx/assert';
 
 /** The approximate interval at which a peer acknowledges while it is receiving messages. */
-export const ANSWERED_EVERY_MS = 500;
-const LOOK_MS = 250;
+export const ACK_INTERVAL_MS = 500;
+const CHECK_INTERVAL_MS = 250;
 /** The number of consecutive checks without an acknowledgement after which the connection is dropped. */
-const UNANSWERED_MAX = 6;
+const MISSED_ACKS_MAX = 6;
 /**
  * The upper bound for that limit, which doubles if reconnecting succeeds immediately, because the network is then
  * merely slow.
  */
-const UNANSWERED_MAX_SLOW = 4 * UNANSWERED_MAX;
+const MISSED_ACKS_MAX_SLOW = 4 * MISSED_ACKS_MAX;
 /** Versions without this feature acknowledge only once, on connecting. */
-const ANSWERS_MIN = 2;
+const ACKS_MIN = 2;
 
-assert(UNANSWERED_MAX * LOOK_MS > 2 * ANSWERED_EVERY_MS, 'one late acknowledgement is tolerated');
+assert(MISSED_ACKS_MAX * CHECK_INTERVAL_MS > 2 * ACK_INTERVAL_MS, 'one late acknowledgement is tolerated');
 
 /** One instance per peer, shared by its successive connections. */
-export class AnswerWatch {
-  #answers = 0;
-  #unanswered = 0;
-  #unansweredMax = UNANSWERED_MAX;
-  #lookedMs = Number.NEGATIVE_INFINITY;
+export class OneWayDetector {
+  #acks = 0;
+  #missedAcks = 0;
+  #missedAcksMax = MISSED_ACKS_MAX;
+  #checkedMs = Number.NEGATIVE_INFINITY;
   /** Whether anything was sent since the last check. */
   #hasSent = false;
   /** The peer's state, including the outcome of reconnecting after a dropped connection. */
   #peer: 'answers' | 'given up' | 'does not connect' = 'answers';
 
   /** Whether the peer's messages are accepted. They are ignored while it does not acknowledge ours. */
-  get isHeard(): boolean {
+  get isResponsive(): boolean {
     return this.#peer === 'answers';
   }
 
@@ -41,18 +41,18 @@ export class AnswerWatch {
     this.#hasSent = true;
   }
 
-  answered(): void {
-    this.#answers++;
-    this.#unanswered = 0;
+  acknowledged(): void {
+    this.#acks++;
+    this.#missedAcks = 0;
   }
 
   /** Records that a new connection was acknowledged. */
   connected(): void {
-    if (this.#peer === 'given up') this.#unansweredMax = Math.min(2 * this.#unansweredMax, UNANSWERED_MAX_SLOW);
-    if (this.#peer === 'does not connect') this.#unansweredMax = UNANSWERED_MAX;
+    if (this.#peer === 'given up') this.#missedAcksMax = Math.min(2 * this.#missedAcksMax, MISSED_ACKS_MAX_SLOW);
+    if (this.#peer === 'does not connect') this.#missedAcksMax = MISSED_ACKS_MAX;
     this.#peer = 'answers';
-    this.#answers = 0;
-    this.answered();
+    this.#acks = 0;
+    this.acknowledged();
   }
 
   /** Records a failed connection attempt. */
@@ -62,11 +62,11 @@ export class AnswerWatch {
 
   /** Call this when the peer's messages arrive. Returns whether the outgoing connection should be dropped. */
   isOneWay(nowMs: number): boolean {
-    if (nowMs - this.#lookedMs < LOOK_MS) return false;
-    this.#lookedMs = nowMs;
-    if (!this.#hasSent || this.#answers < ANSWERS_MIN) return false;
+    if (nowMs - this.#checkedMs < CHECK_INTERVAL_MS) return false;
+    this.#checkedMs = nowMs;
+    if (!this.#hasSent || this.#acks < ACKS_MIN) return false;
     this.#hasSent = false;
-    if (++this.#unanswered <= this.#unansweredMax) return false;
+    if (++this.#missedAcks <= this.#missedAcksMax) return false;
     this.#peer = 'given up';
     return true;
   }

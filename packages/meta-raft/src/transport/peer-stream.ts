@@ -9,8 +9,8 @@ import { reasonOf } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
 import type { GroupMessage } from '../driver/peer-transport.js';
 import { type DeliverRequest, type DeliverResponse, RaftPeerServiceClient } from '../gen/robustmq/raft/v1/raft.js';
-import { handshake, type PeerIdentity, saysRemoved } from './handshake.js';
-import { AnswerWatch } from './one-way-failure-detector.js';
+import { handshake, isRemovalError, type PeerIdentity } from './handshake.js';
+import { OneWayDetector } from './one-way-failure-detector.js';
 import { messageBytes, messageToWire } from './peer-message-codec.js';
 
 export interface PeerStreamInit {
@@ -64,10 +64,10 @@ export class PeerStream {
   readonly #init: PeerStreamInit;
   #dialled: string;
   /** The address at which the peer last responded. */
-  #answeredAt: string | undefined;
+  #lastGoodAddress: string | undefined;
   #client: RaftPeerServiceClient;
   readonly #backoff: Backoff;
-  readonly #answers = new AnswerWatch();
+  readonly #oneWay = new OneWayDetector();
   #phase: StreamPhase;
   #queuedBytes = 0;
   #sent = 0;
@@ -90,7 +90,7 @@ export class PeerStream {
   }
 
   /** The peer's address while it is connected; otherwise undefined. */
-  get answersAt(): string | undefined {
+  get connectedAddress(): string | undefined {
     return this.#phase.phase === 'connected' ? this.#dialled : undefined;
   }
 
@@ -123,7 +123,7 @@ export class PeerStream {
     }
     this.#queuedBytes += bytes;
     this.#sent += messages.length;
-    this.#answers.sent();
+    this.#oneWay.sent();
     phase.call.write({ messages: messages.map(messageToWire) }, () => {
       if (this.#callOf(this.#phase) === phase.call) this.#queuedBytes -= bytes;
     });
@@ -133,13 +133,13 @@ export class PeerStream {
    * Returns whether to accept the messages that just arrived from this peer. A peer that does not acknowledge this
    * stream is treated as down. Otherwise it could remain the leader of nodes that it never responds to.
    */
-  takes(): boolean {
-    if (this.#phase.phase === 'connected' && this.#answers.isOneWay(this.#init.clock.now()))
-      this.#giveUp(
+  acceptsMessages(): boolean {
+    if (this.#phase.phase === 'connected' && this.#oneWay.isOneWay(this.#init.clock.now()))
+      this.#abandon(
         this.#phase.call,
         'its messages arrive, but it acknowledges nothing: data passes in one direction only',
       );
-    return this.#answers.isHeard;
+    return this.#oneWay.isResponsive;
   }
 
   /**
@@ -147,13 +147,13 @@ export class PeerStream {
    * any backoff or attempt at another address.
    */
   connectNow(): void {
-    const answeredAt = this.#answeredAt ?? this.#dialled;
-    if (this.#phase.phase === 'connecting' && this.#dialled !== answeredAt)
-      this.#giveUp(this.#phase.call, 'no response before the peer connected to this node');
+    const lastGoodAddress = this.#lastGoodAddress ?? this.#dialled;
+    if (this.#phase.phase === 'connecting' && this.#dialled !== lastGoodAddress)
+      this.#abandon(this.#phase.call, 'no response before the peer connected to this node');
     if (this.#phase.phase !== 'waiting') return;
     this.#phase.timer.cancel();
     this.#backoff.reset();
-    this.#dialled = answeredAt;
+    this.#dialled = lastGoodAddress;
     this.#renewClient();
     this.#phase = this.#connect();
   }
@@ -182,31 +182,31 @@ export class PeerStream {
     const { self, peer, secret } = this.#init;
     const call = this.#client.deliver(handshake(self, peer, secret));
     this.#queuedBytes = 0;
-    call.on('data', (welcome: DeliverResponse) => this.#met(call, welcome));
+    call.on('data', (welcome: DeliverResponse) => this.#onAck(call, welcome));
     call.on('error', (failure: ServiceError) => this.#lost(call, failure));
     call.on('end', () => this.#lost(call, undefined));
     const isKnown = self.incarnations.expected(peer) !== undefined;
     const timer = this.#init.clock.setTimer(CONNECT_MS_MAX, () =>
-      this.#giveUp(call, `no response within ${CONNECT_MS_MAX} ms`),
+      this.#abandon(call, `no response within ${CONNECT_MS_MAX} ms`),
     );
     return { phase: 'connecting', call, peer: isKnown ? 'known' : 'stranger', timer };
   }
 
-  #giveUp(call: PeerCall, details: string): void {
+  #abandon(call: PeerCall, details: string): void {
     this.#renewClient();
     call.cancel();
     this.#lost(call, { code: status.UNAVAILABLE, details });
   }
 
   /** Handles an acknowledgement. The first one completes the connection once the peer's incarnation is persisted. */
-  #met(call: PeerCall, { incarnation }: DeliverResponse): void {
+  #onAck(call: PeerCall, { incarnation }: DeliverResponse): void {
     const { self, peer } = this.#init;
     if (this.#phase.phase === 'connected') {
-      if (this.#phase.call === call) this.#answers.answered();
+      if (this.#phase.call === call) this.#oneWay.acknowledged();
       return;
     }
     self.incarnations.learn(peer, incarnation).then(
-      () => this.#welcomed(call),
+      () => this.#onConnected(call),
       (error: unknown) => {
         call.cancel();
         this.#lost(call, { code: status.FAILED_PRECONDITION, details: errorMessage(error) });
@@ -214,12 +214,12 @@ export class PeerStream {
     );
   }
 
-  #welcomed(call: PeerCall): void {
+  #onConnected(call: PeerCall): void {
     if (this.#callOf(this.#phase) !== call) return;
     if (this.#phase.phase === 'connecting') this.#phase.timer.cancel();
     this.#phase = { phase: 'connected', call };
-    this.#answers.connected();
-    this.#answeredAt = this.#dialled;
+    this.#oneWay.connected();
+    this.#lastGoodAddress = this.#dialled;
     this.#backoff.reset();
     this.#lastFailures.clear();
     this.#init.logger.debug({ peer: this.#init.peer, address: this.#dialled }, 'connected to a peer');
@@ -228,23 +228,23 @@ export class PeerStream {
   #lost(call: PeerCall, failure: StreamFailure | undefined): void {
     if (this.#callOf(this.#phase) !== call) return;
     const { clock, unreachable, removed, disconnected } = this.#init;
-    const stood = this.#phase.phase === 'connected';
+    const wasConnected = this.#phase.phase === 'connected';
     if (this.#phase.phase === 'connecting') this.#phase.timer.cancel();
     const timer = clock.setTimer(this.#backoff.nextDelayMs(), () => {
       this.#phase = this.#connect();
     });
     this.#phase = { phase: 'waiting', timer };
     this.#report(failure);
-    if (stood) disconnected();
+    if (wasConnected) disconnected();
     else {
-      this.#answers.failed();
-      this.#lookElsewhere();
+      this.#oneWay.failed();
+      this.#switchAddress();
       unreachable();
     }
-    if (saysRemoved(failure?.metadata)) removed();
+    if (isRemovalError(failure?.metadata)) removed();
   }
 
-  #lookElsewhere(): void {
+  #switchAddress(): void {
     const { address, otherAddress = address } = this.#init;
     if (otherAddress === address) return;
     this.#dialled = this.#dialled === address ? otherAddress : address;

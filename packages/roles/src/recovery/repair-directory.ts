@@ -6,7 +6,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DiskDamage, type LostRecords, lookAtJournal, repairJournal } from '@robustmq/journal-engine/client';
-import { copyMetadata, type MendedMetadata, mendMetadata } from '@robustmq/meta-raft';
+import { copyMetadata, type RepairedMetadata, repairMetadata } from '@robustmq/meta-raft';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import {
   type Config,
@@ -51,7 +51,13 @@ export interface DirectoryDamage {
   readonly needsRepair: boolean;
 }
 
-const NOTHING: MendedMetadata = { files: [], lostKeys: [], lostChanges: 0, mayLackChanges: false, refusal: undefined };
+const NOTHING: RepairedMetadata = {
+  files: [],
+  lostKeys: [],
+  lostChanges: 0,
+  mayLackChanges: false,
+  refusal: undefined,
+};
 
 /**
  * Looks at a directory, or repairs it: `look` changes nothing there. To be called while no process has the directory.
@@ -113,7 +119,7 @@ class DirectoryRepair {
   /** The metadata can be read now: it says what the journal should have. */
   async #goOn(
     identity: DamagedIdentity | undefined,
-    mended: MendedMetadata,
+    mended: RepairedMetadata,
     meta: MetaClient,
   ): Promise<DirectoryDamage> {
     const damage = damageOf(this.#filesOf(identity, mended), mended, await this.#journal(meta));
@@ -124,7 +130,7 @@ class DirectoryRepair {
     return damage;
   }
 
-  #filesOf(identity: DamagedIdentity | undefined, { files }: MendedMetadata): readonly DamagedFile[] {
+  #filesOf(identity: DamagedIdentity | undefined, { files }: RepairedMetadata): readonly DamagedFile[] {
     const { copy } = this.#place;
     const here = files.map(({ path, why }) => ({
       path: path.replace(copy, join(this.#config.data_path, 'meta')),
@@ -156,12 +162,12 @@ class DirectoryRepair {
     return { client, [Symbol.asyncDispose]: () => client.close() };
   }
 
-  async #mend(directory: string): Promise<MendedMetadata> {
+  async #mend(directory: string): Promise<RepairedMetadata> {
     const { node_id: nodeId, cluster_name: clusterName, data_path: path } = this.#config;
     const from = join(path, 'meta');
     if (directory !== from) await copyMetadata({ from, to: directory }, { disk: this.#disk });
     const options = { nodeId, clusterName, dataDirectory: directory, stamp: this.#place.stamp };
-    return await mendMetadata(options, { disk: this.#disk, clock: systemClock, prng: createPrng(randomSeed()) });
+    return await repairMetadata(options, { disk: this.#disk, clock: systemClock, prng: createPrng(randomSeed()) });
   }
 
   async #journal(meta: MetaClient): Promise<readonly DiskDamage[]> {
@@ -194,7 +200,7 @@ function hasMetadata({ roles, meta }: Config): boolean {
 
 function damageOf(
   files: readonly DamagedFile[],
-  { lostChanges, lostKeys, mayLackChanges, refusal }: MendedMetadata,
+  { lostChanges, lostKeys, mayLackChanges, refusal }: RepairedMetadata,
   disks: readonly DiskDamage[],
 ): DirectoryDamage {
   const isRefilled = ({ isRefused, isShared }: DiskDamage) => isRefused && isShared;

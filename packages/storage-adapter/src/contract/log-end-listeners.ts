@@ -11,7 +11,7 @@ export interface EndListenersOptions {
 interface Listened {
   readonly listeners: Set<EndListener>;
   /** The last log end reported to the listeners. */
-  told: number;
+  reported: number;
 }
 
 /** Notifies listeners when a shard's log end advances. The owner supplies the log ends. */
@@ -35,7 +35,7 @@ export class EndListeners {
   /** Adds a listener, and returns an unsubscribe function. */
   listen(shard: ShardId, listener: EndListener): () => void {
     const known = this.#listened.get(shard);
-    const listened = known ?? { listeners: new Set(), told: 0 };
+    const listened = known ?? { listeners: new Set(), reported: 0 };
     listened.listeners.add(listener);
     if (!known) {
       this.#listened.set(shard, listened);
@@ -52,8 +52,8 @@ export class EndListeners {
   /** Notifies a shard's listeners if the log end has advanced. */
   grew(shard: ShardId, end: number): void {
     const listened = this.#listened.get(shard);
-    if (!listened || end <= listened.told) return;
-    listened.told = end;
+    if (!listened || end <= listened.reported) return;
+    listened.reported = end;
     for (const listener of [...listened.listeners]) listener(end as Offset); // supplied by the driver
   }
 }

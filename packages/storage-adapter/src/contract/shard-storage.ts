@@ -159,12 +159,12 @@ export abstract class ShardStorage implements AsyncDisposable {
     const shard = parseShardId(name);
     assertConfig(config);
     if (config.cleanup === 'compact' && !this.capabilities.compaction) throw unsupported('compaction');
-    await this.#write(() => this._createShard(shard, this.#kept(config)));
+    await this.#write(() => this._createShard(shard, this.#supportedConfig(config)));
     return shard;
   }
 
   /** Returns the configuration adjusted to this driver's capabilities; see ShardDurability. */
-  #kept(config: ShardConfig): ShardConfig {
+  #supportedConfig(config: ShardConfig): ShardConfig {
     const { durability, ...rest } = config;
     if (durability === undefined || durability.kind === 'strict') return rest;
     if (this.capabilities.durability === 'memory') return rest;

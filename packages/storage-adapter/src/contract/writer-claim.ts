@@ -29,9 +29,9 @@ export interface ClaimedEpochs {
 /** Returns a CLAIM_FENCED error if the claim is fenced; otherwise undefined. */
 export function claimRefusal(claimed: ClaimedEpochs, { writer, epoch }: Claim): StorageError | undefined {
   const { claimedEpoch = 0 } = claimed;
-  if (epoch < claimedEpoch) return overtaken(epoch, claimedEpoch);
+  if (epoch < claimedEpoch) return fencedError(epoch, claimedEpoch);
   const own = writer === undefined ? 0 : epochOf(claimed, writer);
-  return epoch < own ? overtaken(epoch, own, writer) : undefined;
+  return epoch < own ? fencedError(epoch, own, writer) : undefined;
 }
 
 /** Returns the claims with this one added. Throws CLAIM_FENCED or INVALID_ARGUMENT. */
@@ -56,10 +56,10 @@ function epochOf({ claims }: ClaimedEpochs, writer: string): number {
   return claims !== undefined && Object.hasOwn(claims, writer) ? (claims[writer] ?? 0) : 0;
 }
 
-function overtaken(epoch: number, standing: number, writer?: string): StorageError {
+function fencedError(epoch: number, current: number, writer?: string): StorageError {
   const by = writer === undefined ? '' : ` by another ${writer}`;
   return new StorageError(
     'CLAIM_FENCED',
-    `the storage was claimed${by} with epoch ${standing}, which is above ${epoch}`,
+    `the storage was claimed${by} with epoch ${current}, which is above ${epoch}`,
   );
 }

@@ -73,7 +73,7 @@ export class EngineAppends {
         this.#settle(group, await this.#send(group));
       } catch (error) {
         this.#reject(group, error);
-        if (mayPass(error)) this.#reject(this.#takeBehind(), asNotDone(error));
+        if (isTransient(error)) this.#reject(this.#takeDependents(), asNotDone(error));
       }
     }
     this.#running = undefined;
@@ -104,7 +104,7 @@ export class EngineAppends {
     let isUnknown = false;
     const isRetryable = (error: unknown): boolean => {
       isUnknown ||= error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
-      return isSilence(error) && clock.now() < giveUpAtMs;
+      return isNoResponse(error) && clock.now() < giveUpAtMs;
     };
     try {
       return await retry(async () => engine.appendGroup(this.#shard, group, attempt, expected()), {
@@ -113,13 +113,13 @@ export class EngineAppends {
         isRetryable,
       });
     } catch (error) {
-      if (isSilence(error)) throw givenUp({ engine, error, giveUpMs, isUnknown });
+      if (isNoResponse(error)) throw timedOut({ engine, error, giveUpMs, isUnknown });
       throw isUnknown && error instanceof StorageError ? stillUnknown(error) : error;
     }
   }
 
   #settle(group: readonly WaitingAppend[], outcomes: readonly AppendOutcome[]): void {
-    this.#countOut(group);
+    this.#releaseBytes(group);
     let end = -1;
     let firstOffset = Number.POSITIVE_INFINITY;
     group.forEach(({ resolve, reject }, i) => {
@@ -137,28 +137,28 @@ export class EngineAppends {
   }
 
   #reject(group: readonly WaitingAppend[], error: unknown): void {
-    this.#countOut(group);
+    this.#releaseBytes(group);
     for (const { reject } of group) reject(error);
   }
 
   /** Removes the queued appends that must fail with the preceding group to preserve order (see shard-storage.ts). */
-  #takeBehind(): readonly WaitingAppend[] {
-    const behind = this.#waiting.filter((append) => !standsByItself(append));
-    this.#waiting = this.#waiting.filter(standsByItself);
-    return behind;
+  #takeDependents(): readonly WaitingAppend[] {
+    const dependents = this.#waiting.filter((append) => !isIndependent(append));
+    this.#waiting = this.#waiting.filter(isIndependent);
+    return dependents;
   }
 
   /**
    * Releases the bytes of settled appends. Call it before notifying the callers, which may append again immediately.
    */
-  #countOut(group: readonly WaitingAppend[]): void {
+  #releaseBytes(group: readonly WaitingAppend[]): void {
     this.#deps.onSettled(group.reduce((sum, { bytes }) => sum + bytes, 0));
   }
 }
 
-const standsByItself = ({ producer, ifEnd }: GroupedAppend) => producer !== undefined || ifEnd !== undefined;
+const isIndependent = ({ producer, ifEnd }: GroupedAppend) => producer !== undefined || ifEnd !== undefined;
 
-function mayPass(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return error instanceof StorageError && error.next !== 'never';
 }
 
@@ -169,7 +169,7 @@ function asNotDone(error: unknown): unknown {
 }
 
 /** Returns whether the backend did not respond, so that the attempt can be retried. */
-function isSilence(error: unknown): error is StorageError {
+function isNoResponse(error: unknown): error is StorageError {
   return error instanceof StorageError && (error.code === 'UNAVAILABLE' || error.code === 'UNKNOWN_OUTCOME');
 }
 
@@ -184,7 +184,7 @@ function stillUnknown(error: StorageError): StorageError {
   );
 }
 
-function givenUp(last: {
+function timedOut(last: {
   readonly engine: ExternalEngine;
   readonly error: StorageError;
   readonly giveUpMs: number;

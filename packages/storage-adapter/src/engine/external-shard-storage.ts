@@ -87,7 +87,7 @@ export class ExternalShardStorage extends ShardStorage {
       clock,
       logger,
       pollEveryMs: options.pollEveryMs,
-      onPolled: (shard, end) => this.#detector?.noteEnd(shard, end),
+      onPolled: (shard, end) => this.#detector?.recordEnd(shard, end),
     });
     this.#resumeAt = deps.resumeAt;
     this.#detector =
@@ -152,7 +152,7 @@ export class ExternalShardStorage extends ShardStorage {
     const { end } = await this.#engine.describeShard(shard);
     const resumeAt = await this.#resumeAt(shard, end);
     if (resumeAt > end) await rollbacks.advanceEnd(shard, resumeAt);
-    this.#detector?.noteEnd(shard, Math.max(end, resumeAt));
+    this.#detector?.recordEnd(shard, Math.max(end, resumeAt));
   }
 
   protected override async _deleteShard(shard: ShardId): Promise<void> {
@@ -227,7 +227,7 @@ export class ExternalShardStorage extends ShardStorage {
           return this.#detector?.expectedOf(shard) ?? { end: 0, sequence: 0 };
         },
         onAppended: (attempt) => {
-          this.#detector?.noteAttempt(shard, attempt);
+          this.#detector?.recordAttempt(shard, attempt);
           this.#ends.grew(shard, attempt.end);
         },
         onSettled: (bytes) => {

@@ -23,7 +23,7 @@ export class EndPoller {
   readonly #onPolled: EndPollerDeps['onPolled'];
   readonly #listeners = new EndListeners();
   #timer: Timer | undefined;
-  #asking: Promise<void> = Promise.resolve();
+  #polling: Promise<void> = Promise.resolve();
   #state: 'running' | 'stopped' = 'running';
 
   constructor(engine: ExternalEngine, deps: EndPollerDeps) {
@@ -48,20 +48,20 @@ export class EndPoller {
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#timer?.cancel();
-    await this.#asking;
+    await this.#polling;
   }
 
   #schedule(): void {
     if (this.#timer || this.#state === 'stopped') return;
     this.#timer = this.#clock.setTimer(this.#pollEveryMs, () => {
-      this.#asking = this.#ask().finally(() => {
+      this.#polling = this.#poll().finally(() => {
         this.#timer = undefined;
         if (this.#listeners.shards.length > 0) this.#schedule();
       });
     });
   }
 
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     const { shards } = this.#listeners;
     try {
       const ends = await this.#engine.endsOf(shards);

@@ -24,7 +24,7 @@ function watch(server: { role: 'primary' | 'replica'; end: number; onAsked?: () 
     },
     onRollback: async (rollbacks) => void found.push(...rollbacks),
   });
-  detector.noteEnd(shard, 10);
+  detector.recordEnd(shard, 10);
   return { detector, found, check: () => clock.advanceAndSettle(250) };
 }
 
@@ -39,7 +39,7 @@ it('takes a lagging replica for a rollback only once it is promoted', async () =
 });
 
 it('takes no append for lost that is confirmed while it waits for the response', async () => {
-  const server = { role: 'primary' as const, end: 10, onAsked: () => detector.noteEnd(shard, ++server.end) };
+  const server = { role: 'primary' as const, end: 10, onAsked: () => detector.recordEnd(shard, ++server.end) };
   const { detector, found, check } = watch(server);
   await check();
   expect([server.end, found]).toEqual([11, []]);

@@ -76,14 +76,14 @@ export class RollbackDetector {
     return { end: tracked?.end ?? 0, sequence: tracked?.attempts.at(-1)?.sequence ?? 0 };
   }
 
-  noteEnd(shard: ShardId, end: number): void {
+  recordEnd(shard: ShardId, end: number): void {
     const tracked = this.#shards.get(shard);
     if (tracked === undefined) this.#shards.set(shard, { end, attempts: [] });
     else tracked.end = Math.max(tracked.end, end);
   }
 
-  noteAttempt(shard: ShardId, attempt: TrackedShard['attempts'][number] & { readonly end: number }): void {
-    this.noteEnd(shard, attempt.end);
+  recordAttempt(shard: ShardId, attempt: TrackedShard['attempts'][number] & { readonly end: number }): void {
+    this.recordEnd(shard, attempt.end);
     const attempts = this.#shards.get(shard)?.attempts ?? [];
     if (attempts.push(attempt) > RECENT_ATTEMPTS_MAX) attempts.shift();
   }

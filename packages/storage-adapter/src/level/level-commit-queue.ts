@@ -24,7 +24,7 @@ interface WriteWork extends Settle<void> {
   readonly bytes: number;
 }
 
-interface AloneWork {
+interface ExclusiveWork {
   readonly kind: 'alone';
   /** Settles its own promise; never rejects. */
   readonly run: (refusal: StorageError | undefined) => Promise<void>;
@@ -32,12 +32,12 @@ interface AloneWork {
   reject(error: unknown): void;
 }
 
-type Work = AppendWork | WriteWork | AloneWork;
+type Work = AppendWork | WriteWork | ExclusiveWork;
 
 /** The size limit for a batch, of which LevelDB holds several copies in memory. */
 const GROUP_BYTES_MAX = 8 * 1024 * 1024;
 /** Errors that require reopening the database. Other codes are caller errors. */
-const DATABASE_TROUBLE: ReadonlySet<string> = new Set(['DISK_FULL', 'UNAVAILABLE', 'FAILED']);
+const DATABASE_ERRORS: ReadonlySet<string> = new Set(['DISK_FULL', 'UNAVAILABLE', 'FAILED']);
 
 export interface CommitQueueOptions {
   /** The limit for accepted but not yet durable bytes. An empty queue accepts an append of any size. */
@@ -87,7 +87,7 @@ export class LevelCommitQueue {
   }
 
   /** Runs a function with no concurrent writes. */
-  alone<T>(run: () => Promise<T>): Promise<T> {
+  runExclusive<T>(run: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const guarded = async (refusal: StorageError | undefined) => {
         if (refusal) return reject(refusal);
@@ -128,7 +128,7 @@ export class LevelCommitQueue {
     // Wait one event-loop iteration, so that the group includes all appends of the current one.
     await new Promise<void>((resolve) => this.#clock.setImmediate(resolve));
     for (let next = this.#queue[0]; next; next = this.#queue[0]) {
-      const refusal = await this.#whyNotNow();
+      const refusal = await this.#blockingError();
       if (next.kind === 'alone') {
         this.#queue.shift();
         await next.run(refusal);
@@ -169,7 +169,7 @@ export class LevelCommitQueue {
         return;
       }
     }
-    this.#countOut(group);
+    this.#releaseBytes(group);
     for (const work of writes) work.resolve();
     this.#settle(plan);
   }
@@ -178,16 +178,16 @@ export class LevelCommitQueue {
    * Rejects a group. After a database error, also rejects the queued appends to preserve order (see shard-storage.ts).
    */
   #refuse(group: readonly Work[], reason: StorageError): void {
-    const takesOthers = DATABASE_TROUBLE.has(reason.code) && group.some(isPlainAppend);
-    const behind = takesOthers ? this.#queue.filter(isPlainAppend) : [];
-    if (behind.length > 0) this.#queue = this.#queue.filter((work) => !isPlainAppend(work));
-    const refused = [...group, ...behind];
-    this.#countOut(refused);
+    const failsQueued = DATABASE_ERRORS.has(reason.code) && group.some(isPlainAppend);
+    const queued = failsQueued ? this.#queue.filter(isPlainAppend) : [];
+    if (queued.length > 0) this.#queue = this.#queue.filter((work) => !isPlainAppend(work));
+    const refused = [...group, ...queued];
+    this.#releaseBytes(refused);
     for (const work of refused) work.reject(reason);
   }
 
   /** Releases the bytes of settled work. Call it before notifying the callers, which may append again immediately. */
-  #countOut(group: readonly Work[]): void {
+  #releaseBytes(group: readonly Work[]): void {
     for (const { bytes } of group) this.#pendingBytes -= bytes;
   }
 
@@ -205,7 +205,7 @@ export class LevelCommitQueue {
    * the batch was applied. Returns the error for the appends if it was not.
    */
   async #recover(error: unknown): Promise<StorageError> {
-    if (error instanceof StorageError && !DATABASE_TROUBLE.has(error.code)) return error;
+    if (error instanceof StorageError && !DATABASE_ERRORS.has(error.code)) return error;
     const reason = storageErrorOf(error, 'a write failed');
     if (reason.code === 'FAILED') this.#failure = reason;
     this.#headsAreRead = false;
@@ -232,7 +232,7 @@ export class LevelCommitQueue {
   }
 
   /** Returns the error that blocks writes, if any. Writing without the reloaded heads could assign offsets twice. */
-  async #whyNotNow(): Promise<StorageError | undefined> {
+  async #blockingError(): Promise<StorageError | undefined> {
     if (this.#failure) return this.#failure;
     if (!this.#headsAreRead && this.#clock.now() - this.#triedMs >= REOPEN_EVERY_MS) await this.#readHeads();
     if (this.#headsAreRead) return undefined;

@@ -54,7 +54,7 @@ export class LevelGroups {
     const generation = this.#generations.get(group);
     this.#generations.delete(group); // immediately, because later commits are queued after the deletion
     try {
-      await this.#queue.alone(async () => {
+      await this.#queue.runExclusive(async () => {
         const keys = [generationKey(group), ...(await this.#database.keys(groupRange(group), -1))];
         await this.#database.write(
           keys.map((key) => ({ type: 'del', key })),

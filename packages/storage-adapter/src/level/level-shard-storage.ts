@@ -110,12 +110,12 @@ export class LevelShardStorage extends ShardStorage {
   }
 
   protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
-    await this.#queue.alone(() => this.#catalogue.create(shard, config));
+    await this.#queue.runExclusive(() => this.#catalogue.create(shard, config));
   }
 
   protected override async _deleteShard(shard: ShardId): Promise<void> {
     const target = this.#shard(shard);
-    await this.#queue.alone(() => this.#catalogue.delete(target));
+    await this.#queue.runExclusive(() => this.#catalogue.delete(target));
   }
 
   protected override async _listShards(prefix: string): Promise<ShardId[]> {

@@ -43,7 +43,7 @@ export class LevelTrimming {
 
   /** Durably raises logStart. The records below it are deleted later. */
   async trimTo(shard: LevelShard, before: number): Promise<void> {
-    await this.#queue.alone(async () => {
+    await this.#queue.runExclusive(async () => {
       if (before <= shard.head.logStart || shard.state === 'deleted') return;
       await this.#storeHead(shard, { ...shard.head, logStart: before }, []);
     });
@@ -63,7 +63,7 @@ export class LevelTrimming {
 
   async #sweep(shard: LevelShard): Promise<void> {
     while (this.#state === 'running' && shard.state === 'live' && shard.cleanFrom < shard.head.logStart) {
-      await this.#queue.alone(() => this.#sweepStep(shard));
+      await this.#queue.runExclusive(() => this.#sweepStep(shard));
     }
   }
 
@@ -83,7 +83,7 @@ export class LevelTrimming {
     await this.#sweep(shard); // leftovers from a crash or an earlier failure
     const beforeMs = wallTimeMs - (shard.config.tombstoneMs ?? TOMBSTONE_MS);
     while (cleanup === 'compact' && this.#state === 'running' && shard.state === 'live')
-      if (!(await this.#queue.alone(() => this.#dropTombstones(shard, beforeMs)))) return;
+      if (!(await this.#queue.runExclusive(() => this.#dropTombstones(shard, beforeMs)))) return;
   }
 
   /** Deletes one step of expired tombstones. Returns whether there may be more. */

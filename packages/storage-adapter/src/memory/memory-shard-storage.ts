@@ -71,11 +71,11 @@ export class MemoryShardStorage extends ShardStorage {
   }
 
   protected override async _claim(epoch: number): Promise<void> {
-    if (this.#users === 'many') this.#take({ epoch });
+    if (this.#users === 'many') this.#setClaim({ epoch });
   }
 
   protected override async _claimAs(claim: WriterClaim): Promise<void> {
-    this.#take(claim);
+    this.#setClaim(claim);
   }
 
   protected override async _fence(claim: WriterClaim): Promise<void> {
@@ -84,7 +84,7 @@ export class MemoryShardStorage extends ShardStorage {
     if (!claimRefusal(claimed, claim)) this.#common.claimed = withClaim(claimed, claim);
   }
 
-  #take(claim: Claim): void {
+  #setClaim(claim: Claim): void {
     this.#common.claimed = withClaim(this.#common.claimed, claim);
     this.#own = claim;
   }
@@ -272,11 +272,11 @@ export class MemoryShardStorage extends ShardStorage {
 
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
     const { listeners } = this.#shard(shard);
-    const told = (end: Offset) => {
+    const notify = (end: Offset) => {
       if (this.state === 'open') listener(end); // other storages may still append
     };
-    listeners.add(told);
-    return () => listeners.delete(told);
+    listeners.add(notify);
+    return () => listeners.delete(notify);
   }
 
   protected override async _trim(shard: ShardId, before: Offset): Promise<void> {

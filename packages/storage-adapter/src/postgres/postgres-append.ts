@@ -19,7 +19,7 @@ import {
   type ShardProgress,
 } from '../engine/external-engine.js';
 import { compareClaim, type OwnClaim } from './postgres-claim.js';
-import type { Ask, Row } from './postgres-connections.js';
+import type { Query, Row } from './postgres-connections.js';
 
 export interface ShardRow {
   readonly id: number;
@@ -31,17 +31,17 @@ export interface ShardRow {
   readonly claimed: number;
 }
 
-interface PlacedRecord extends AppendRecord {
+interface RecordWithOffset extends AppendRecord {
   readonly offset: number;
 }
 
 export const hashOf = (text: string): Buffer => createHash('sha256').update(text).digest();
 
 /** Locks a shard's row and checks the claim. Rejects with SHARD_NOT_FOUND or CLAIM_FENCED. */
-export async function lockShard(ask: Ask, shard: ShardId, claim?: OwnClaim): Promise<ShardRow> {
-  const [row] = await ask('SELECT * FROM shard WHERE name = $1 FOR UPDATE', [shard]);
+export async function lockShard(query: Query, shard: ShardId, claim?: OwnClaim): Promise<ShardRow> {
+  const [row] = await query('SELECT * FROM shard WHERE name = $1 FOR UPDATE', [shard]);
   const locked = shardOf(shard, row);
-  await compareClaim(ask, locked.claimed, claim);
+  await compareClaim(query, locked.claimed, claim);
   return locked;
 }
 
@@ -59,7 +59,7 @@ export function shardOf(shard: ShardId, row: Row | undefined): ShardRow {
 }
 
 export async function appendInTransaction(
-  ask: Ask,
+  query: Query,
   shard: ShardId,
   work: {
     readonly group: readonly GroupedAppend[];
@@ -70,8 +70,8 @@ export async function appendInTransaction(
   },
 ): Promise<readonly AppendOutcome[]> {
   const { group, attempt, expected, wallTimeMs, claim } = work;
-  const row = await lockShard(ask, shard, claim);
-  const [newest] = await ask('SELECT sequence, outcomes FROM attempt WHERE shard = $1 AND writer = $2', [
+  const row = await lockShard(query, shard, claim);
+  const [newest] = await query('SELECT sequence, outcomes FROM attempt WHERE shard = $1 AND writer = $2', [
     row.id,
     attempt.writer,
   ]);
@@ -79,8 +79,8 @@ export async function appendInTransaction(
   if (row.next < expected.end || newestSequence < expected.sequence) throw behindExpected('postgres', shard);
   if (newest && newestSequence === attempt.sequence) return decodeOutcomes(String(newest['outcomes']));
   if (newestSequence > attempt.sequence) throw lateAttempt(attempt);
-  const producers = await loadProducers(ask, row.id, group);
-  const placed: PlacedRecord[] = [];
+  const producers = await loadProducers(query, row.id, group);
+  const placed: RecordWithOffset[] = [];
   let next = row.next;
   const outcomes = group.map(({ records, producer, ifEnd }): AppendOutcome => {
     const firstOffset = next;
@@ -99,15 +99,15 @@ export async function appendInTransaction(
     return { kind: 'appended', result: appendResult(firstOffset, records.length) };
   });
   const lastMs = Math.max(row.lastMs, wallTimeMs);
-  const bytes = row.bytes + (await store(ask, row, placed, lastMs));
-  await storeProducers(ask, row.id, producers);
-  await ask(
+  const bytes = row.bytes + (await store(query, row, placed, lastMs));
+  await storeProducers(query, row.id, producers);
+  await query(
     `INSERT INTO attempt VALUES ($1, $2, $3, $4)
      ON CONFLICT (shard, writer) DO UPDATE SET sequence = excluded.sequence, outcomes = excluded.outcomes`,
     [row.id, attempt.writer, attempt.sequence, encodeOutcomes(outcomes)],
   );
   if (placed.length > 0)
-    await ask('UPDATE shard SET next = $2, last_ms = $3, bytes = $4 WHERE id = $1', [row.id, next, lastMs, bytes]);
+    await query('UPDATE shard SET next = $2, last_ms = $3, bytes = $4 WHERE id = $1', [row.id, next, lastMs, bytes]);
   return outcomes;
 }
 
@@ -118,9 +118,9 @@ const LARGE_BYTES = 65_536;
 
 /** Stores a group's records, and returns the shard's net growth in payload bytes. */
 async function store(
-  ask: Ask,
+  query: Query,
   { id, config }: ShardRow,
-  placed: readonly PlacedRecord[],
+  placed: readonly RecordWithOffset[],
   lastMs: number,
 ): Promise<number> {
   let grown = 0;
@@ -129,7 +129,7 @@ async function store(
     const newest = new Map(placed.map((record) => [record.key, record.offset]));
     kept = placed.filter(({ key, offset }) => key === undefined || newest.get(key) === offset);
     const keys = kept.flatMap(({ key }) => (key === undefined ? [] : [hashOf(key)]));
-    const older = await ask(
+    const older = await query(
       `DELETE FROM record WHERE shard = $1 AND key IS NOT NULL AND sha256(key) = ANY($2::bytea[])
        RETURNING octet_length(payload) AS bytes`,
       [id, keys],
@@ -141,13 +141,13 @@ async function store(
   for (const { offset, key, tags = [], payload } of kept) {
     if (payload.length < LARGE_BYTES) continue;
     const bytes = key === undefined ? null : Buffer.from(key);
-    await ask('INSERT INTO record VALUES ($1, $2, $3, $4, $5, $6)', [
+    await query('INSERT INTO record VALUES ($1, $2, $3, $4, $5, $6)', [
       ...[id, offset, lastMs, bytes, JSON.stringify(tags)],
       payload,
     ]);
   }
   const small = kept.filter(({ payload }) => payload.length < LARGE_BYTES);
-  await ask(
+  await query(
     `INSERT INTO record SELECT $1, off, $2, key, tags, payload
      FROM unnest($3::bigint[], $4::bytea[], $5::text[], $6::bytea[]) AS r(off, key, tags, payload)`,
     [
@@ -161,7 +161,7 @@ async function store(
   );
   const tagged = kept.flatMap(({ tags = [], offset }) => [...new Set(tags)].map((tag) => ({ tag, offset })));
   if (tagged.length > 0)
-    await ask('INSERT INTO record_tag SELECT $1, tag, off FROM unnest($2::bytea[], $3::bigint[]) AS t(tag, off)', [
+    await query('INSERT INTO record_tag SELECT $1, tag, off FROM unnest($2::bytea[], $3::bigint[]) AS t(tag, off)', [
       id,
       tagged.map(({ tag }) => hashOf(tag)),
       tagged.map(({ offset }) => offset),
@@ -170,7 +170,7 @@ async function store(
 }
 
 async function loadProducers(
-  ask: Ask,
+  query: Query,
   shard: number,
   group: readonly GroupedAppend[],
 ): Promise<Map<string, ProducerState>> {
@@ -178,7 +178,7 @@ async function loadProducers(
   const states = new Map<string, ProducerState>();
   if (ids.length === 0) return states;
   const idOf = new Map(ids.map((id) => [hashOf(id).toString('hex'), id]));
-  const rows = await ask('SELECT id, state FROM producer WHERE shard = $1 AND id = ANY($2::bytea[])', [
+  const rows = await query('SELECT id, state FROM producer WHERE shard = $1 AND id = ANY($2::bytea[])', [
     shard,
     ids.map(hashOf),
   ]);
@@ -189,9 +189,9 @@ async function loadProducers(
   return states;
 }
 
-async function storeProducers(ask: Ask, shard: number, states: ReadonlyMap<string, ProducerState>): Promise<void> {
+async function storeProducers(query: Query, shard: number, states: ReadonlyMap<string, ProducerState>): Promise<void> {
   if (states.size === 0) return;
-  await ask(
+  await query(
     `INSERT INTO producer SELECT $1, id, state FROM unnest($2::bytea[], $3::text[]) AS p(id, state)
      ON CONFLICT (shard, id) DO UPDATE SET state = excluded.state`,
     [shard, [...states.keys()].map(hashOf), [...states.values()].map(encodeProducer)],

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { meaningOf, PostgresConnections } from './postgres-connections.js';
+import { PostgresConnections, toStorageError } from './postgres-connections.js';
 import { resolvePostgresStorageOptions } from './postgres-options.js';
 
 it.each([
@@ -10,7 +10,7 @@ it.each([
   ['53100', 'DISK_FULL'],
   ['XX000', 'FAILED'],
 ])('an error with the code %s means %s', (code, meaning) => {
-  expect(meaningOf(Object.assign(new Error('said by pg'), { code }), 'UNKNOWN_OUTCOME')).toMatchObject({
+  expect(toStorageError(Object.assign(new Error('said by pg'), { code }), 'UNKNOWN_OUTCOME')).toMatchObject({
     code: meaning,
   });
 });

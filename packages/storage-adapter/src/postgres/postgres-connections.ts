@@ -17,7 +17,7 @@ export type Row = Readonly<Record<string, string | Buffer | null>>;
  * shard.
  */
 export type TimeLimit = 'usual' | 'largest-record' | 'day';
-export type Ask = (text: string, values?: readonly Value[]) => Promise<Row[]>;
+export type Query = (text: string, values?: readonly Value[]) => Promise<Row[]>;
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /**
@@ -32,13 +32,13 @@ export class PostgresConnections {
   /** The statements that start a transaction and apply its settings. */
   readonly #begin: string;
   /** The response timeout in milliseconds. */
-  readonly #answerMs: number;
+  readonly #timeoutMs: number;
   /** The connections opened since the server was last found to be read-only. */
   #trusted = new WeakSet<PoolClient>();
 
   private constructor(pool: Pool, { schema, connectTimeoutMs }: ResolvedPostgresStorageOptions) {
     this.#pool = pool;
-    this.#answerMs = connectTimeoutMs;
+    this.#timeoutMs = connectTimeoutMs;
     pool.on('connect', (client) => this.#trusted.add(client));
     // Settings are applied per transaction, because a pooler rejects them as startup parameters and may switch
     // connections. READ COMMITTED lets a transaction see what was committed while it waited for a row lock.
@@ -73,19 +73,19 @@ export class PostgresConnections {
   }
 
   /** Runs a statement outside a transaction. Its table names must be schema-qualified. */
-  async ask(text: string, values: readonly Value[] = [], limit: TimeLimit = 'usual'): Promise<Row[]> {
+  async query(text: string, values: readonly Value[] = [], limit: TimeLimit = 'usual'): Promise<Row[]> {
     return await this.#with((client) => this.#rows(client, text, values, limit));
   }
 
   /** Runs a transaction. A failed statement rolls it back, and a failed commit is UNKNOWN_OUTCOME. */
-  async transact<T>(act: (ask: Ask) => Promise<T>, limit: TimeLimit = 'usual'): Promise<T> {
+  async transact<T>(act: (query: Query) => Promise<T>, limit: TimeLimit = 'usual'): Promise<T> {
     return await this.#with(async (client) => {
       let result: T;
       try {
         await client.query(this.#begin);
         result = await act((text, values = []) => this.#rows(client, text, values, limit));
       } catch (error) {
-        const failure = meaningOf(error, 'UNKNOWN_OUTCOME');
+        const failure = toStorageError(error, 'UNKNOWN_OUTCOME');
         // Skip the ROLLBACK on an unresponsive connection. It is closed instead, and the server rolls back.
         if (failure.code !== 'UNKNOWN_OUTCOME')
           await client.query('ROLLBACK').catch(() => this.#trusted.delete(client)); // closing it rolls back
@@ -115,7 +115,7 @@ export class PostgresConnections {
     try {
       client = await this.#connect();
     } catch (error) {
-      throw meaningOf(error, 'UNAVAILABLE');
+      throw toStorageError(error, 'UNAVAILABLE');
     }
     // A broken connection already fails its statement. An unhandled error event would crash the process.
     const ignore = () => {};
@@ -124,7 +124,7 @@ export class PostgresConnections {
     try {
       return await act(client);
     } catch (error) {
-      failure = meaningOf(error, 'UNKNOWN_OUTCOME');
+      failure = toStorageError(error, 'UNKNOWN_OUTCOME');
       if (stateOf(failure.cause) === READ_ONLY) this.#distrust();
       throw failure;
     } finally {
@@ -134,12 +134,12 @@ export class PostgresConnections {
   }
 
   async #rows(client: PoolClient, text: string, values: readonly Value[], limit: TimeLimit): Promise<Row[]> {
-    const answerBytes = limit === 'largest-record' ? STORAGE_LIMITS.recordBytesMax : 0;
+    const responseBytes = limit === 'largest-record' ? STORAGE_LIMITS.recordBytesMax : 0;
     const bytes = values.reduce<number>(
       (sum, value) => sum + (value instanceof Buffer ? value.length : 0),
-      answerBytes,
+      responseBytes,
     );
-    const query_timeout = limit === 'day' ? DAY_MS : this.#answerMs + Math.floor(bytes / BYTES_PER_MS);
+    const query_timeout = limit === 'day' ? DAY_MS : this.#timeoutMs + Math.floor(bytes / BYTES_PER_MS);
     const limited = { text, values: [...values], query_timeout }; // supported by pg, but missing in its types
     return (await client.query<Row>(limited)).rows;
   }
@@ -190,7 +190,7 @@ export const READ_ONLY_TEXT =
   'postgres accepts no writes: it is a standby, or was made read-only. Point the url at the primary; during a failover, writes are retried';
 
 /** Maps a pg error by its SQLSTATE. An error without one is a connection failure, and gets the code `lost`. */
-export function meaningOf(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME'): StorageError {
+export function toStorageError(cause: unknown, lost: 'UNAVAILABLE' | 'UNKNOWN_OUTCOME'): StorageError {
   if (cause instanceof StorageError) return cause;
   const state = stateOf(cause);
   const text = `postgres: ${errorMessage(cause)}${isCertificate(cause) ? CERTIFICATE_ADVICE : ''}`;

@@ -14,7 +14,7 @@ const REPLICATION_STATE = `SELECT current_setting('synchronous_standby_names') A
 
 /** `connections` must not be the write pool, because stalled commits occupy all its connections. */
 export async function diagnosePostgres(connections: PostgresConnections): Promise<string | undefined> {
-  const [row] = await connections.ask(REPLICATION_STATE);
+  const [row] = await connections.query(REPLICATION_STATE);
   const names = String(row?.['names'] ?? '');
   if (names === '') return undefined;
   const required = Number(/^\s*(?:FIRST|ANY)?\s*(\d+)\s*\(/i.exec(names)?.[1] ?? 1);

@@ -30,10 +30,10 @@ import type {
 import { ExternalShardStorage, type ExternalStorageDeps, SYSTEM_DEPS } from '../engine/external-shard-storage.js';
 import { appendInTransaction, hashOf, lockShard, type ShardRow, shardOf } from './postgres-append.js';
 import { claimAll, claimAs, fenceWriter, holdClaim, type OwnClaim } from './postgres-claim.js';
-import { type Ask, isMissingTable, PostgresConnections, type Row, type TimeLimit } from './postgres-connections.js';
+import { isMissingTable, PostgresConnections, type Query, type Row, type TimeLimit } from './postgres-connections.js';
 import { diagnosePostgres } from './postgres-diagnosis.js';
 import { type PostgresStorageOptions, resolvePostgresStorageOptions } from './postgres-options.js';
-import { createTables, createWriterClaim, judgeServer } from './postgres-tables.js';
+import { checkServer, createTables, createWriterClaim } from './postgres-tables.js';
 
 /** The number of records deleted per transaction. Appends to the shard wait for at most one such step. */
 const STEP_RECORDS = 1000;
@@ -48,7 +48,7 @@ export async function openPostgresStorage(
   const options = resolvePostgresStorageOptions(given);
   const connections = await PostgresConnections.open(options, deps.logger ?? nullLogger);
   try {
-    const durability = await judgeServer(connections);
+    const durability = await checkServer(connections);
     await createTables(connections, options.schema);
     const diagnostics = await PostgresConnections.open({ ...options, connectionsMax: 1 }, deps.logger ?? nullLogger);
     return new ExternalShardStorage(
@@ -69,7 +69,7 @@ class PostgresEngine implements ExternalEngine {
   readonly rollbacks: RollbackSupport = {
     progressOf: async (shards, writer) => {
       const rows = await this.#connections
-        .ask(
+        .query(
           `SELECT standby::text, name, next, sequence FROM pg_is_in_recovery() AS standby
          LEFT JOIN ${this.#schema}.shard s ON name = ANY($1::text[])
          LEFT JOIN ${this.#schema}.attempt a ON a.shard = s.id AND a.writer = $2`,
@@ -89,9 +89,9 @@ class PostgresEngine implements ExternalEngine {
       });
     },
     advanceEnd: (shard, end) =>
-      this.#connections.transact(async (ask) => {
-        const { id } = await lockShard(ask, shard, this.#claim);
-        await ask('UPDATE shard SET next = greatest(next, $2) WHERE id = $1', [id, end]);
+      this.#connections.transact(async (query) => {
+        const { id } = await lockShard(query, shard, this.#claim);
+        await query('UPDATE shard SET next = greatest(next, $2) WHERE id = $1', [id, end]);
       }),
   };
   readonly durability: Durability;
@@ -123,42 +123,42 @@ class PostgresEngine implements ExternalEngine {
     this.manyWriters = {
       claimAs: async (claim) => {
         await createWriterClaim(connections, schema);
-        await connections.transact((ask) => claimAs(ask, claim));
+        await connections.transact((query) => claimAs(query, claim));
         this.#claim = claim;
       },
       fence: async (claim) => {
         await createWriterClaim(connections, schema);
-        await connections.transact((ask) => fenceWriter(ask, claim, this.#claim));
+        await connections.transact((query) => fenceWriter(query, claim, this.#claim));
       },
     };
   }
 
   async claim(epoch: number): Promise<void> {
-    await this.#connections.transact((ask) => claimAll(ask, epoch));
+    await this.#connections.transact((query) => claimAll(query, epoch));
     this.#claim = { epoch };
   }
 
   async createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     const written = JSON.stringify(config);
-    await this.#change(async (ask) => {
+    await this.#change(async (query) => {
       const insert = `INSERT INTO shard (name, config, claimed) SELECT $1, $2, epoch FROM claim
         ON CONFLICT (name) DO NOTHING RETURNING id`;
-      if ((await ask(insert, [shard, written])).length > 0) return;
-      const existing = await lockShard(ask, shard);
+      if ((await query(insert, [shard, written])).length > 0) return;
+      const existing = await lockShard(query, shard);
       if (configChange(shard, existing.config, config) === 'retention')
-        await ask('UPDATE shard SET config = $2 WHERE id = $1', [existing.id, written]);
+        await query('UPDATE shard SET config = $2 WHERE id = $1', [existing.id, written]);
     });
   }
 
   async deleteShard(shard: ShardId): Promise<void> {
-    await this.#change(async (ask) => {
-      const deleted = await ask('DELETE FROM shard WHERE name = $1 RETURNING id', [shard]);
+    await this.#change(async (query) => {
+      const deleted = await query('DELETE FROM shard WHERE name = $1 RETURNING id', [shard]);
       if (deleted.length === 0) shardOf(shard, undefined);
     }, 'day');
   }
 
   async listShards(prefix: string): Promise<ShardId[]> {
-    const rows = await this.#connections.ask(
+    const rows = await this.#connections.query(
       `SELECT name FROM ${this.#schema}.shard WHERE starts_with(name, $1) ORDER BY name`,
       [prefix],
     );
@@ -166,7 +166,7 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async describeShard(shard: ShardId): Promise<ShardDescription> {
-    const [row] = await this.#connections.ask(`SELECT * FROM ${this.#schema}.shard WHERE name = $1`, [shard]);
+    const [row] = await this.#connections.query(`SELECT * FROM ${this.#schema}.shard WHERE name = $1`, [shard]);
     const { config, logStart, next } = shardOf(shard, row);
     return { shard, config, logStart: logStart as Offset, end: next as Offset }; // valid offsets
   }
@@ -179,7 +179,7 @@ class PostgresEngine implements ExternalEngine {
   ): Promise<readonly AppendOutcome[]> {
     const work = { group, attempt, expected, wallTimeMs: this.#clock.wallTime(), claim: this.#claim };
     try {
-      const outcomes = await this.#connections.transact((ask) => appendInTransaction(ask, shard, work));
+      const outcomes = await this.#connections.transact((query) => appendInTransaction(query, shard, work));
       this.#unconfirmed.delete(shard); // a standby that has this commit has all earlier ones
       return outcomes;
     } catch (error) {
@@ -208,7 +208,7 @@ class PostgresEngine implements ExternalEngine {
       tag === undefined
         ? ''
         : `AND EXISTS (SELECT FROM ${this.#schema}.record_tag t WHERE t.shard = r.shard AND t.off = r.off AND t.tag = $5)`;
-    const rows = await this.#connections.ask(
+    const rows = await this.#connections.query(
       `SELECT s.*, p.* FROM ${this.#schema}.shard s LEFT JOIN LATERAL (
          SELECT off, ts, key, tags, payload FROM (
            SELECT *, sum(octet_length(payload)) OVER (ORDER BY off) - octet_length(payload) AS before FROM (
@@ -239,7 +239,7 @@ class PostgresEngine implements ExternalEngine {
     const unconfirmed = this.#unconfirmed.get(shard);
     if (unconfirmed === undefined || offset < unconfirmed.from) return;
     try {
-      await this.#connections.transact((ask) => lockShard(ask, shard));
+      await this.#connections.transact((query) => lockShard(query, shard));
     } catch (cause) {
       if (!(cause instanceof StorageError) || cause.code !== 'UNKNOWN_OUTCOME') throw cause;
       throw new StorageError('UNAVAILABLE', `records of ${shard} are not confirmed yet: ${cause.message}`, { cause });
@@ -248,7 +248,7 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async readByKey(shard: ShardId, { key }: KeyQuery): Promise<StoredRecord | undefined> {
-    const [row] = await this.#connections.ask(
+    const [row] = await this.#connections.query(
       `SELECT s.*, r.off, r.ts, r.key, r.tags, r.payload FROM ${this.#schema}.shard s LEFT JOIN LATERAL (
          SELECT * FROM ${this.#schema}.record WHERE shard = s.id AND key IS NOT NULL AND sha256(key) = $2 AND off >= s.log_start
          ORDER BY off DESC LIMIT 1) AS r ON true WHERE s.name = $1`,
@@ -263,7 +263,7 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
-    const [row] = await this.#connections.ask(
+    const [row] = await this.#connections.query(
       `SELECT s.*, r.off FROM ${this.#schema}.shard s LEFT JOIN LATERAL (
          SELECT off FROM ${this.#schema}.record WHERE shard = s.id AND ts >= $2::numeric AND off >= s.log_start ORDER BY ts, off LIMIT 1
        ) AS r ON true WHERE s.name = $1`,
@@ -274,13 +274,13 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async trim(shard: ShardId, before: Offset): Promise<void> {
-    await this.#connections.transact(async (ask) => {
-      const { id, logStart, next } = await lockShard(ask, shard, this.#claim);
+    await this.#connections.transact(async (query) => {
+      const { id, logStart, next } = await lockShard(query, shard, this.#claim);
       if (before > next) {
         const text = `cannot trim shard ${shard} to ${before}, it ends at ${next}`;
         throw new StorageError('OFFSET_OUT_OF_RANGE', text);
       }
-      if (before > logStart) await ask('UPDATE shard SET log_start = $2 WHERE id = $1', [id, before]);
+      if (before > logStart) await query('UPDATE shard SET log_start = $2 WHERE id = $1', [id, before]);
     });
     while (await this.#sweepStep(shard)) {}
   }
@@ -288,7 +288,7 @@ class PostgresEngine implements ExternalEngine {
   /** Deletes one step of records below logStart. Returns whether there may be more. */
   async #sweepStep(shard: ShardId): Promise<boolean> {
     return await this.#connections.transact(
-      async (ask) => (await sweep(ask, await lockShard(ask, shard))) === STEP_RECORDS,
+      async (query) => (await sweep(query, await lockShard(query, shard))) === STEP_RECORDS,
       'day',
     );
   }
@@ -300,15 +300,15 @@ class PostgresEngine implements ExternalEngine {
        ON CONFLICT (grp, shard) DO UPDATE SET off = excluded.off`;
     const raise = `INSERT INTO group_generation VALUES ($1, $2) ON CONFLICT (grp) DO UPDATE
        SET generation = greatest(group_generation.generation, excluded.generation) RETURNING generation`;
-    await this.#change(async (ask) => {
-      const [row] = await ask(raise, [hashOf(group), generation]);
+    await this.#change(async (query) => {
+      const [row] = await query(raise, [hashOf(group), generation]);
       assertGeneration(group, generation, Number(row?.['generation']));
-      await ask(upsert, [hashOf(group), [...last.keys()], [...last.values()]]);
+      await query(upsert, [hashOf(group), [...last.keys()], [...last.values()]]);
     });
   }
 
   async committedOffsets(group: string): Promise<readonly GroupOffset[]> {
-    const rows = await this.#connections.ask(`SELECT shard, off FROM ${this.#schema}.group_offset WHERE grp = $1`, [
+    const rows = await this.#connections.query(`SELECT shard, off FROM ${this.#schema}.group_offset WHERE grp = $1`, [
       hashOf(group),
     ]);
     // Both were validated on commit.
@@ -316,14 +316,14 @@ class PostgresEngine implements ExternalEngine {
   }
 
   async deleteGroup(group: string): Promise<void> {
-    await this.#change(async (ask) => {
-      await ask('DELETE FROM group_generation WHERE grp = $1', [hashOf(group)]);
-      await ask('DELETE FROM group_offset WHERE grp = $1', [hashOf(group)]);
+    await this.#change(async (query) => {
+      await query('DELETE FROM group_generation WHERE grp = $1', [hashOf(group)]);
+      await query('DELETE FROM group_offset WHERE grp = $1', [hashOf(group)]);
     });
   }
 
   async endsOf(shards: readonly ShardId[]): Promise<readonly (number | undefined)[]> {
-    const rows = await this.#connections.ask(
+    const rows = await this.#connections.query(
       `SELECT name, next FROM ${this.#schema}.shard WHERE name = ANY($1::text[])`,
       [shards],
     );
@@ -352,14 +352,14 @@ class PostgresEngine implements ExternalEngine {
 
   /** Applies one step of retention or tombstone expiry. Returns whether there may be more. */
   async #expireStep(shard: ShardId): Promise<boolean> {
-    return await this.#connections.transact(async (ask) => {
-      const row = await lockShard(ask, shard);
+    return await this.#connections.transact(async (query) => {
+      const row = await lockShard(query, shard);
       // Sweep first. Trimmed records still count in `bytes`, which would cause live records to be deleted.
-      if ((await sweep(ask, row)) > 0) return true;
+      if ((await sweep(query, row)) > 0) return true;
       const { id, config, logStart, bytes } = row;
       const now = this.#clock.wallTime();
       if (config.cleanup === 'compact') {
-        const gone = await ask(
+        const gone = await query(
           `DELETE FROM record WHERE shard = $1 AND off IN (
              SELECT off FROM record WHERE shard = $1 AND ts < $2 AND key IS NOT NULL AND octet_length(payload) = 0 LIMIT $3)
            RETURNING off`,
@@ -369,7 +369,7 @@ class PostgresEngine implements ExternalEngine {
       }
       const { retentionMs, retentionBytes } = config;
       if (config.cleanup !== 'delete' || (retentionMs === undefined && retentionBytes === undefined)) return false;
-      const oldest = await ask(
+      const oldest = await query(
         'SELECT off, ts, octet_length(payload) AS bytes FROM record WHERE shard = $1 AND off >= $2 ORDER BY off LIMIT $3',
         [id, logStart, STEP_RECORDS],
       );
@@ -382,8 +382,8 @@ class PostgresEngine implements ExternalEngine {
         before = Number(row['off']) + 1;
       }
       if (before === logStart) return false;
-      await ask('DELETE FROM record WHERE shard = $1 AND off < $2', [id, before]);
-      await ask('UPDATE shard SET log_start = $2, bytes = $3 WHERE id = $1', [id, before, left]);
+      await query('DELETE FROM record WHERE shard = $1 AND off < $2', [id, before]);
+      await query('UPDATE shard SET log_start = $2, bytes = $3 WHERE id = $1', [id, before, left]);
       return true;
     }, 'day');
   }
@@ -393,24 +393,24 @@ class PostgresEngine implements ExternalEngine {
   }
 
   /** Runs a change that is not fenced by a shard's row lock. */
-  async #change(act: (ask: Ask) => Promise<unknown>, limit?: TimeLimit): Promise<void> {
-    await this.#connections.transact(async (ask) => {
-      await holdClaim(ask, this.#claim);
-      await act(ask);
+  async #change(act: (query: Query) => Promise<unknown>, limit?: TimeLimit): Promise<void> {
+    await this.#connections.transact(async (query) => {
+      await holdClaim(query, this.#claim);
+      await act(query);
     }, limit);
   }
 }
 
 /** Deletes one step of records below logStart, and returns their number. The shard's row must be locked. */
-async function sweep(ask: Ask, { id, logStart }: ShardRow): Promise<number> {
-  const gone = await ask(
+async function sweep(query: Query, { id, logStart }: ShardRow): Promise<number> {
+  const gone = await query(
     `DELETE FROM record WHERE shard = $1 AND off IN (
        SELECT off FROM record WHERE shard = $1 AND off < $2 ORDER BY off LIMIT $3)
      RETURNING octet_length(payload) AS bytes`,
     [id, logStart, STEP_RECORDS],
   );
   const bytes = gone.reduce((sum, row) => sum + Number(row['bytes']), 0);
-  if (bytes > 0) await ask('UPDATE shard SET bytes = bytes - $2 WHERE id = $1', [id, bytes]);
+  if (bytes > 0) await query('UPDATE shard SET bytes = bytes - $2 WHERE id = $1', [id, bytes]);
   return gone.length;
 }
 

@@ -14,7 +14,7 @@
 
 import type { Durability } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
-import { type Ask, type PostgresConnections, READ_ONLY_TEXT } from './postgres-connections.js';
+import { type PostgresConnections, type Query, READ_ONLY_TEXT } from './postgres-connections.js';
 
 /** Versions before 13 no longer receive fixes. */
 const VERSION_MIN = 130_000;
@@ -78,12 +78,12 @@ const WRITER_CLAIM: SchemaPart = {
 
 /** Creates only what is missing. IF NOT EXISTS would require the CREATE privilege even if everything exists. */
 export async function createTables(connections: PostgresConnections, schema: string): Promise<void> {
-  await connections.transact(async (ask) => {
-    await ask('SELECT pg_advisory_xact_lock($1)', [CREATION_LOCK]);
-    const schemas = await ask('SELECT FROM pg_namespace WHERE nspname = $1', [schema]);
-    if (schemas.length === 0) await ask(`CREATE SCHEMA "${schema}"`);
-    await createMissing(ask, schema, PARTS);
-    await ask('INSERT INTO claim (epoch) VALUES (0) ON CONFLICT DO NOTHING');
+  await connections.transact(async (query) => {
+    await query('SELECT pg_advisory_xact_lock($1)', [CREATION_LOCK]);
+    const schemas = await query('SELECT FROM pg_namespace WHERE nspname = $1', [schema]);
+    if (schemas.length === 0) await query(`CREATE SCHEMA "${schema}"`);
+    await createMissing(query, schema, PARTS);
+    await query('INSERT INTO claim (epoch) VALUES (0) ON CONFLICT DO NOTHING');
   });
 }
 
@@ -93,9 +93,9 @@ export async function createTables(connections: PostgresConnections, schema: str
  */
 export async function createWriterClaim(connections: PostgresConnections, schema: string): Promise<void> {
   try {
-    await connections.transact(async (ask) => {
-      await ask('SELECT pg_advisory_xact_lock($1)', [CREATION_LOCK]);
-      await createMissing(ask, schema, [WRITER_CLAIM]);
+    await connections.transact(async (query) => {
+      await query('SELECT pg_advisory_xact_lock($1)', [CREATION_LOCK]);
+      await createMissing(query, schema, [WRITER_CLAIM]);
     });
   } catch (cause) {
     if (!(cause instanceof StorageError) || cause.code !== 'ENGINE_UNFIT') throw cause;
@@ -104,23 +104,23 @@ export async function createWriterClaim(connections: PostgresConnections, schema
   }
 }
 
-async function createMissing(ask: Ask, schema: string, parts: readonly SchemaPart[]): Promise<void> {
-  const found = await ask(
+async function createMissing(query: Query, schema: string, parts: readonly SchemaPart[]): Promise<void> {
+  const found = await query(
     'SELECT c.relname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = $1',
     [schema],
   );
   const existing = new Set(found.map(({ name }) => name));
-  for (const { name, create } of parts) if (!existing.has(name)) await ask(`CREATE ${create}`);
+  for (const { name, create } of parts) if (!existing.has(name)) await query(`CREATE ${create}`);
 }
 
 /**
  * Checks the server's settings and derives its durability. Rejects with ENGINE_UNFIT, naming the setting to change.
  * Rejects with UNAVAILABLE for a standby, because a host name may point to one briefly after a failover.
  */
-export async function judgeServer(connections: PostgresConnections): Promise<Durability> {
+export async function checkServer(connections: PostgresConnections): Promise<Durability> {
   const names = ['server_version_num', 'fsync', 'full_page_writes', 'synchronous_commit', 'synchronous_standby_names'];
-  const rows = await connections.transact((ask) =>
-    ask(
+  const rows = await connections.transact((query) =>
+    query(
       'SELECT name, current_setting(name) AS value FROM unnest($1::text[]) AS name UNION ALL SELECT $2, pg_is_in_recovery()::text',
       [names, 'recovery'],
     ),

@@ -17,7 +17,7 @@ const LATER = /^(LOADING|READONLY|MASTERDOWN|TRYAGAIN|BUSY|CLUSTERDOWN|NOREPLICA
 /** Error prefixes for a server that is out of memory or cannot write to disk. */
 const FULL = /^(OOM|MISCONF)/;
 const DENIED = /^(NOAUTH|WRONGPASS)/;
-const RIGHTS_ADVICE =
+const PERMISSIONS_ADVICE =
   'Grant the user the required permissions: ACL SETUSER NAME ~PREFIX* +@read +@write +@scripting +@connection +info +config|get';
 /** The two errors of SELECT. */
 const NO_SUCH_DATABASE = /^ERR (DB index is out of range|SELECT is not allowed)/;
@@ -30,19 +30,19 @@ const SENTINEL_RETRY_MS = 250;
 const SENTINEL_TIMEOUT_MS = 2_000;
 
 /** The last connection error. ioredis reports the reason only in events, not in rejections. */
-interface Trouble {
+interface ConnectionErrors {
   last: unknown;
 }
 
 export class RedisConnection {
   readonly #redis: Redis;
-  readonly #trouble: Trouble;
+  readonly #errors: ConnectionErrors;
   readonly #shaOf = new Map<string, string>();
   #reconnect: Timer | 'closed' | undefined;
 
-  private constructor(redis: Redis, trouble: Trouble, clock: Clock) {
+  private constructor(redis: Redis, errors: ConnectionErrors, clock: Clock) {
     this.#redis = redis;
-    this.#trouble = trouble;
+    this.#errors = errors;
     // ioredis stops reconnecting when a round through the Sentinels fails, or is interrupted by a failover.
     redis.on('end', () => {
       if (this.#reconnect === 'closed') return;
@@ -75,11 +75,11 @@ export class RedisConnection {
       maxRetriesPerRequest: 0,
       retryStrategy: (times) => Math.min(50 * times, 1000),
       // A demoted master keeps its clients, so reconnect; the host name may now point to the new master.
-      reconnectOnError: (error) => wordsOf(error).startsWith('READONLY'),
+      reconnectOnError: (error) => replyTextOf(error).startsWith('READONLY'),
     });
-    const trouble: Trouble = { last: undefined };
+    const errors: ConnectionErrors = { last: undefined };
     redis.on('error', (error: unknown) => {
-      trouble.last = error;
+      errors.last = error;
       logger.debug({ engine: 'redis' }, errorMessage(error));
     });
     onSentinelConnectionError(redis, (error) => logger.debug({ engine: 'redis' }, `Sentinel: ${errorMessage(error)}`));
@@ -91,28 +91,28 @@ export class RedisConnection {
       await redis.connect();
       sentinelRefusal = undefined;
       await redis.ping();
-      if (trouble.last !== undefined) throw trouble.last; // ioredis falls back to database 0 if SELECT fails
+      if (errors.last !== undefined) throw errors.last; // ioredis falls back to database 0 if SELECT fails
     } catch (thrown) {
       redis.disconnect();
-      const cause = trouble.last ?? thrown;
+      const cause = errors.last ?? thrown;
       if (sentinelRefusal !== undefined && /sentinels are unreachable/.test(errorMessage(cause)))
         throw sentinelFailure(options, sentinelRefusal);
       // A Sentinel has no databases.
       if (/^ERR unknown command .select/i.test(errorMessage(cause)))
         throw new StorageError('ENGINE_UNFIT', NAMES_SENTINEL, { cause });
-      const error = meaningOf(cause);
+      const error = toStorageError(cause);
       if (error.code === 'ENGINE_UNFIT') throw error;
       const text = `redis at ${withoutPassword(options.url)} does not answer: ${errorMessage(cause)}. Check that it is running and that storage.redis.url is correct`;
       throw new StorageError('UNAVAILABLE', text, { cause });
     }
-    return new RedisConnection(redis, trouble, clock);
+    return new RedisConnection(redis, errors, clock);
   }
 
   async call(command: string, ...args: (string | number | Buffer)[]): Promise<RedisReply> {
     try {
       return (await this.#redis.callBuffer(command, args)) as RedisReply; // the Redis reply types
     } catch (error) {
-      throw meaningOf(error, this.#trouble);
+      throw toStorageError(error, this.#errors);
     }
   }
 
@@ -126,7 +126,7 @@ export class RedisConnection {
     try {
       return (await this.#evaluate(script, rest)) as readonly RedisReply[]; // all our scripts return lists
     } catch (error) {
-      throw meaningOf(error, this.#trouble);
+      throw toStorageError(error, this.#errors);
     }
   }
 
@@ -140,7 +140,7 @@ export class RedisConnection {
    * reconnects in the second case.
    */
   async probe(): Promise<void> {
-    if (takesWrites(await this.info('replication'))) return;
+    if (acceptsWrites(await this.info('replication'))) return;
     this.#redis.disconnect(true);
     throw new StorageError('UNAVAILABLE', REPLICA_TEXT);
   }
@@ -210,7 +210,7 @@ function sentinelFailure({ url }: ResolvedRedisStorageOptions, cause: unknown): 
 }
 
 /** Returns whether the INFO output is that of a master. */
-export const takesWrites = (info: string): boolean => /^role:master\r?$/m.test(info);
+export const acceptsWrites = (info: string): boolean => /^role:master\r?$/m.test(info);
 
 export const REPLICA_TEXT =
   'redis is a replica, which accepts no writes. Put the master in the url, or set storage.redis.sentinels to follow failovers';
@@ -223,24 +223,24 @@ export const NAMES_SENTINEL = `the url names a Sentinel; ${SENTINEL_ADVICE}`;
  * Normalizes an error reply. Before Redis 7, script errors are wrapped as `ERR Error running script (…): …: -OOM …`. A
  * missing password yields a long message about HELLO, which ioredis sends first.
  */
-function wordsOf(cause: unknown): string {
+function replyTextOf(cause: unknown): string {
   const message = errorMessage(cause).replace(/^NOAUTH HELLO .*/, 'NOAUTH Authentication required');
   return /^ERR Error running script .*?: -([A-Z]+ .*)$/s.exec(message)?.[1] ?? message;
 }
 
-function meaningOf(cause: unknown, trouble?: Trouble): StorageError {
+function toStorageError(cause: unknown, errors?: ConnectionErrors): StorageError {
   if (cause instanceof StorageError) return cause;
-  const message = wordsOf(cause);
+  const message = replyTextOf(cause);
   const text = `redis: ${message.replace(/\.$/, '')}`;
   if (FULL.test(message)) return new StorageError('DISK_FULL', text, { cause });
   if (message.startsWith(NEVER_SENT)) {
-    const why = trouble?.last === undefined ? '' : ` (${wordsOf(trouble.last)})`;
+    const why = errors?.last === undefined ? '' : ` (${replyTextOf(errors.last)})`;
     return new StorageError('UNAVAILABLE', `redis: no connection${why}`, { cause });
   }
   if (LATER.test(message)) return new StorageError('UNAVAILABLE', text, { cause });
   if (DENIED.test(message)) return new StorageError('ENGINE_UNFIT', `${text}. Check user and password`, { cause });
   if (/NOPERM|user executing the script can't/.test(message))
-    return new StorageError('ENGINE_UNFIT', `${text}. ${RIGHTS_ADVICE}`, { cause });
+    return new StorageError('ENGINE_UNFIT', `${text}. ${PERMISSIONS_ADVICE}`, { cause });
   if (NO_SUCH_DATABASE.test(message))
     return new StorageError('ENGINE_UNFIT', `${text}. Name another database at the end of the url`, { cause });
   // Any value may be thrown.

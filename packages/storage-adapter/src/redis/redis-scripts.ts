@@ -66,7 +66,7 @@ return {'OK'}
 `;
 
 /** Deletes a group. KEYS: the group. */
-export const FORGET = `${MAINTENANCE}
+export const DELETE_GROUP = `${MAINTENANCE}
 redis.call('DEL', KEYS[1])
 return {'OK'}
 `;

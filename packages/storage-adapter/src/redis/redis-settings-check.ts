@@ -3,12 +3,12 @@
 import type { Logger } from '@robustmq/stdx/logger';
 import { StorageError } from '../contract/errors.js';
 import {
+  acceptsWrites,
   NAMES_SENTINEL,
   REPLICA_TEXT,
   type RedisConnection,
   type RedisReply,
   SENTINEL_ADVICE,
-  takesWrites,
 } from './redis-connection.js';
 
 /** The first version with XTRIM by id and exclusive ranges. */
@@ -26,7 +26,7 @@ export async function checkServer(connection: RedisConnection): Promise<void> {
   if (infoValue(info, 'cluster_enabled') === '1')
     throw unfit('it is a node of a Redis Cluster; a single server, or one behind Sentinel, is needed');
   if ((infoValue(info, 'redis_mode') ?? infoValue(info, 'server_mode')) === 'sentinel') throw unfit(NAMES_SENTINEL);
-  if (!takesWrites(info)) throw new StorageError('UNAVAILABLE', REPLICA_TEXT);
+  if (!acceptsWrites(info)) throw new StorageError('UNAVAILABLE', REPLICA_TEXT);
 }
 
 /** Checks the eviction and persistence settings. Rejects with ENGINE_UNFIT. */

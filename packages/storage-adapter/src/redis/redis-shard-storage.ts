@@ -57,7 +57,7 @@ export async function openRedisStorage(
   const connection = await RedisConnection.open(options, { clock, logger });
   try {
     await checkServer(connection);
-    await judgeSettings(connection, options, logger);
+    await verifySettings(connection, options, logger);
     if (options.sentinel === undefined) await warnOfSentinel(connection, logger);
   } catch (error) {
     connection.close();
@@ -66,7 +66,7 @@ export async function openRedisStorage(
   return new ExternalShardStorage(new RedisEngine(connection, options.prefix, clock), options, deps);
 }
 
-async function judgeSettings(
+async function verifySettings(
   connection: RedisConnection,
   { settingsCheck }: ResolvedRedisStorageOptions,
   logger: Logger,
@@ -79,7 +79,7 @@ class RedisEngine implements ExternalEngine {
   readonly name = 'redis';
   readonly groupGenerations = true;
   readonly manyWriters: ManyWriters = {
-    claimAs: (claim) => this.#take(claim),
+    claimAs: (claim) => this.#setClaim(claim),
     fence: async ({ writer, epoch }) => {
       await this.#change(scripts.FENCE, [], [writer, `${epoch}`]);
     },
@@ -93,7 +93,7 @@ class RedisEngine implements ExternalEngine {
       });
     },
     advanceEnd: async (shard, end) => {
-      this.#heard(shard, await this.#change(scripts.ADVANCE, [this.#base(shard)], [`${end}`]));
+      this.#unwrap(shard, await this.#change(scripts.ADVANCE, [this.#base(shard)], [`${end}`]));
     },
   };
   readonly durability = 'bounded-loss';
@@ -109,10 +109,10 @@ class RedisEngine implements ExternalEngine {
   }
 
   async claim(epoch: number): Promise<void> {
-    await this.#take({ epoch });
+    await this.#setClaim({ epoch });
   }
 
-  async #take(claim: Claim): Promise<void> {
+  async #setClaim(claim: Claim): Promise<void> {
     await this.#changeAs(claim, scripts.CLAIM, [], []);
     this.#claim = claim;
   }
@@ -170,7 +170,7 @@ class RedisEngine implements ExternalEngine {
     const reply = await this.#change(scripts.APPEND, [this.#base(shard)], args);
     if (String(reply[0]) === 'LATE') throw lateAttempt(attempt);
     if (String(reply[0]) === 'BEHIND') throw behindExpected(this.name, shard);
-    const outcomes = this.#heard(shard, reply);
+    const outcomes = this.#unwrap(shard, reply);
     return group.map((append, i) => outcomeOf(shard, append, listOf(outcomes[i] ?? null)));
   }
 
@@ -195,7 +195,7 @@ class RedisEngine implements ExternalEngine {
   async trim(shard: ShardId, before: Offset): Promise<void> {
     for (;;) {
       const args = [`${before}`, `${STEP_RECORDS}`];
-      const [more] = this.#heard(shard, await this.#change(scripts.TRIM, [this.#base(shard)], args));
+      const [more] = this.#unwrap(shard, await this.#change(scripts.TRIM, [this.#base(shard)], args));
       if (String(more) !== '1') return;
     }
   }
@@ -216,7 +216,7 @@ class RedisEngine implements ExternalEngine {
   }
 
   async deleteGroup(group: string): Promise<void> {
-    await this.#change(scripts.FORGET, [this.#group(group)], []);
+    await this.#change(scripts.DELETE_GROUP, [this.#group(group)], []);
   }
 
   async endsOf(shards: readonly ShardId[]): Promise<readonly (number | undefined)[]> {
@@ -260,19 +260,19 @@ class RedisEngine implements ExternalEngine {
     args: readonly (string | Buffer)[],
   ): Promise<readonly RedisReply[]> {
     const { writer = '', epoch = '' } = claim ?? {};
-    const asked = [...args, writer, `${epoch}`];
-    const reply = await this.#connection.run(script, [...keys, `${this.#prefix}claimed`], asked);
+    const fencedArgs = [...args, writer, `${epoch}`];
+    const reply = await this.#connection.run(script, [...keys, `${this.#prefix}claimed`], fencedArgs);
     if (String(reply[0]) !== 'FENCED') return reply;
     const text = `another process has claimed ${this.#prefix} with epoch ${String(reply[1])}, which is above ${epoch}`;
     throw new StorageError('CLAIM_FENCED', text);
   }
 
   async #run(shard: ShardId, script: string, args: readonly (string | Buffer)[]): Promise<readonly RedisReply[]> {
-    return this.#heard(shard, await this.#connection.run(script, [this.#base(shard)], args));
+    return this.#unwrap(shard, await this.#connection.run(script, [this.#base(shard)], args));
   }
 
   /** Returns the reply after OK, or throws the script's error. */
-  #heard(shard: ShardId, [outcome, ...rest]: readonly RedisReply[]): readonly RedisReply[] {
+  #unwrap(shard: ShardId, [outcome, ...rest]: readonly RedisReply[]): readonly RedisReply[] {
     if (String(outcome) === 'NONE') throw shardNotFound(shard);
     if (String(outcome) === 'RANGE') {
       const text = `an offset outside of shard ${shard}, which holds ${String(rest[0])} to ${String(rest[1])}`;

@@ -80,13 +80,13 @@ export class RoutedShardStorage extends ShardStorage {
 
   protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     if (config.durability?.kind !== 'memory' || this.#memory === undefined) {
-      if (this.#inMemory.has(shard)) throw otherPlace(shard, 'in memory', 'on disk');
+      if (this.#inMemory.has(shard)) throw durabilityMismatch(shard, 'in memory', 'on disk');
       await this.#of(shard).createShard(shard, config);
       return;
     }
     const durable = this.#of(shard);
     if (durable !== this.#memory && (await durable.listShards(shard)).includes(shard))
-      throw otherPlace(shard, 'on disk', 'in memory');
+      throw durabilityMismatch(shard, 'on disk', 'in memory');
     await this.#memory.createShard(shard, config);
     this.#inMemory.add(shard);
   }
@@ -187,7 +187,7 @@ export class RoutedShardStorage extends ShardStorage {
   }
 }
 
-const otherPlace = (shard: ShardId, is: string, wanted: string) =>
+const durabilityMismatch = (shard: ShardId, is: string, wanted: string) =>
   new StorageError(
     'SHARD_EXISTS',
     `shard ${shard} exists ${is}, not ${wanted}: delete it first, or keep its durability`,

@@ -5,7 +5,7 @@ import type { PutObjectCommandInput, S3Client } from '@aws-sdk/client-s3';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '../contract/errors.js';
 import { loadClient } from '../engine/load-client-library.js';
-import { type ResolvedS3StorageOptions, USUAL_REGION } from './s3-options.js';
+import { DEFAULT_REGION, type ResolvedS3StorageOptions } from './s3-options.js';
 
 type Sdk = typeof import('@aws-sdk/client-s3');
 
@@ -41,7 +41,7 @@ export class S3Bucket {
     const sdk = await loadClient({ name: '@aws-sdk/client-s3', range: SDK_RANGE }, () => import('@aws-sdk/client-s3'));
     const place = { region };
     const client = new sdk.S3Client({
-      region: async () => (place.region ??= await usualRegion(sdk)),
+      region: async () => (place.region ??= await defaultRegion(sdk)),
       ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
       ...(credentials === undefined ? {} : { credentials }),
       // Some stores respond 411 to the SDK's automatic checksums. Our objects have their own CRC.
@@ -66,7 +66,8 @@ export class S3Bucket {
       { step: 'initialize', name: 'regionOfBucket' },
     );
     const retries = await client.config.retryStrategy();
-    if ('refreshRetryTokenForRetry' in retries) client.config.retryStrategy = async () => unlessSilent(retries);
+    if ('refreshRetryTokenForRetry' in retries)
+      client.config.retryStrategy = async () => withoutTimeoutRetries(retries);
     return new S3Bucket(sdk, client, bucket);
   }
 
@@ -209,23 +210,23 @@ type RetryStrategy = Extract<
  * Limits the SDK's retries. Timeouts are not retried, because the caller has already waited long enough. Expected
  * statuses are not retried either, because with clock skew the SDK mistakes each of them for a skew error.
  */
-function unlessSilent(retries: RetryStrategy): RetryStrategy {
+function withoutTimeoutRetries(retries: RetryStrategy): RetryStrategy {
   return {
     acquireInitialRetryToken: (scope) => retries.acquireInitialRetryToken(scope),
     recordSuccess: (token) => retries.recordSuccess(token),
     refreshRetryTokenForRetry: async (token, failure) => {
       const { error } = failure;
-      if (isSilence(error) || ANSWERS.includes(statusOf(error) ?? 0)) throw error;
+      if (isTimeout(error) || EXPECTED_STATUSES.includes(statusOf(error) ?? 0)) throw error;
       return await retries.refreshRetryTokenForRetry(token, failure);
     },
   };
 }
 
 /** The expected statuses: object not found, object exists, and range beyond the end. */
-const ANSWERS: readonly number[] = [404, 412, 416];
+const EXPECTED_STATUSES: readonly number[] = [404, 412, 416];
 
 /** A reset connection has the same error name, but a different code. */
-function isSilence(error: { readonly name?: string; readonly code?: string } | undefined): boolean {
+function isTimeout(error: { readonly name?: string; readonly code?: string } | undefined): boolean {
   return error?.name === 'TimeoutError' && (error.code === undefined || error.code === 'ETIMEDOUT');
 }
 
@@ -239,9 +240,9 @@ const UNFIT_KEY: readonly string[] = ['KeyTooLongError', 'XMinioInvalidObjectNam
 const NEVER_SENT = /\b(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH)\b/;
 
 /** Returns the region that the SDK finds in the environment or in shared configuration files. */
-async function usualRegion(sdk: Sdk): Promise<string> {
+async function defaultRegion(sdk: Sdk): Promise<string> {
   const client = new sdk.S3Client();
-  const found = await client.config.region().catch(() => USUAL_REGION); // no region is configured
+  const found = await client.config.region().catch(() => DEFAULT_REGION); // no region is configured
   client.destroy();
   return found;
 }

@@ -6,7 +6,7 @@
 
 import { StorageError } from '../contract/errors.js';
 import type { S3Bucket } from './s3-bucket.js';
-import { downwards, numberOf, type S3Keys } from './s3-keys.js';
+import { descending, numberOf, type S3Keys } from './s3-keys.js';
 
 export class S3Claim {
   readonly #bucket: S3Bucket;
@@ -21,7 +21,7 @@ export class S3Claim {
 
   /** Claims an epoch. Rejects with CLAIM_FENCED if a higher one was already claimed. */
   async raise(epoch: number): Promise<void> {
-    await this.#bucket.put(`${this.#keys.claims}${downwards(epoch)}`, Buffer.alloc(0));
+    await this.#bucket.put(`${this.#keys.claims}${descending(epoch)}`, Buffer.alloc(0));
     const [newest, ...older] = (await this.#bucket.list(this.#keys.claims)).map(({ key }) => key);
     this.compare(newest === undefined ? 0 : numberOf(newest), epoch);
     this.epoch = epoch;

@@ -13,7 +13,7 @@ export interface CompactionMark {
   readonly nextTombstoneAtMs: number;
 }
 
-export interface ShardToKeep {
+export interface HousekeepingTask {
   readonly meta: ShardMetaChain;
   readonly log: S3ShardLog;
   readonly compacted: CompactionMark | undefined;
@@ -26,7 +26,7 @@ export async function housekeepShard({
   log,
   compacted,
   wallTimeMs,
-}: ShardToKeep): Promise<CompactionMark | undefined> {
+}: HousekeepingTask): Promise<CompactionMark | undefined> {
   const { config } = await meta.live();
   const end = await log.end();
   const { chain, covered } = await log.objects();
@@ -38,7 +38,7 @@ export async function housekeepShard({
       ? { ...newest.meta, logStart: start as Offset } // an object's base, or the log end
       : undefined,
   );
-  await log.keepProducers(); // first, because later steps may delete the objects that hold producer state
+  await log.snapshotProducers(); // first, because later steps may delete the objects that hold producer state
   const { logStart } = await meta.live();
   const removable = ({ modifiedMs }: { readonly modifiedMs: number }) => wallTimeMs - modifiedMs > REMOVABLE_AFTER_MS;
   // Never delete the latest object, which defines the log end.

@@ -59,7 +59,7 @@ export function keysBelow(prefix: string) {
 const LONGEST_SHARD = `x${'%2F'.repeat(253)}x`;
 
 function offsetKey(group: string, shard: string, epoch = 0): string {
-  return `${group}${shard}/${downwards(epoch)}`;
+  return `${group}${shard}/${descending(epoch)}`;
 }
 
 /** Decodes an object written for groupOffset(). */
@@ -71,7 +71,7 @@ export function groupOffsetOf(key: string, value: string): GroupOffset {
 export type S3Keys = ReturnType<typeof keysBelow>;
 
 /** Encodes a number so that larger numbers sort first. */
-export function downwards(number: number): string {
+export function descending(number: number): string {
   return String(Number.MAX_SAFE_INTEGER - number).padStart(DIGITS, '0');
 }
 

@@ -30,7 +30,7 @@ const CRC_BYTES = 4;
 const SUMMARY_CRC_AT = 40;
 
 /** The minimum encoded size of each item, with empty names. */
-const LEAST_BYTES = { group: 28, outcome: 9, producer: 32, record: 22 } as const;
+const MIN_BYTES = { group: 28, outcome: 9, producer: 32, record: 22 } as const;
 
 /** The size of the summary at the start of an object. */
 export const SUMMARY_BYTES = SUMMARY_CRC_AT + CRC_BYTES;
@@ -98,8 +98,8 @@ function encodeOutcome(writer: ByteWriter, outcome: AppendOutcome): void {
 
 /** Decodes the first SUMMARY_BYTES of an object. Throws FAILED if they are corrupt. */
 export function decodeSummary(bytes: Buffer, key: string): LogObjectSummary {
-  const isWhole = bytes.length >= SUMMARY_BYTES && bytes.subarray(0, MAGIC.length).equals(MAGIC);
-  if (!isWhole || crc32(bytes.subarray(0, SUMMARY_CRC_AT)) !== bytes.readUInt32BE(SUMMARY_CRC_AT)) throw corrupt(key);
+  const isIntact = bytes.length >= SUMMARY_BYTES && bytes.subarray(0, MAGIC.length).equals(MAGIC);
+  if (!isIntact || crc32(bytes.subarray(0, SUMMARY_CRC_AT)) !== bytes.readUInt32BE(SUMMARY_CRC_AT)) throw corrupt(key);
   const reader = new ByteReader(bytes, MAGIC.length);
   const version = reader.u32();
   if (version !== VERSION) {
@@ -117,8 +117,8 @@ export function decodeLogObject(bytes: Buffer, key: string): LogObject {
   if (crc32(bytes.subarray(0, crcAt)) !== bytes.readUInt32BE(crcAt)) throw corrupt(key);
   try {
     const reader = new ByteReader(bytes.subarray(0, crcAt), SUMMARY_BYTES);
-    const groups = Array.from({ length: reader.count(LEAST_BYTES.group) }, () => decodeGroup(reader));
-    const records = Array.from({ length: reader.count(LEAST_BYTES.record) }, () => decodeRecord(reader));
+    const groups = Array.from({ length: reader.count(MIN_BYTES.group) }, () => decodeGroup(reader));
+    const records = Array.from({ length: reader.count(MIN_BYTES.record) }, () => decodeRecord(reader));
     return { base, count, lastTimestampMs, groups, records };
   } catch (cause) {
     if (cause instanceof UnexpectedEnd) throw corrupt(key, cause);
@@ -129,8 +129,8 @@ export function decodeLogObject(bytes: Buffer, key: string): LogObject {
 function decodeGroup(reader: ByteReader): GroupEntry {
   const attempt = { writer: reader.string(), sequence: reader.u64() };
   const timestampMs = reader.u64();
-  const outcomes = Array.from({ length: reader.count(LEAST_BYTES.outcome) }, () => decodeOutcome(reader));
-  const producers = Array.from({ length: reader.count(LEAST_BYTES.producer) }, () => decodeProducer(reader));
+  const outcomes = Array.from({ length: reader.count(MIN_BYTES.outcome) }, () => decodeOutcome(reader));
+  const producers = Array.from({ length: reader.count(MIN_BYTES.producer) }, () => decodeProducer(reader));
   return { attempt, timestampMs, outcomes, producers };
 }
 

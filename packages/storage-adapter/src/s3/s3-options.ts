@@ -33,7 +33,7 @@ export interface ResolvedS3StorageOptions extends ResolvedExternalStorageOptions
   readonly silenceMs: number;
 }
 
-export const USUAL_REGION = 'us-east-1';
+export const DEFAULT_REGION = 'us-east-1';
 const SILENCE_MS = 30_000;
 /** Every request costs money, so other processes' records are polled only once a second. */
 const POLL_EVERY_MS = 1_000;
@@ -42,7 +42,7 @@ const RETENTION_EVERY_MS = 300_000;
 
 export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3StorageOptions {
   const { bucket, endpoint, prefix = 'robustmq/', credentials, silenceMs = SILENCE_MS } = given;
-  const region = given.region ?? (endpoint === undefined ? undefined : USUAL_REGION);
+  const region = given.region ?? (endpoint === undefined ? undefined : DEFAULT_REGION);
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket))
     throw invalidArgument(`"${bucket}" is not a valid bucket name: 3 to 63 of a-z 0-9 . -`);
   // S3 Express buckets, for which Amazon reserves this suffix, list objects unordered, but the driver needs key order.

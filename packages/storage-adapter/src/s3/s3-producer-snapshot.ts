@@ -26,8 +26,8 @@ export function encodeProducers(producers: Pick<ProducerTable, 'size' | 'entries
 /** Decodes the output of encodeProducers(). Throws FAILED if it is corrupt. */
 export function decodeProducers(bytes: Buffer, key: string): Map<string, ProducerState> {
   const crcAt = bytes.length - CRC_BYTES;
-  const isWhole = crcAt >= MAGIC.length && crc32(bytes.subarray(0, crcAt)) === bytes.readUInt32BE(crcAt);
-  if (!isWhole || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
+  const isIntact = crcAt >= MAGIC.length && crc32(bytes.subarray(0, crcAt)) === bytes.readUInt32BE(crcAt);
+  if (!isIntact || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new StorageError(
       'FAILED',
       `the object ${key} is damaged: its checksum does not match. Restore it from a backup`,

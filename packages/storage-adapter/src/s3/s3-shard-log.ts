@@ -15,7 +15,7 @@ import type { AppendOutcome, Attempt, GroupedAppend } from '../engine/external-e
 import { type GroupToPlan, type LogEnd, planClaim, planGroup } from './s3-append-plan.js';
 import type { ListedObject, S3Bucket } from './s3-bucket.js';
 import type { S3Claim } from './s3-claim.js';
-import { downwards, numberOf, type S3Keys } from './s3-keys.js';
+import { descending, numberOf, type S3Keys } from './s3-keys.js';
 import {
   decodeLogObject,
   decodeSummary,
@@ -54,10 +54,10 @@ export class S3ShardLog {
   #lastTimestampMs = 0;
   readonly #producers = new ProducerTable(PRODUCERS_KEPT, CLAIMANT);
   /** The offset of the latest stored producer snapshot. */
-  #producersKeptAt = 0;
+  #producersSnapshotAt = 0;
   #seenAt = LONG_AGO;
   #own: { readonly writer: string; readonly sequence: number; readonly outcomes: readonly AppendOutcome[] } | undefined;
-  #turn: Promise<unknown> = Promise.resolve();
+  #tail: Promise<unknown> = Promise.resolve();
 
   constructor(shard: ShardId, incarnation: number, deps: S3LogDeps) {
     this.incarnation = incarnation;
@@ -68,7 +68,7 @@ export class S3ShardLog {
 
   /** Fetches the current log end from the store. */
   end(): Promise<Offset> {
-    return this.#alone(async () => {
+    return this.#serialized(async () => {
       await this.#catchUp();
       return this.#end as Offset; // a valid offset
     });
@@ -81,7 +81,7 @@ export class S3ShardLog {
   }
 
   append(group: readonly GroupedAppend[], attempt: Attempt): Promise<readonly AppendOutcome[]> {
-    return this.#alone(async () => {
+    return this.#serialized(async () => {
       this.#own ??= { writer: attempt.writer, sequence: 0, outcomes: [] };
       if (this.#isOld()) await this.#catchUp();
       for (;;) {
@@ -99,7 +99,7 @@ export class S3ShardLog {
    * epoch and stop. Rejects with CLAIM_FENCED.
    */
   takeOver(): Promise<void> {
-    return this.#alone(async () => {
+    return this.#serialized(async () => {
       const { claim, clock } = this.#deps;
       do {
         await this.#catchUp();
@@ -154,7 +154,7 @@ export class S3ShardLog {
     const { bucket, cache } = this.#deps;
     const direct = await cache.get(this.keyOf(offset));
     if (direct !== undefined) return direct;
-    const after = `${this.#prefix}${downwards(offset + 1)}`;
+    const after = `${this.#prefix}${descending(offset + 1)}`;
     const [listed] = await bucket.list(this.#prefix, { after, max: 1 });
     const found = listed && (await cache.get(listed.key));
     return found !== undefined && endOf(found) > offset ? found : undefined;
@@ -198,20 +198,20 @@ export class S3ShardLog {
   }
 
   /** Stores a producer snapshot, so that the objects up to the log end can be merged and deleted. */
-  keepProducers(): Promise<void> {
-    return this.#alone(async () => {
+  snapshotProducers(): Promise<void> {
+    return this.#serialized(async () => {
       const { bucket } = this.#deps;
-      if (this.#producersKeptAt === this.#end) return;
-      const key = `${this.#producersPrefix}${downwards(this.#end)}`;
+      if (this.#producersSnapshotAt === this.#end) return;
+      const key = `${this.#producersPrefix}${descending(this.#end)}`;
       await bucket.put(key, encodeProducers(this.#producers));
-      this.#producersKeptAt = this.#end;
+      this.#producersSnapshotAt = this.#end;
       const [, ...older] = await bucket.list(this.#producersPrefix);
       await bucket.delete(older.slice(1).map((one) => one.key)); // keep one older snapshot for concurrent readers
     });
   }
 
   keyOf(base: number): string {
-    return `${this.#prefix}${downwards(base)}`;
+    return `${this.#prefix}${descending(base)}`;
   }
 
   #isOld(): boolean {
@@ -240,8 +240,8 @@ export class S3ShardLog {
     if (kept === undefined || bytes === undefined || numberOf(kept.key) <= this.#end) return;
     const [newest] = await bucket.list(this.#prefix, { max: 1 });
     this.#producers.load(decodeProducers(bytes, kept.key));
-    this.#producersKeptAt = numberOf(kept.key);
-    this.#end = this.#producersKeptAt;
+    this.#producersSnapshotAt = numberOf(kept.key);
+    this.#end = this.#producersSnapshotAt;
     if (newest !== undefined) {
       const { lastTimestampMs } = await this.#summarize(newest);
       this.#lastTimestampMs = Math.max(this.#lastTimestampMs, lastTimestampMs);
@@ -269,9 +269,9 @@ export class S3ShardLog {
   }
 
   /** Serializes operations, because each one advances the known log end. */
-  #alone<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(work);
-    this.#turn = done.catch(() => {});
+  #serialized<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#tail.then(work);
+    this.#tail = done.catch(() => {});
     return done;
   }
 }

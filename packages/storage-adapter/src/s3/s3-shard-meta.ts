@@ -9,7 +9,7 @@ import type { Offset, ShardId } from '../contract/record.js';
 import type { ShardConfig } from '../contract/shard-storage.js';
 import type { S3Bucket } from './s3-bucket.js';
 import type { S3Claim } from './s3-claim.js';
-import { downwards, numberOf, type S3Keys } from './s3-keys.js';
+import { descending, numberOf, type S3Keys } from './s3-keys.js';
 
 /** The JSON content of a version. */
 export interface ShardMeta {
@@ -78,7 +78,7 @@ export class ShardMetaChain {
       if (next === undefined) break;
       found = next;
     }
-    this.#know(found, asked);
+    this.#remember(found, asked);
     return found;
   }
 
@@ -97,7 +97,7 @@ export class ShardMetaChain {
       const meta = { ...changed, claimed: Math.max(claimed, this.#claim.epoch) };
       const outcome = await this.#bucket.putIfAbsent(this.#key(version), Buffer.from(JSON.stringify(meta)));
       if (outcome === 'taken') continue;
-      this.#know({ version, meta }, momentOf(this.#clock));
+      this.#remember({ version, meta }, momentOf(this.#clock));
       return;
     }
   }
@@ -119,12 +119,12 @@ export class ShardMetaChain {
     return bytes && { version, meta: JSON.parse(bytes.toString()) as ShardMeta }; // written by update()
   }
 
-  #know(found: MetaVersion | undefined, at: Moment): void {
+  #remember(found: MetaVersion | undefined, at: Moment): void {
     this.#newest = found;
     this.#readAt = at;
   }
 
   #key(version: number): string {
-    return `${this.#keys.metas(this.#shard)}${downwards(version)}`;
+    return `${this.#keys.metas(this.#shard)}${descending(version)}`;
   }
 }

@@ -5,7 +5,7 @@ import { SimDiskFault } from '@robustmq/wal/testing';
 import { MetaError } from '../../errors.js';
 
 /** Returns whether a node that lost its disk was rejected. */
-export function isTurnedAway(error: unknown): boolean {
+export function isRejectedNode(error: unknown): boolean {
   return error instanceof MetaError && (error.code === 'WRONG_INCARNATION' || error.code === 'ALREADY_FOUNDED');
 }
 

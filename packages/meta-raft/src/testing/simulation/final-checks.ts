@@ -6,7 +6,7 @@ import { registerModel } from '../register-model.js';
 import { judgeWatches, sightingsOf } from '../watch-validators.js';
 import { acknowledgedPuts, judgeWrites } from '../write-oracle.js';
 import { KEY_PREFIX, type SimClients } from './sim-clients.js';
-import type { GroupLife, SimNode } from './sim-node.js';
+import type { GroupInstance, SimNode } from './sim-node.js';
 
 export interface Evidence {
   readonly clients: SimClients;
@@ -49,15 +49,15 @@ export function judge({ clients, machine, atTheEnd, leasesEndByMs }: Evidence): 
 }
 
 /** Describes each node's groups, for diagnosing a stuck cluster. */
-export function picture(nodes: readonly SimNode[]): string {
+export function describeCluster(nodes: readonly SimNode[]): string {
   const lines = nodes.map(({ id, running }) => {
     if (!running) return `${id} is down`;
-    return `${id} ${[...running.groups].map(([name, group]) => `${name}: ${pictureOf(group)}`).join(', ')}`;
+    return `${id} ${[...running.groups].map(([name, group]) => `${name}: ${describeGroup(group)}`).join(', ')}`;
   });
   return lines.join('; ');
 }
 
-function pictureOf({ raft, machine }: GroupLife): string {
+function describeGroup({ raft, machine }: GroupInstance): string {
   const { role, term, leader, commitIndex, lastLog, membership } = raft.status;
   const { voters, votersOutgoing, learners } = membership;
   const log = `commit ${commitIndex} last ${lastLog.index}/${lastLog.term} applied ${machine.applied.index}`;

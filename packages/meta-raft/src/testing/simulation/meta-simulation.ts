@@ -13,10 +13,10 @@ import type { Message, NodeId } from '../../core/types.js';
 import { type GroupId, type GroupName, groupNameOf } from '../../driver/group-id.js';
 import { ClusterOracle } from './cluster-oracle.js';
 import { agree, leaderOf } from './convergence.js';
-import { isDamage, isDiskFault, isTurnedAway } from './expected-failures.js';
-import { describe, judge, picture } from './final-checks.js';
+import { isDamage, isDiskFault, isRejectedNode } from './expected-failures.js';
+import { describe, describeCluster, judge } from './final-checks.js';
 import { Nemesis } from './nemesis.js';
-import { drawGroups, drawSettings } from './random-settings.js';
+import { randomGroups, randomSettings } from './random-settings.js';
 import { SimBackground } from './sim-background.js';
 import { KEY_PREFIX, SimClients } from './sim-clients.js';
 import { type SimHost, SimWorld } from './sim-event-loop.js';
@@ -67,7 +67,7 @@ class MetaSimulation {
     const setup = this.#prng.fork('setup');
     const skew = setup.chance(0.5) ? 0.05 : 0;
     const ids = Array.from({ length: setup.pick([3, 3, 4, 5, 5]) }, (_, i) => i + 1);
-    const settings = { ...drawSettings(setup, ids), ...drawGroups(this.#prng.fork('groups')) };
+    const settings = { ...randomSettings(setup, ids), ...randomGroups(this.#prng.fork('groups')) };
     this.#settings = settings;
     for (const id of ids) {
       const rate = 1 + (setup.next() * 2 - 1) * skew;
@@ -157,7 +157,7 @@ class MetaSimulation {
 
   /** Handles a node failure. After a disk fault the process is restarted. Any unexpected failure is a violation. */
   #failed(node: SimNode, error: unknown): void {
-    if (node.id === this.#nemesis.lost && isTurnedAway(error)) {
+    if (node.id === this.#nemesis.lost && isRejectedNode(error)) {
       this.#turnedAway++;
       return;
     }
@@ -187,8 +187,8 @@ class MetaSimulation {
       for (const { id } of this.#nodes) this.#check(id);
       if (this.#leader()?.running?.group.space === 'short') this.#shortMs += STEP_MS;
       if (++this.#steps % STEPS_BETWEEN_COMPARISONS === 0) this.#guard(() => this.#checkLogs());
-      const stranded = this.#clients.stranded(CALL_SETTLES_MS);
-      if (stranded) this.#violate(new AssertionFailure(`a call on node ${stranded.node.id} never settles`));
+      const stuckCall = this.#clients.stuckCall(CALL_SETTLES_MS);
+      if (stuckCall) this.#violate(new AssertionFailure(`a call on node ${stuckCall.node.id} never settles`));
     }
   }
 
@@ -218,7 +218,7 @@ class MetaSimulation {
       }
     }
     if (this.#violation === undefined)
-      this.#violate(new AssertionFailure(`all heals and nothing works again: ${picture(this.#nodes)}`));
+      this.#violate(new AssertionFailure(`all heals and nothing works again: ${describeCluster(this.#nodes)}`));
   }
 
   /** Completes a joint configuration and removes a lost node, as an operator would. */

@@ -7,7 +7,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 const ROUND = 64;
 
 /** Waits until the microtask queue is empty. Supports one caller at a time. */
-export class Settled {
+export class MicrotaskDrain {
   #left = 0;
   #resolve: (() => void) | undefined;
 

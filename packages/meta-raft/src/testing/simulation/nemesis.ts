@@ -8,7 +8,7 @@ import type { MembershipChange, MembershipStep, NodeId } from '../../core/types.
 import { LossBudget } from './node-loss-budget.js';
 import { SimDamage } from './sim-bit-flips.js';
 import type { SimWorld } from './sim-event-loop.js';
-import type { NetworkWeather, SimNetwork } from './sim-network.js';
+import type { NetworkConditions, SimNetwork } from './sim-network.js';
 import type { SimNode } from './sim-node.js';
 
 export const FAULTS = [
@@ -68,7 +68,7 @@ export class Nemesis {
       restart: (node, after) => this.#crash(node, after, 0),
     });
     this.#chosen = FAULTS.filter(() => prng.chance(0.35));
-    network.weather = drawWeather(prng.fork('network'));
+    network.weather = pickFaultRates(prng.fork('network'));
   }
 
   /** The node whose disk was lost or damaged. It must never participate again under its id. */
@@ -266,7 +266,7 @@ export class Nemesis {
   }
 }
 
-function drawWeather(prng: Prng): NetworkWeather {
+function pickFaultRates(prng: Prng): NetworkConditions {
   return {
     loss: prng.chance(0.4) ? prng.next() * 0.3 : 0,
     repeat: prng.chance(0.3) ? prng.next() * 0.5 : 0,

@@ -9,7 +9,7 @@ import type { NodeSettings } from './sim-node.js';
 
 const REQUEST_TIMEOUT_MS = 4_000;
 
-export function drawSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSettings, 'groups' | 'judged'> {
+export function randomSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSettings, 'groups' | 'judged'> {
   return {
     // Other nodes join only through membership changes.
     founders: prng.chance(0.3) ? ids.slice(0, 3) : ids,
@@ -47,7 +47,7 @@ export function drawSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSetti
 }
 
 /** Picks the groups. It uses a separate generator, so that the choice does not affect a seed's other settings. */
-export function drawGroups(prng: Prng): Pick<NodeSettings, 'groups' | 'judged'> {
+export function randomGroups(prng: Prng): Pick<NodeSettings, 'groups' | 'judged'> {
   const groups: readonly GroupName[] = prng.chance(0.4) ? ['metadata', 'mqtt', 'offset'] : ['metadata'];
   return { groups, judged: prng.pick(groups) };
 }

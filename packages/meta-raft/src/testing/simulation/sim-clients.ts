@@ -10,7 +10,7 @@ import { History, type RegisterHistory, recordOperation } from '../operation-his
 import type { RegisterInput } from '../register-model.js';
 import type { ObservedWatch } from '../watch-validators.js';
 import type { SimWorld } from './sim-event-loop.js';
-import type { NodeLife, SimNode } from './sim-node.js';
+import type { NodeInstance, SimNode } from './sim-node.js';
 
 export interface SimClientsDeps {
   readonly world: SimWorld;
@@ -84,7 +84,7 @@ export class SimClients {
   }
 
   /** Returns a call that has been pending for too long on a live node. */
-  stranded(longestMs: number): OpenCall | undefined {
+  stuckCall(longestMs: number): OpenCall | undefined {
     const { nowMs } = this.#deps.world;
     for (const call of this.#open) {
       const { life, pausedUntilMs } = call.node.host;
@@ -254,5 +254,5 @@ export class SimClients {
 
 interface Found {
   readonly node: SimNode;
-  readonly life: NodeLife;
+  readonly life: NodeInstance;
 }

@@ -6,7 +6,7 @@
 
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { Settled } from './microtask-drain.js';
+import { MicrotaskDrain } from './microtask-drain.js';
 
 /** A machine, across all instances of the process on it. */
 export interface SimHost {
@@ -50,7 +50,7 @@ const WALL_ORIGIN_MS = Date.UTC(2026, 0, 1);
 
 export class SimWorld {
   readonly #queue = new BinaryHeap<Queued>(comesBefore);
-  readonly #settled = new Settled();
+  readonly #settled = new MicrotaskDrain();
   #nowMs = 0;
   #order = 0;
   #events = 0;

@@ -3,7 +3,7 @@
 
 import type { Prng } from '@robustmq/stdx/prng';
 import type { InstallSnapshot, NodeId } from '../../core/types.js';
-import type { Answer, Introduction, Meet } from '../../driver/bootstrap-introduction.js';
+import type { Introduce, Introduction, IntroductionHandler } from '../../driver/bootstrap-introduction.js';
 import type { GroupId } from '../../driver/group-id.js';
 import type { PeerIncarnations } from '../../driver/peer-incarnations.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from '../../driver/peer-transport.js';
@@ -12,7 +12,7 @@ import { MetaError } from '../../errors.js';
 import { decodeFrame, encodeFrame, throughTheWire } from './sim-codec.js';
 import type { SimHost, SimWorld } from './sim-event-loop.js';
 
-export interface NetworkWeather {
+export interface NetworkConditions {
   readonly loss: number;
   readonly repeat: number;
   /** The mean delay above the minimum, in milliseconds. */
@@ -23,7 +23,13 @@ export interface NetworkWeather {
   readonly carries: 'bytes' | 'messages';
 }
 
-export const FAIR_WEATHER: NetworkWeather = { loss: 0, repeat: 0, delayMs: 1, order: 'kept', carries: 'messages' };
+export const HEALTHY_NETWORK: NetworkConditions = {
+  loss: 0,
+  repeat: 0,
+  delayMs: 1,
+  order: 'kept',
+  carries: 'messages',
+};
 
 const LEAST_DELAY_MS = 0.2;
 const SNAPSHOT_TIMEOUT_MS = 3_000;
@@ -40,13 +46,13 @@ export class SimNetwork {
   readonly #deps: SimNetworkDeps;
   readonly #receivers = new Map<NodeId, PeerReceiver>();
   readonly #incarnations = new Map<NodeId, PeerIncarnations>();
-  readonly #answers = new Map<NodeId, Answer>();
+  readonly #answers = new Map<NodeId, IntroductionHandler>();
   /** The connections with a handshake in progress. */
-  readonly #shaking = new Set<string>();
+  readonly #handshaking = new Set<string>();
   readonly #lastArrivalMs = new Map<string, number>();
   readonly #cloggedUntilMs = new Map<string, number>();
   #cut: (from: NodeId, to: NodeId) => boolean = () => false;
-  weather = FAIR_WEATHER;
+  weather = HEALTHY_NETWORK;
 
   constructor(deps: SimNetworkDeps) {
     this.#deps = deps;
@@ -64,7 +70,7 @@ export class SimNetwork {
   heal(): void {
     this.#cut = () => false;
     this.#cloggedUntilMs.clear();
-    this.weather = { ...FAIR_WEATHER, carries: this.weather.carries };
+    this.weather = { ...HEALTHY_NETWORK, carries: this.weather.carries };
   }
 
   /** Closes a dead process's sockets. If its machine is still up, reachable peers get a connection reset. */
@@ -85,12 +91,12 @@ export class SimNetwork {
   }
 
   /** Sets the introduction handler of a node's current instance. */
-  answerWith(node: NodeId, answer: Answer): void {
+  answerWith(node: NodeId, answer: IntroductionHandler): void {
     this.#answers.set(node, answer);
   }
 
   /** Returns the introduction client of a node's current instance. Responses never reach a later instance. */
-  meet(from: NodeId): Meet {
+  meet(from: NodeId): Introduce {
     const host = this.#deps.hosts.get(from);
     const life = host?.life;
     return (to, introduction) =>
@@ -156,7 +162,7 @@ export class SimNetwork {
     const sender = this.#incarnations.get(from);
     if (!sender) return;
     if (sender.expected(to) === undefined) {
-      this.#shake(from, to);
+      this.#handshake(from, to);
       return;
     }
     const frame = this.weather.carries === 'bytes' ? encodeFrame(messages) : undefined;
@@ -189,11 +195,11 @@ export class SimNetwork {
   }
 
   /** Performs the handshake with an unknown peer. */
-  #shake(from: NodeId, to: NodeId): void {
+  #handshake(from: NodeId, to: NodeId): void {
     const sender = this.#incarnations.get(from);
     const name = link(from, to);
-    if (!sender || this.#shaking.has(name)) return;
-    this.#shaking.add(name);
+    if (!sender || this.#handshaking.has(name)) return;
+    this.#handshaking.add(name);
     const shaken = async () => {
       await this.#hop(from, to);
       const other = this.#incarnations.get(to);
@@ -204,7 +210,7 @@ export class SimNetwork {
     };
     shaken()
       .catch(() => {}) // retried with the next message
-      .finally(() => this.#shaking.delete(name));
+      .finally(() => this.#handshaking.delete(name));
   }
 
   #noticed(from: NodeId, to: NodeId): void {

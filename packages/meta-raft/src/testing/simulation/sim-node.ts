@@ -5,14 +5,14 @@ import { assert } from '@robustmq/stdx/assert';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
 import { SimDisk, type SimOperation } from '@robustmq/wal/testing';
-import { foundCluster } from '../../bootstrap-cluster.js';
+import { bootstrapCluster } from '../../bootstrap-cluster.js';
 import { DEFAULT_REQUEST_LIMITS } from '../../client/connect-options.js';
 import { LocalMetaClient } from '../../client/local-meta-client.js';
 import { RequestSequence } from '../../client/request-sequence.js';
 import type { RaftConfig } from '../../core/config.js';
 import type { Raft } from '../../core/raft.js';
 import type { NodeId } from '../../core/types.js';
-import { Founding } from '../../driver/bootstrap.js';
+import { Bootstrap } from '../../driver/bootstrap.js';
 import { type Introduction, introductionOf } from '../../driver/bootstrap-introduction.js';
 import { type AlignedGroup, GroupAlignment } from '../../driver/group-alignment.js';
 import { GROUP_IDS, type GroupName } from '../../driver/group-id.js';
@@ -49,7 +49,7 @@ export interface NodeSettings {
 }
 
 /** One group's components in one process instance. */
-export interface GroupLife {
+export interface GroupInstance {
   readonly raft: Raft;
   readonly machine: MetaStateMachine;
   readonly group: RaftGroup<CommandResult>;
@@ -58,8 +58,8 @@ export interface GroupLife {
 }
 
 /** One process instance of a node. The inherited fields belong to the checked group. */
-export interface NodeLife extends GroupLife {
-  readonly groups: ReadonlyMap<GroupName, GroupLife>;
+export interface NodeInstance extends GroupInstance {
+  readonly groups: ReadonlyMap<GroupName, GroupInstance>;
   /** Changes the membership of all groups. */
   readonly alignment: GroupAlignment;
   /** Resolves when the process dies. */
@@ -73,7 +73,7 @@ export interface SimNodeDeps {
   readonly settings: NodeSettings;
   readonly peer: (node: NodeId) => SimNode | undefined;
   /** Called after recovery, before anything runs. */
-  readonly booted: (node: SimNode, life: NodeLife) => void;
+  readonly booted: (node: SimNode, life: NodeInstance) => void;
   readonly applied: (node: SimNode, results: readonly CommandResult[]) => void;
   /** Called on a fatal error. */
   readonly failed: (node: SimNode, error: unknown) => void;
@@ -89,7 +89,7 @@ export class SimNode {
   readonly #levels = new Map<GroupName, SimLevel>();
   #levelLabel = 'level';
   readonly #latency: Prng;
-  #running: NodeLife | undefined;
+  #running: NodeInstance | undefined;
   #die: () => void = () => {};
   #stalledUntilMs = 0;
   /** The simulated start time of the oldest fsync in flight. */
@@ -109,7 +109,7 @@ export class SimNode {
   }
 
   /** The current instance; undefined while the process is down or recovering. */
-  get running(): NodeLife | undefined {
+  get running(): NodeInstance | undefined {
     return this.#running;
   }
 
@@ -175,7 +175,7 @@ export class SimNode {
     const { id, host, disk } = this;
     const clock = world.clock(host);
     const lifePrng = prng.fork(`life ${host.life}`);
-    const file = await this.#belong(lifePrng);
+    const file = await this.#establishMembership(lifePrng);
     const options = { directory: LOG_DIRECTORY, fileBytes: settings.logFileBytes };
     const logger = nullLogger;
     const logStore = await RaftLogStore.open(options, { disk, clock });
@@ -206,9 +206,9 @@ export class SimNode {
       diskStallMs: tickMs * core.electionTicks,
       failed: (_group, error) => this.#deps.failed(this, error),
       space: () => ([...machines.values()].some(({ isFull }) => isFull) ? 'short' : guard.space),
-      membershipChanged: () => alignment?.look(),
+      membershipChanged: () => alignment?.schedulePass(),
     });
-    const lives = new Map<GroupName, GroupLife>();
+    const lives = new Map<GroupName, GroupInstance>();
     for (const [name, raft] of rafts) {
       const machine = machines.get(name);
       assert(machine, 'every group has a state');
@@ -226,8 +226,8 @@ export class SimNode {
     multi.start();
   }
 
-  /** Establishes the node's membership. Founders bootstrap as in claim-directory.ts, and other nodes wait to be added. */
-  async #belong(prng: Prng): Promise<IdentityFile> {
+  /** Founders bootstrap as in claim-directory.ts, and other nodes wait to be added. */
+  async #establishMembership(prng: Prng): Promise<IdentityFile> {
     const { world, network, settings } = this.#deps;
     const { id, host, disk } = this;
     const clock = world.clock(host);
@@ -239,12 +239,12 @@ export class SimNode {
       await file.change(() => ({ clusterId: 'joined', joined: true }));
       return file;
     }
-    const founding = new Founding(file, settings.founders, nullLogger);
+    const founding = new Bootstrap(file, settings.founders, nullLogger);
     network.answerWith(id, async (other: Introduction) => {
-      await founding.hear(other);
+      await founding.handleIntroduction(other);
       return founding.introduction;
     });
-    await foundCluster({
+    await bootstrapCluster({
       founding,
       self: id,
       meet: network.meet(id),
@@ -272,7 +272,7 @@ export class SimNode {
     return disk;
   }
 
-  #begin(lives: ReadonlyMap<GroupName, GroupLife>, alignment: GroupAlignment): void {
+  #begin(lives: ReadonlyMap<GroupName, GroupInstance>, alignment: GroupAlignment): void {
     const { settings, booted, applied } = this.#deps;
     const judged = lives.get(settings.judged);
     assert(judged, 'the judged group runs');
@@ -280,12 +280,12 @@ export class SimNode {
       this.#die = resolve;
     });
     judged.machine.onApplied((results) => applied(this, results));
-    const life: NodeLife = { ...judged, groups: lives, alignment, died };
+    const life: NodeInstance = { ...judged, groups: lives, alignment, died };
     this.#running = life;
     booted(this, life);
   }
 
-  #serve(name: GroupName, parts: Pick<GroupLife, 'raft' | 'machine' | 'group'>, lifePrng: Prng): GroupLife {
+  #serve(name: GroupName, parts: Pick<GroupInstance, 'raft' | 'machine' | 'group'>, lifePrng: Prng): GroupInstance {
     const { world, network, settings, peer } = this.#deps;
     const { host } = this;
     const { machine, group } = parts;
