@@ -1,41 +1,43 @@
-// What a bridge writes to in a measurement, other than a broker: a PostgreSQL server, and the mock cluster of
-// librdkafka, with which our tests speak as well. Debian and conda-forge have no server of Kafka.
+// The bridge targets other than a broker: a PostgreSQL server, and the mock Kafka cluster of librdkafka.
 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasKafkaMock, KafkaMock } from '../packages/bridges/test/kafka-mock.js';
 import { hasPostgres, PostgresServer } from '../packages/storage-adapter/test/postgres-server.js';
 
-const LOOK_EVERY_MS = 250;
+const POLL_INTERVAL_MS = 100;
 const KAFKA_SERVERS = [1, 2, 3];
 
-/** It is away until it is opened. */
+/** A target that is unreachable until `open()` is called. */
 export interface Target {
-  /** Settings of our server for the bridge `far`, which passes on `b/#`. */
+  readonly name: string;
+  /** The server settings for a bridge that forwards `b/#` to this target. */
   readonly settings: readonly string[];
   open(): Promise<void>;
-  /** Resolves with the messages a second, when so many have come. */
+  /** Waits for all messages and returns the messages per second. */
   rate(messages: number): Promise<number>;
   stop(): Promise<void>;
 }
 
-/** Undefined where PostgreSQL is not installed. */
+/** Returns undefined if PostgreSQL is not installed. */
 export async function startDatabase(): Promise<Target | undefined> {
   if (!hasPostgres) return undefined;
   const server = await PostgresServer.start();
   await server.ask(`CREATE TABLE readings (time timestamptz NOT NULL, device text, celsius double precision,
     written timestamptz DEFAULT clock_timestamp())`);
+  const [version] = await server.ask('SHOW server_version');
   await server.kill('SIGINT');
   return {
+    name: `PostgreSQL ${version?.['server_version']?.split(' ')[0]}`,
     settings: [
       ...[
         'mqtt.topics.streams=b b/#',
-        `bridges.far.url=${server.url}`,
-        'bridges.far.out=b/+',
-        'bridges.far.table=readings',
+        `bridges.remote.url=${server.url}`,
+        'bridges.remote.out=b/+',
+        'bridges.remote.table=readings',
       ],
-      ...[`bridges.far.columns.time=\${time}`, `bridges.far.columns.device=\${1}`],
-      `bridges.far.columns.celsius=\${json.celsius}`,
+      ...[`bridges.remote.columns.time=\${time}`, `bridges.remote.columns.device=\${1}`],
+      `bridges.remote.columns.celsius=\${json.celsius}`,
     ],
     open: () => server.run(),
     rate: async (messages) => {
@@ -44,14 +46,14 @@ export async function startDatabase(): Promise<Target | undefined> {
           'SELECT count(*), extract(epoch FROM max(written) - min(written)) AS seconds FROM readings',
         );
         if (Number(found?.['count']) >= messages) return messages / Number(found?.['seconds']);
-        await sleep(LOOK_EVERY_MS);
+        await sleep(POLL_INTERVAL_MS);
       }
     },
     stop: () => server.stop(),
   };
 }
 
-/** Undefined where the client library of Kafka is not installed. */
+/** Returns undefined if the Python package confluent_kafka is not installed. */
 export async function startKafka(): Promise<Target | undefined> {
   if (!hasKafkaMock) return undefined;
   const mock = new KafkaMock(join(process.cwd(), 'packages/bridges/test/kafka-server.py'));
@@ -59,9 +61,10 @@ export async function startKafka(): Promise<Target | undefined> {
   await mock.do('create b 8');
   for (const server of KAFKA_SERVERS) await mock.do(`down ${server}`);
   return {
+    name: 'the mock Kafka cluster of librdkafka',
     settings: [
-      `bridges.far.url=${addresses.map(({ host, port }) => `kafka://${host}:${port}`).join(',')}`,
-      'bridges.far.out=b/+ -> b',
+      `bridges.remote.url=${addresses.map(({ host, port }) => `kafka://${host}:${port}`).join(',')}`,
+      'bridges.remote.out=b/+ -> b',
     ],
     open: async () => {
       for (const server of KAFKA_SERVERS) await mock.do(`up ${server}`);
@@ -73,7 +76,7 @@ export async function startKafka(): Promise<Target | undefined> {
         const atMs = performance.now();
         if (first !== undefined && count >= messages) return ((count - first.count) * 1000) / (atMs - first.atMs);
         if (count > 0) first ??= { count, atMs };
-        await sleep(LOOK_EVERY_MS);
+        await sleep(POLL_INTERVAL_MS);
       }
     },
     stop: async () => mock.stop(),

@@ -1,278 +1,114 @@
-// What a bridge costs the broker that sends and its other clients, how fast a backlog leaves, and what arrives of
-// messages that were acknowledged while the line was down. Mosquitto's bridge sends such a backlog as well, in rounds
-// that alternate. What takes long to prepare is measured once.
+// Measures how a bridge sends the backlog that was queued while its target was unreachable.
 
-import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { type Contender, contenders, installWithPg, type Limits, Sender, serverCommand } from './bridge-senders.js';
+import { cpSync, mkdirSync, mkdtempSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { startDatabase, startKafka, type Target } from './bridge-targets.js';
-import { freePort, pinThisProcess, processorSeconds } from './broker-process.js';
-import { FarBroker } from './far-broker.js';
-import { openPairs } from './pair-load.js';
-import { publishAll, publishMillions } from './raw-clients.js';
-import { type BenchContext, median, spread, table } from './statistics.js';
+import { Broker, type BrokerKind, LAUNCHER, mosquitto, robustmq } from './brokers.js';
+import { CountingBroker } from './counting-broker.js';
+import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore } from './processes.js';
+import { publishAll } from './raw-clients.js';
+import { format, Samples } from './samples.js';
+import { attempt, type BenchContext, interleave, type Report } from './section.js';
 
 const ROUND_TRIP_MS = 100;
-const WHILE_DOWN = 3000;
-const BEFORE_KILL = 500;
-/** Nothing more arrives when nothing has for so long: a bridge tries again within this time. */
-const QUIET_MS = 60_000;
-const TOPICS = 1000;
-const LOOK_EVERY_MS = 50;
-/** What nobody uses any more is given back to the system by then. */
-const REST_MS = 10_000;
+const FULL = { warmup: 20_000, fast: 60_000, slow: 20_000, target: 100_000 };
+const QUICK = { warmup: 100, fast: 5000, slow: 3000, target: 20_000 };
 
-/** Messages of the backlogs, and those before them with which V8 compiles what it needs. */
-const BACKLOG = { first: 40_000, processor: 160_000, line: 60_000, pair: 200_000, target: 200_000 } as const;
-/** Messages that wait while memory is measured. */
-const WAITING = { full: 10_000_000, quick: 500_000 } as const;
-/** How often other clients are measured beside the bridge and without it, and with how many messages. */
-const PAIR_SLICES = 15;
-const PAIR_MESSAGES = 40_000;
+const ROWS = {
+  cpu: { title: 'Backlog to a broker, CPU µs' },
+  slow: { title: `Backlog to a broker with a ${ROUND_TRIP_MS} ms round trip, messages/s`, better: 'higher' },
+} as const;
 
-interface Work {
-  readonly title: string;
-  readonly digits: number;
-  readonly floor: number;
-  readonly goal: number;
-  readonly better: 'less' | 'more';
-}
+const topic = (index: number) => `b/${index % 1000}`;
 
-const WORK = {
-  processor: {
-    ...{ title: 'backlog: processor of the sender for a message, µs', digits: 1 },
-    ...{ floor: 13, goal: 8, better: 'less' },
-  },
-  line: {
-    ...{ title: `backlog over a line with a round trip of ${ROUND_TRIP_MS} ms, messages/s`, digits: 0 },
-    ...{ floor: 8500, goal: 10_000, better: 'more' },
-  },
-  pair: {
-    ...{ title: '`pair1` of other clients while that backlog leaves, % of what it is without', digits: 0 },
-    ...{ floor: 85, goal: 95, better: 'more' },
-  },
-  down: {
-    ...{ title: `of ${WHILE_DOWN} acknowledged while the line is down arrive`, digits: 0 },
-    ...{ floor: WHILE_DOWN, goal: WHILE_DOWN, better: 'more' },
-  },
-  killed: {
-    ...{ title: `of ${BEFORE_KILL} acknowledged before kill -9 arrive`, digits: 0 },
-    ...{ floor: BEFORE_KILL, goal: BEFORE_KILL, better: 'more' },
-  },
-  postgres: {
-    ...{ title: 'backlog into PostgreSQL, rows/s', digits: 0 },
-    ...{ floor: 10_000, goal: 30_000, better: 'more' },
-  },
-  kafka: {
-    ...{ title: 'backlog to the mock cluster of librdkafka, messages/s', digits: 0 },
-    ...{ floor: 30_000, goal: 60_000, better: 'more' },
-  },
-  memory: {
-    ...{ title: 'memory for the messages that wait, MiB', digits: 0 },
-    ...{ floor: 50, goal: 10, better: 'less' },
-  },
-} as const satisfies Readonly<Record<string, Work>>;
-type WorkName = keyof typeof WORK;
-
-type Note = (work: WorkName, value: number) => void;
-
-interface Run {
-  readonly contender: Contender;
-  readonly scratch: string;
-  readonly note: Note;
-}
-
-export async function run({ quick, scratch, scenarios, ...asked }: BenchContext): Promise<string> {
-  const waiting = quick ? WAITING.quick : WAITING.full;
-  const rounds = asked.rounds ?? (quick ? 1 : 2);
-  const parts = scenarios?.split(',');
-  const isAsked = (...work: WorkName[]) => parts === undefined || work.some((one) => parts.includes(one));
-  const results = new Map<string, number[]>();
-  pinThisProcess(1);
-  for (let round = 0; round < rounds; round++)
-    for (const contender of contenders()) {
-      const { name } = contender;
-      const note: Note = (work, value) => {
-        const key = `${work}:${name}`;
-        results.set(key, [...(results.get(key) ?? []), value]);
-        process.stderr.write(`${name}: ${WORK[work].title}: ${value.toFixed(1)}\n`);
-      };
-      const one = { contender, scratch, note };
-      if (isAsked('processor', 'line')) await measureBacklog(one);
-      if (round > 0 || name === 'mosquitto') continue;
-      if (isAsked('down', 'killed')) await measureLoss(one);
-      if (isAsked('pair')) await measurePairs(one);
-      if (isAsked('postgres')) await measureTarget('postgres', await startDatabase(), one);
-      if (isAsked('kafka')) await measureTarget('kafka', await startKafka(), one);
-      if (isAsked('memory')) await measureMemory(one, waiting);
-    }
-  const rows = (Object.keys(WORK) as WorkName[]).flatMap((work) => rowOf(work, results)); // an object has its own keys
-  const head = ['work', 'Mosquitto’s bridge (min / median / max)', 'floor', 'goal', 'ours', 'floor holds'];
-  const shown = waiting.toLocaleString('en-US');
-  return `${rounds} rounds; ${shown} messages wait while memory is measured.\n\n${table(head, rows)}`;
-}
-
-function rowOf(name: WorkName, results: ReadonlyMap<string, number[]>): string[][] {
-  const { title, digits, floor, goal, better }: Work = WORK[name];
-  const ours = results.get(`${name}:ours`);
-  if (ours === undefined) return [];
-  const theirs = results.get(`${name}:mosquitto`);
-  const holds = better === 'less' ? median(ours) <= floor : median(ours) >= floor;
-  const shown = theirs === undefined ? '' : spread(theirs, digits);
-  return [[title, shown, String(floor), String(goal), spread(ours, digits), holds ? 'yes' : '**no**']];
-}
-
-/** A broker with a bridge to another broker, which is down after the two have met. */
-async function withSender(
-  { contender, scratch }: Run,
-  limits: Limits,
-  work: (sender: Sender, far: FarBroker) => Promise<void>,
-): Promise<void> {
-  const place = { port: await freePort(), farPort: await freePort(), data: mkdtempSync(join(scratch, 'data-')) };
-  const far = new FarBroker(place.farPort);
-  const sender = new Sender(place.port, contender.command(place, limits));
-  await far.open();
-  try {
-    await sender.start();
-    await far.met(); // from then on the broker keeps messages for it
-    await far.close();
-    await work(sender, far);
-  } finally {
-    await far.close();
-    await sender.stop();
-  }
-}
-
-async function measureBacklog(run: Run): Promise<void> {
-  await withSender(run, 'lifted', async ({ port, broker }, far) => {
-    await publish(port, 0, BACKLOG.first);
-    await far.open();
-    await far.until(BACKLOG.first);
-    await far.close();
-
-    const second = BACKLOG.first + BACKLOG.processor;
-    await publish(port, BACKLOG.first, second);
-    await far.open();
-    await far.until(BACKLOG.first + 1);
-    const from = far.arrived;
-    const seconds = await processorSeconds([broker], () => far.until(second));
-    run.note('processor', (seconds / (second - from)) * 1e6);
-    await far.close();
-
-    const third = second + BACKLOG.line;
-    await publish(port, second, third);
-    far.roundTripMs = ROUND_TRIP_MS;
-    await far.open();
-    await far.until(second + 1);
-    const fromMs = performance.now();
-    await far.until(third);
-    run.note('line', BACKLOG.line / ((performance.now() - fromMs) / 1000));
-  });
-}
-
-/** The other side keeps its acknowledgements back where the bridge is to do nothing. */
-async function measurePairs(run: Run): Promise<void> {
-  await withSender(run, 'lifted', async ({ port }, far) => {
-    await publish(port, 0, BACKLOG.pair);
-    far.roundTripMs = ROUND_TRIP_MS;
-    await far.open();
-    await far.until(1);
-    const pairs = await openPairs({ qos: 1, publishersAt: port, subscribersAt: port });
-    const secondsOf = async (messages: number) => {
-      await sleep(3 * ROUND_TRIP_MS); // what was on its way has arrived
-      const fromMs = performance.now();
-      await pairs.run(messages);
-      return (performance.now() - fromMs) / 1000;
-    };
-    far.hold();
-    await secondsOf(10 * PAIR_MESSAGES); // V8 compiles what it needs
-    for (let slice = 0; slice < PAIR_SLICES; slice++) {
-      const alone = await secondsOf(PAIR_MESSAGES);
-      far.release();
-      const beside = await secondsOf(PAIR_MESSAGES);
-      if (far.arrived === BACKLOG.pair) break; // on a slow machine it has left before
-      run.note('pair', (alone / beside) * 100);
-      far.hold();
-    }
-    pairs.close();
-  });
-}
-
-async function measureLoss(run: Run): Promise<void> {
-  await withSender(run, 'usual', async (sender, far) => {
-    const { port } = sender;
-    await publish(port, 0, WHILE_DOWN);
-    await far.open();
-    run.note('down', await arrivedOf(far, WHILE_DOWN));
-    await far.close();
-    const before = far.arrived;
-    await publish(port, WHILE_DOWN, WHILE_DOWN + BEFORE_KILL);
-    await sender.kill();
-    await far.open();
-    await sender.start();
-    run.note('killed', (await arrivedOf(far, before + BEFORE_KILL)) - before);
-  });
-}
-
-async function measureMemory(run: Run, waiting: number): Promise<void> {
-  const names = [...topics(TOPICS)];
-  await withSender(run, 'lifted', async ({ port, broker }) => {
-    await publishMillions(port, names, waiting / 10); // the server has its usual size
-    await sleep(REST_MS);
-    const before = residentMib(broker);
-    await publishMillions(port, names, waiting - waiting / 10);
-    await sleep(REST_MS);
-    run.note('memory', residentMib(broker) - before);
-  });
-}
-
-/** Our server keeps a backlog for a target that is away, and writes it when the target is there. */
-async function measureTarget(
-  work: 'postgres' | 'kafka',
-  target: Target | undefined,
-  { scratch, note }: Run,
-): Promise<void> {
-  if (target === undefined) {
-    process.stderr.write(`skipped: ${WORK[work].title}: it is not installed\n`);
-    return;
-  }
-  const folder = mkdtempSync(join(scratch, `${work}-`));
-  const place = { port: await freePort(), data: join(folder, 'data') };
-  const sender = new Sender(place.port, serverCommand(installWithPg(join(folder, 'program')), place, target.settings));
-  try {
-    await sender.start();
-    await publishAll(place.port, topics(BACKLOG.target), { payloadOf: (n) => Buffer.from(`{"celsius": ${n}.5}`) });
-    const seconds = await processorSeconds([sender.broker], async () => {
-      await target.open();
-      note(work, await target.rate(BACKLOG.target));
+export async function run({ quick, rounds, scratch }: BenchContext): Promise<Report> {
+  const sizes = quick ? QUICK : FULL;
+  const samples = new Samples(ROWS, rounds);
+  const remotePort = await freePort();
+  pinToClientCore();
+  for (const [kind, round] of interleave(senders(remotePort), rounds)) {
+    const remote = new CountingBroker(remotePort);
+    await attempt(kind.name, async () => {
+      const { cpuUs, slowPerSecond } = await sendToBroker(kind, remote, sizes);
+      const record = samples.recorder(kind.name, round);
+      record('cpu', cpuUs);
+      record('slow', slowPerSecond);
     });
-    process.stderr.write(`with ${((seconds / BACKLOG.target) * 1e6).toFixed(1)} µs of the processor for each\n`);
-  } finally {
-    await sender.stop();
-    await target.stop();
+    await remote.close();
   }
-}
-
-/** Messages with these numbers. */
-async function publish(port: number, from: number, to: number): Promise<void> {
-  await publishAll(port, topics(to - from), { first: from });
-}
-
-function* topics(count: number): Generator<string> {
-  for (let i = 0; i < count; i++) yield `b/${i % TOPICS}`;
-}
-
-/** How many different messages have arrived when all have, or no more come. */
-async function arrivedOf(far: FarBroker, expected: number): Promise<number> {
-  for (let [seen, quietMs] = [0, 0]; far.arrived < expected && quietMs < QUIET_MS; quietMs += LOOK_EVERY_MS) {
-    if (far.arrived > seen) [seen, quietMs] = [far.arrived, 0];
-    await sleep(LOOK_EVERY_MS);
+  const lines: string[] = [];
+  for (const start of [startDatabase, startKafka]) {
+    const target = await attempt(start.name, start);
+    if (target === undefined) {
+      console.error(`SKIPPED ${start.name}: the target is not available`);
+      continue;
+    }
+    const rate = await attempt(target.name, () => sendToTarget(target, sizes.target, scratch));
+    if (rate !== undefined) lines.push(`- Backlog to ${target.name}, one run: ${format(rate)} messages/s`);
+    await attempt(`stopping ${target.name}`, () => target.stop());
   }
-  return far.arrived;
+  return { markdown: `${samples.byRow()}\n\n${lines.join('\n')}` };
 }
 
-function residentMib({ pid }: ChildProcess): number {
-  return (Number(readFileSync(`/proc/${pid}/statm`, 'utf8').split(' ')[1]) * 4096) / 2 ** 20;
+function senders(remotePort: number): BrokerKind[] {
+  return [
+    robustmq([`bridges.remote.url=mqtt://127.0.0.1:${remotePort}`, 'bridges.remote.out=b/#']),
+    ...mosquitto([
+      'max_inflight_messages 1024',
+      'connection remote',
+      `address 127.0.0.1:${remotePort}`,
+      'topic b/# out 1',
+      'cleansession false',
+      'restart_timeout 1',
+      'notifications false',
+    ]),
+  ];
+}
+
+async function sendToBroker(kind: BrokerKind, remote: CountingBroker, sizes: typeof FULL) {
+  await remote.open();
+  const broker = await Broker.start(kind);
+  await remote.connected(); // a broker queues messages only for a bridge that has connected once
+  /** Queues messages while the remote broker is down. Resolves with the total count when the first one arrives. */
+  const queue = async (count: number) => {
+    const first = remote.arrived;
+    await remote.close();
+    await publishAll(broker.port, { count, topic, payload: (index) => numberedPayload(first + index) });
+    await remote.open();
+    await remote.until(first + 1);
+    return first + count;
+  };
+  await remote.until(await queue(sizes.warmup));
+  const total = await queue(sizes.fast);
+  const remaining = total - remote.arrived;
+  const cpuUs = (await cpuMicroseconds(broker.process, () => remote.until(total))) / remaining;
+  remote.roundTripMs = ROUND_TRIP_MS;
+  const slowTotal = await queue(sizes.slow);
+  const slowMs = (await elapsedMs(() => remote.until(slowTotal))) + ROUND_TRIP_MS; // until the last PUBACK
+  const slowPerSecond = (sizes.slow / slowMs) * 1000;
+  await broker.remove();
+  return { cpuUs, slowPerSecond };
+}
+
+function numberedPayload(number: number): Buffer {
+  const payload = Buffer.alloc(50);
+  payload.writeUInt32BE(number, payload.length - 4);
+  return payload;
+}
+
+async function sendToTarget(target: Target, count: number, scratch: string): Promise<number> {
+  const broker = await Broker.start(robustmq(target.settings, installWithPg(mkdtempSync(join(scratch, 'server-')))));
+  await publishAll(broker.port, { count, topic, payload: (index) => Buffer.from(`{"celsius": ${index}.5}`) });
+  await target.open();
+  const rate = await target.rate(count);
+  await broker.remove();
+  return rate;
+}
+
+/** Copies the server into a directory and adds the PostgreSQL client. Returns the launcher. */
+function installWithPg(directory: string): string {
+  cpSync(join(LAUNCHER, '../..'), directory, { recursive: true });
+  mkdirSync(join(directory, 'node_modules'));
+  symlinkSync(resolve('packages/storage-adapter/node_modules/pg'), join(directory, 'node_modules/pg'));
+  return join(directory, 'bin/robust-server');
 }

@@ -1,4 +1,4 @@
-// MQTT 3.1.1 clients of a few bytes: what they cost their own process is small beside what is measured.
+// Minimal MQTT 3.1.1 clients. They use far less CPU than a client library, and support only packets up to 129 bytes.
 
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -6,35 +6,23 @@ import { connect, type Socket } from 'node:net';
 const CONNACK = 0x20;
 const PUBLISH = 0x30;
 const PUBACK = 0x40;
+const DISCONNECT = Buffer.from([0xe0, 0]);
+const KEEP_ALIVE_SECONDS = 60;
+const PUBLISH_BATCH = 1000;
+const IN_FLIGHT_MAX = 10_000;
+const PACKET_IDS = 60_000;
 
-export function connectPacket(clientId: string, start: 'clean' | 'resume' = 'resume'): Buffer {
-  const flags = start === 'clean' ? 2 : 0;
-  return packet(0x10, [text('MQTT'), Buffer.from([4, flags, 0, 0]), text(clientId)]);
+export function connectPacket(clientId: string, session: 'clean' | 'persistent' = 'persistent'): Buffer {
+  const flags = session === 'clean' ? 2 : 0;
+  return packet(0x10, [text('MQTT'), Buffer.from([4, flags, 0, KEEP_ALIVE_SECONDS]), text(clientId)]);
 }
 
 export const subscribePacket = (filter: string): Buffer =>
   packet(0x82, [Buffer.from([0, 1]), text(filter), Buffer.from([1])]);
 
-/** At QoS 1, with packet ids from 1 on. */
-export function publishPacket(topicName: string, packetId: number, payload: Buffer = Buffer.alloc(50)): Buffer {
-  return packet(0x32, [text(topicName), Buffer.from([packetId >> 8, packetId & 0xff]), payload]);
-}
-
-/** 50 bytes that end in the number, which has 32 bits. */
-function endingIn(number: number): Buffer {
-  const payload = Buffer.alloc(50);
-  payload.writeUInt32BE(number, payload.length - 4);
-  return payload;
-}
-
-/** At QoS 0. */
-export const publishUnanswered = (topicName: string): Buffer => packet(0x30, [text(topicName), Buffer.alloc(50)]);
-
-const DISCONNECT = Buffer.from([0xe0, 0]);
-
 function packet(firstByte: number, parts: readonly Buffer[]): Buffer {
   const body = Buffer.concat(parts);
-  if (body.length > 127) throw new RangeError('these packets have a length of one byte');
+  if (body.length > 127) throw new RangeError('the packet is too long for a one-byte length');
   return Buffer.concat([Buffer.from([firstByte, body.length]), body]);
 }
 
@@ -42,152 +30,110 @@ function text(value: string): Buffer {
   return Buffer.concat([Buffer.from([0, value.length]), Buffer.from(value)]);
 }
 
-/** Sends each packet when the one before it was answered, then DISCONNECT. */
-export async function visit(port: number, packets: readonly Buffer[]): Promise<void> {
-  const socket = await stay(port, packets);
-  const closed = once(socket, 'close');
-  socket.end(DISCONNECT);
-  await closed;
-}
+/** A connection whose reads fail when the broker closes it. */
+class Connection {
+  readonly socket: Socket;
+  readonly #chunks: AsyncIterator<Buffer>;
 
-/** Connects, sends the packets, and sends no DISCONNECT: the connection stays until one side ends it. */
-export async function stay(port: number, packets: readonly Buffer[]): Promise<Socket> {
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
-  for (const packet of packets) {
-    socket.write(packet);
-    await answer(socket);
+  constructor(port: number) {
+    this.socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {});
+    this.#chunks = this.socket[Symbol.asyncIterator]();
   }
-  return socket;
+
+  async read(): Promise<Buffer> {
+    const { done, value } = await this.#chunks.next();
+    if (done) throw new Error('the broker closed the connection');
+    return value;
+  }
+
+  /** Sends a CONNECT or SUBSCRIBE and waits for the response. */
+  async request(bytes: Buffer): Promise<void> {
+    this.socket.write(bytes);
+    const response = await this.read();
+    const code = response.at(-1) ?? 0;
+    if (response[0] === CONNACK ? response[3] !== 0 : code >= 0x80)
+      throw new Error(`the broker rejected a request: ${response.toString('hex')}`);
+  }
+
+  /** Lets the broker close first, so that TIME_WAIT does not exhaust the client's ports. */
+  async disconnect(): Promise<void> {
+    this.socket.write(DISCONNECT);
+    while (!(await this.#chunks.next()).done);
+    if (!this.socket.closed) await once(this.socket, 'close');
+  }
 }
 
-/** Resolves with the next bytes. Throws when the broker refuses, or ends the connection. */
-export async function answer(socket: Socket): Promise<void> {
-  const ended = new AbortController();
-  const cut = () => ended.abort();
-  socket.once('end', cut);
-  const [bytes] = await once(socket, 'data', { signal: ended.signal }).finally(() => socket.off('end', cut));
-  if (bytes.at(-1) >= 0x80 || (bytes[0] === CONNACK && bytes[3] !== 0))
-    throw new Error(`the broker refuses: ${bytes.toString('hex')}`);
+/** Connects and sends each packet after the response to the previous one. The connection stays open. */
+export async function openClient(port: number, packets: readonly Buffer[]): Promise<Connection> {
+  const connection = new Connection(port);
+  for (const request of packets) await connection.request(request);
+  return connection;
 }
 
-/**
- * Takes and acknowledges what waits for a session until so many messages have come. Resolves with the milliseconds
- * since CONNECT. Rejects when the broker ends the connection.
- */
-export async function collect(port: number, clientId: string, messages: number): Promise<number> {
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
-  const cut = () => socket.destroy(new Error('the broker ended the connection'));
-  socket.on('end', cut);
-  const fromMs = performance.now();
-  socket.write(connectPacket(clientId));
-  let left = messages;
-  let read: Buffer = Buffer.alloc(0);
-  while (left > 0) {
-    const [bytes] = await once(socket, 'data');
-    read = Buffer.concat([read, bytes]);
-    for (let length = lengthOf(read); length !== undefined; length = lengthOf(read)) {
-      const topicEnd = 4 + read.readUInt16BE(2);
-      if ((read.readUInt8(0) & 0xf0) === PUBLISH) {
-        socket.write(Buffer.from([PUBACK, 2, read.readUInt8(topicEnd), read.readUInt8(topicEnd + 1)]));
-        left--;
+/** Like `openClient`, but disconnects afterwards. */
+export async function runClient(port: number, packets: readonly Buffer[]): Promise<void> {
+  await (await openClient(port, packets)).disconnect();
+}
+
+/** Leaves an offline persistent session with one subscription. */
+export const createSession = (port: number, clientId: string, filter: string): Promise<void> =>
+  runClient(port, [connectPacket(clientId), subscribePacket(filter)]);
+
+/** Resumes a session and receives `count` messages. Returns the milliseconds from connecting to the last message. */
+export async function receiveQueued(port: number, clientId: string, count: number): Promise<number> {
+  const startedAt = performance.now();
+  const connection = new Connection(port);
+  connection.socket.write(connectPacket(clientId));
+  let input: Buffer = Buffer.alloc(0);
+  for (let received = 0; received < count; ) {
+    input = Buffer.concat([input, await connection.read()]);
+    while (input.length >= 2 && input.length >= 2 + input.readUInt8(1)) {
+      if ((input.readUInt8(0) & 0xf0) === PUBLISH) {
+        const topicEnd = 4 + input.readUInt16BE(2);
+        connection.socket.write(packet(PUBACK, [input.subarray(topicEnd, topicEnd + 2)]));
+        received++;
       }
-      read = read.subarray(length);
+      input = input.subarray(2 + input.readUInt8(1));
     }
   }
-  const tookMs = performance.now() - fromMs;
-  socket.off('end', cut);
-  const closed = once(socket, 'close');
-  socket.end(DISCONNECT);
-  await closed;
-  return tookMs;
+  const durationMs = performance.now() - startedAt;
+  await connection.disconnect();
+  return durationMs;
 }
 
-/** Of the first packet; undefined while it is not whole. */
-function lengthOf(read: Buffer): number | undefined {
-  const length = 2 + (read[1] ?? Number.POSITIVE_INFINITY);
-  return read.length >= length ? length : undefined;
+export interface Messages {
+  readonly count: number;
+  topic(index: number): string;
+  payload?(index: number): Buffer;
 }
 
-const UNACKNOWLEDGED_MAX = 10_000;
-const PACKET_IDS = 60_000;
-
-const AT_ONCE = 1000;
-
-/**
- * Publishes one message to each topic, many under way at a time, and numbers them from `first` on. Resolves when all
- * are acknowledged.
- */
-export async function publishAll(
-  port: number,
-  topicNames: Iterable<string>,
-  {
-    first = 0,
-    payloadOf = endingIn,
-  }: { readonly first?: number; readonly payloadOf?: (number: number) => Buffer } = {},
-): Promise<void> {
-  const packets = function* () {
-    let some: Buffer[] = [];
-    let sent = 0;
-    for (const topicName of topicNames) {
-      some.push(publishPacket(topicName, (sent % PACKET_IDS) + 1, payloadOf(first + sent)));
-      sent++;
-      if (some.length < AT_ONCE) continue;
-      yield { bytes: Buffer.concat(some), count: AT_ONCE };
-      some = [];
-    }
-    yield { bytes: Buffer.concat(some), count: some.length };
-  };
-  await sendAll(port, packets());
-}
-
-/** Publishes messages by the million to these topics in turn. Their packets are made once. */
-export async function publishMillions(port: number, topicNames: readonly string[], messages: number): Promise<void> {
-  const made = Array.from({ length: PACKET_IDS / AT_ONCE }, (_, burst) =>
-    Buffer.concat(
-      Array.from({ length: AT_ONCE }, (_, n) =>
-        publishPacket(topicNames[n % topicNames.length] ?? '', burst * AT_ONCE + n + 1),
-      ),
-    ),
-  );
-  const packets = function* () {
-    for (let burst = 0; burst < messages / AT_ONCE; burst++)
-      yield { bytes: made[burst % made.length] ?? Buffer.alloc(0), count: AT_ONCE };
-  };
-  await sendAll(port, packets());
-}
-
-/** Sends PUBLISH packets. Resolves when all are acknowledged. */
-async function sendAll(
-  port: number,
-  packets: Iterable<{ readonly bytes: Buffer; readonly count: number }>,
-): Promise<void> {
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
-  const closed = once(socket, 'close');
-  socket.write(connectPacket('publisher', 'clean'));
-  await answer(socket);
-  let acknowledgedBytes = 0;
-  let sent = 0;
-  const acknowledged = async (count: number) => {
-    while (acknowledgedBytes < count * 4) {
-      const [bytes] = await once(socket, 'data');
-      acknowledgedBytes += bytes.length;
-    }
-  };
-  for (const { bytes, count } of packets) {
-    socket.write(bytes);
-    sent += count;
-    await acknowledged(sent - UNACKNOWLEDGED_MAX);
+/** Publishes at QoS 1. Resolves when all messages are acknowledged. */
+export async function publishAll(port: number, messages: Messages): Promise<void> {
+  const { count, topic, payload = () => Buffer.alloc(50) } = messages;
+  const connection = await openClient(port, [connectPacket('publisher', 'clean')]);
+  let pubackBytes = 0;
+  for (let sent = 0; sent < count; ) {
+    const batch = Array.from({ length: Math.min(PUBLISH_BATCH, count - sent) }, (_, i) => {
+      const id = ((sent + i) % PACKET_IDS) + 1;
+      return packet(PUBLISH | 2, [text(topic(sent + i)), Buffer.from([id >> 8, id & 0xff]), payload(sent + i)]);
+    });
+    connection.socket.write(Buffer.concat(batch));
+    sent += batch.length;
+    const required = sent === count ? count : sent - IN_FLIGHT_MAX;
+    while (pubackBytes < required * 4) pubackBytes += (await connection.read()).length;
   }
-  await acknowledged(sent);
-  socket.end(DISCONNECT);
-  await closed;
+  await connection.disconnect();
 }
 
-/** Calls `work` with 0 to `count` - 1, so many at once. */
-export async function crowd(count: number, atOnce: number, work: (i: number) => Promise<void>): Promise<void> {
+/** Calls `work` with 0 to `count` - 1, with at most `concurrency` calls in flight. */
+export async function concurrently(
+  count: number,
+  concurrency: number,
+  work: (index: number) => Promise<unknown>,
+): Promise<void> {
   let next = 0;
-  const walk = async () => {
+  const worker = async () => {
     while (next < count) await work(next++);
   };
-  await Promise.all(Array.from({ length: atOnce }, walk));
+  await Promise.all(Array.from({ length: concurrency }, worker));
 }

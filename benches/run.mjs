@@ -1,50 +1,129 @@
 #!/usr/bin/env node
-// `pnpm bench [name …]`: runs the benchmarks named (all without a name), one after the other, and writes each one's
-// section of RESULTS.md with the date and the machine. `--quick` runs fewer rounds and writes nothing; `--rounds=N`
-// and, for mqtt, journal and bridges, `--scenarios=A,B` choose.
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+// `pnpm bench [section …]` builds the workspace, runs the sections and writes their tables to RESULTS.md.
+// docs/contributing/benchmarking.md describes the options.
+//
+// Each section runs in its own process group, which is killed when the section ends or times out. A failed section
+// therefore leaves no process behind and does not affect the next section.
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { cpus, release, tmpdir, totalmem } from 'node:os';
-import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
+import { buildWorkspace, root } from '../scripts/artefact.mjs';
 
-const here = dirname(fileURLToPath(import.meta.url));
-const BENCHES = ['startup', 'tarball', 'journal', 'meta', 'mqtt', 'cores', 'sessions', 'load', 'bridges', 'cluster'];
+/** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
+const SECTIONS = {
+  mqtt: 15,
+  sessions: 6,
+  startup: 7,
+  cluster: 5,
+  journal: 4,
+  meta: 4,
+  bridges: 4,
+  cores: 3,
+  load: 3,
+  tarball: 3,
+};
+const ROUNDS = 5;
+/** Time after the limit in which a section can finish its current measurement and report. */
+const GRACE_MS = 150_000;
+const RESULTS = join(root, 'benches/RESULTS.md');
 
-const args = process.argv.slice(2);
-const quick = args.includes('--quick');
-const option = (name) => args.find((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3);
-const rounds = option('rounds') === undefined ? undefined : Number(option('rounds'));
-const scenarios = option('scenarios');
-const names = args.filter((arg) => !arg.startsWith('--'));
-const unknown = names.filter((name) => !BENCHES.includes(name));
-if (unknown.length > 0) {
-  console.error(`There is no benchmark ${unknown.join(', ')}: name one of ${BENCHES.join(', ')}`);
+const { values: options, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    quick: { type: 'boolean', default: false },
+    built: { type: 'boolean', default: false },
+    rounds: { type: 'string' },
+    scenarios: { type: 'string' },
+  },
+});
+const rounds = Number(options.rounds ?? (options.quick ? 1 : ROUNDS));
+const unknown = positionals.filter((name) => !Object.hasOwn(SECTIONS, name));
+if (unknown.length > 0) exitWithUsage(`Unknown section ${unknown}. The sections are: ${Object.keys(SECTIONS)}.`);
+if (!Number.isInteger(rounds) || rounds < 1) exitWithUsage('--rounds must be a positive integer.');
+const isFullRun = positionals.length === 0;
+const writesResults = !options.quick && options.scenarios === undefined && rounds >= ROUNDS;
+const environment = describeEnvironment();
+
+// The bundles are inside the repository so that their imports resolve.
+const bundles = mkdtempSync(join(root, 'benches/.run-'));
+let running;
+process.on('exit', () => {
+  cleanUpSection();
+  rmSync(bundles, { recursive: true, force: true });
+});
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
+
+const summary = [];
+const peers = new Set();
+if (!options.built) buildWorkspace();
+summary.push(`build: ${process.uptime().toFixed(0)} s`);
+for (const name of isFullRun ? Object.keys(SECTIONS) : positionals) {
+  console.error(`\n== ${name}`);
+  const startedAt = performance.now();
+  const report = await runSection(name).catch((error) => ({ failures: [`${name}: ${error.message}`] }));
+  cleanUpSection();
+  const { markdown = '', comparison = '', failures } = report;
+  const text = [markdown, ...failures.map((failure) => `**Failed:** ${failure}`)].join('\n\n').trim();
+  const duration = `${name}: ${((performance.now() - startedAt) / 1000).toFixed(0)} s, ${failures.length} failures`;
+  console.log([text, comparison, duration].filter(Boolean).join('\n\n'));
+  summary.push(duration);
+  for (const peer of report.peers ?? []) peers.add(peer);
+  if (failures.length > 0) process.exitCode = 1;
+  if (writesResults) writeResults(name, text);
+}
+console.log(`\n${summary.join('\n')}\ntotal: ${(process.uptime() / 60).toFixed(1)} min`);
+
+function exitWithUsage(message) {
+  console.error(message);
   process.exit(64);
 }
 
-const scratch = mkdtempSync(join(here, '.run-'));
-/** What brokers keep: gigabytes in some of them. */
-const data = mkdtempSync(join(tmpdir(), 'robustmq-bench-'));
-process.on('exit', () => {
-  for (const directory of [scratch, data]) rmSync(directory, { recursive: true, force: true });
-});
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130));
-for (const name of names.length > 0 ? names : BENCHES) {
-  console.error(`\n== ${name}`);
-  const { run } = await load(name);
-  const section = await run({ quick, rounds, scenarios, scratch: mkdtempSync(join(data, `${name}-`)) });
-  console.log(section);
-  if (!quick) record(name, section);
+async function runSection(name) {
+  const bundle = await bundleSection(name);
+  const scratch = mkdtempSync(join(tmpdir(), `robustmq-bench-${name}-`));
+  chmodSync(scratch, 0o755); // PostgreSQL runs as another user
+  const limitMs = SECTIONS[name] * 60_000 * Math.max(1, rounds / ROUNDS);
+  const reportFile = join(scratch, 'report.json');
+  const context = { quick: options.quick, rounds, scenarios: options.scenarios?.split(','), scratch };
+  const child = spawn(process.execPath, [bundle, JSON.stringify({ context, limitMs, reportFile })], {
+    cwd: root,
+    detached: true,
+    stdio: ['ignore', 'inherit', 'inherit'],
+    env: { ...process.env, TMPDIR: scratch },
+    timeout: limitMs + GRACE_MS,
+    killSignal: 'SIGKILL',
+  });
+  running = { group: child.pid, scratch };
+  const [code, signal] = await once(child, 'exit');
+  if (!existsSync(reportFile)) throw new Error(`the section crashed or timed out (${signal ?? code})`);
+  return JSON.parse(readFileSync(reportFile, 'utf8'));
 }
-process.exit(0);
 
-/** The benchmarks are TypeScript over the packages' sources: bundled beside this file, so that node_modules resolve. */
-async function load(name) {
-  const outfile = join(scratch, `${name}.mjs`);
+function cleanUpSection() {
+  if (running === undefined) return;
+  const { group, scratch } = running;
+  running = undefined;
+  try {
+    process.kill(-group, 'SIGKILL');
+  } catch {
+    // All processes of the group have exited.
+  }
+  try {
+    rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
+  } catch (error) {
+    console.error(`Cannot remove ${scratch}: ${error.message}`);
+  }
+}
+
+async function bundleSection(name) {
+  const outfile = join(bundles, `${name}.mjs`);
+  const contents = `import { run } from './${name}.bench.ts'; import { main } from './section.ts'; await main(run);`;
   await build({
-    entryPoints: [join(here, `${name}.bench.ts`)],
+    stdin: { contents, resolveDir: join(root, 'benches') },
     outfile,
     bundle: true,
     platform: 'node',
@@ -52,35 +131,34 @@ async function load(name) {
     target: 'node20.19',
     conditions: ['@robustmq/source'],
     external: ['level', 'classic-level', 'memory-level', 'mqtt', 'aedes', 'ws'],
-    // CommonJS packages inside an ESM bundle still ask for require.
+    // CommonJS packages inside an ESM bundle need `require`.
     banner: {
       js: "import { createRequire as __createRequire } from 'node:module'; const require = __createRequire(import.meta.url);",
     },
     logLevel: 'warning',
   });
-  return await import(pathToFileURL(outfile).href);
+  return outfile;
 }
 
-function record(name, section) {
-  const file = join(here, 'RESULTS.md');
-  const text = readFileSync(file, 'utf8');
-  const begin = `<!-- ${name} -->`;
-  const end = `<!-- /${name} -->`;
-  const head = `${new Date().toISOString().slice(0, 10)}, commit ${commit()}, ${machine()}. \`npx pnpm bench ${name}\``;
-  const block = `${begin}\n\n${head}\n\n${section.trim()}\n\n${end}`;
-  const at = text.indexOf(begin);
-  const updated =
-    at === -1
-      ? `${text.trimEnd()}\n\n## ${name}\n\n${block}\n`
-      : text.slice(0, at) + block + text.slice(text.indexOf(end) + end.length);
-  writeFileSync(file, updated);
+/** A full run writes the page header. A single section states its own environment if the header names another one. */
+function writeResults(name, text) {
+  let page = readFileSync(RESULTS, 'utf8');
+  const line = `Measured on ${new Date().toISOString().slice(0, 10)} at ${environment}.`;
+  if (isFullRun)
+    page = replaceBlock(page, 'run', `${line}\nRounds: ${rounds}. Peers: ${[...peers].join(', ') || 'none'}.`);
+  const matchesHeader = page.slice(0, page.indexOf('<!-- /run -->')).includes(environment);
+  writeFileSync(RESULTS, replaceBlock(page, name, matchesHeader ? text : `${line}\n\n${text}`));
 }
 
-function commit() {
-  return execFileSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: here, encoding: 'utf8' }).trim();
+function replaceBlock(page, name, text) {
+  const block = new RegExp(`<!-- ${name} -->.*<!-- /${name} -->`, 's');
+  return page.replace(block, () => `<!-- ${name} -->\n${text}\n<!-- /${name} -->`);
 }
 
-function machine() {
-  const [cpu] = cpus();
-  return `${cpus().length} × ${cpu?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GiB, Linux ${release()}, Node ${process.version}`;
+function describeEnvironment() {
+  const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim();
+  const isModified = git('status', '--porcelain', '--untracked-files=no', '--', ':!*.md') !== '';
+  const commit = `commit ${git('rev-parse', '--short', 'HEAD')}${isModified ? ' with local changes' : ''}`;
+  const hardware = `${cpus().length} cores (${cpus()[0]?.model.trim()}), ${Math.round(totalmem() / 2 ** 30)} GiB`;
+  return `${commit}: ${hardware}, Linux ${release()}, Node ${process.version}`;
 }

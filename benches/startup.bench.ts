@@ -1,110 +1,74 @@
-// From starting the process to its line "ready": the all-in-one server, on an empty and on a used directory, and with a
-// GiB of messages that wait for a session, after an orderly stop and after kill -9.
-// How long Node takes to start and do nothing says how fast the machine is just now.
+// Measures the time from starting the server to its first CONNACK: with no data, and after kill -9 with a backlog.
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { connectAsync } from 'mqtt';
-import { type BenchContext, spread, table } from './statistics.js';
+import { Broker, type BrokerKind, builds } from './brokers.js';
+import { elapsedMs, pinToClientCore, stop } from './processes.js';
+import { createSession, publishAll, receiveQueued } from './raw-clients.js';
+import { Samples } from './samples.js';
+import { attempt, type BenchContext, interleave, type Report } from './section.js';
+import { LoadGenerator } from './workloads.js';
 
-const LAUNCHER = join(process.cwd(), 'apps/robust-server/dist/bin/robust-server');
-const PORTS = ['grpc.bind', 'http.bind', 'mqtt.listeners.tcp.bind', 'mqtt.listeners.ws.bind'].flatMap((key) => [
-  '--set',
-  `${key}=127.0.0.1:0`,
-]);
-const PAYLOAD = Buffer.alloc(8192, '.');
-const GIB_OF_MESSAGES = 2 ** 30 / PAYLOAD.length;
-/** Published without waiting for each. */
-const AT_ONCE = 512;
+const PAYLOAD_BYTES = 4000;
+const BACKLOG_MESSAGES = 5e9 / PAYLOAD_BYTES;
+/** Published before each kill -9, so that every round interrupts a server that has written recently. */
+const RECENT_MESSAGES = 5000;
+const FILL_TIMEOUT_MS = 180_000;
 
-interface Started {
-  readonly tookMs: number;
-  readonly server: ChildProcess;
-  /** host:port of MQTT. */
-  readonly mqtt: string;
-}
+const ROWS = {
+  empty: { title: 'Empty data directory: first CONNACK, ms' },
+  accepted: { title: 'After `kill -9` with 5 GB queued: first CONNACK, ms', target: '5,000' },
+  delivered: { title: 'After `kill -9` with 5 GB queued: a returning session has its messages, ms' },
+};
 
-export async function run({ quick, scratch, ...asked }: BenchContext): Promise<string> {
-  const rounds = asked.rounds ?? (quick ? 3 : 15);
-  const [node, empty, used]: [number[], number[], number[]] = [[], [], []];
-  const [stopped, killed]: [number[], number[]] = [[], []];
-  for (let round = 0; round < rounds; round++) {
-    node.push(await startNode());
-    const dataPath = mkdtempSync(join(scratch, 'data-'));
-    empty.push(await startAndEnd(dataPath, 'SIGTERM'));
-    used.push(await startAndEnd(dataPath, 'SIGTERM'));
-    rmSync(dataPath, { recursive: true });
+export async function run(context: BenchContext): Promise<Report> {
+  const { quick, rounds } = context;
+  const generator = new LoadGenerator(context);
+  const samples = new Samples(ROWS, rounds);
+  const enqueue = ({ port, process }: Broker, count: number) => {
+    const flags = `--persistent --no-drain --prefix backlog --pubs 10 --size ${PAYLOAD_BYTES} --count ${count}`;
+    return generator.run(flags, { port, pids: [process.pid] }, FILL_TIMEOUT_MS);
+  };
+  pinToClientCore();
+
+  for (const [kind, round] of interleave(builds(), rounds))
+    await attempt(`${kind.name}, empty directory`, async () => {
+      const startedAt = performance.now();
+      const broker = await Broker.start(kind);
+      samples.recorder(kind.name, round)('empty', performance.now() - startedAt);
+      await broker.remove();
+    });
+
+  // Each round has a device of its own, with one message before the backlog and one after it.
+  const crash = async (broker: Broker, nextRound: number) => {
+    await enqueue(broker, RECENT_MESSAGES);
+    await publishAll(broker.port, { count: 1, topic: () => `device/${nextRound}` });
+    await stop(broker.process);
+  };
+  const fill = async (kind: BrokerKind) => {
+    const broker = await Broker.start(kind);
+    for (let round = 0; round < rounds; round++) await createSession(broker.port, `device${round}`, `device/${round}`);
+    await publishAll(broker.port, { count: rounds, topic: (round) => `device/${round}` });
+    await enqueue(broker, quick ? RECENT_MESSAGES : BACKLOG_MESSAGES);
+    await crash(broker, 0);
+    return { name: kind.name, broker };
+  };
+  const filled: Awaited<ReturnType<typeof fill>>[] = [];
+  for (const kind of builds()) {
+    const server = await attempt(`${kind.name}, backlog`, () => fill(kind), FILL_TIMEOUT_MS);
+    if (server !== undefined) filled.push(server);
   }
-  const full = mkdtempSync(join(scratch, 'full-'));
-  await fill(full);
-  for (let round = 0; round < Math.ceil(rounds / 3); round++) {
-    stopped.push(await startAndEnd(full, 'SIGKILL'));
-    killed.push(await startAndEnd(full, 'SIGTERM'));
+
+  const failed = new Set<Broker>();
+  for (const [{ name, broker }, round] of interleave(filled, rounds)) {
+    if (failed.has(broker)) continue;
+    const succeeded = await attempt(`${name}, restart`, async () => {
+      const record = samples.recorder(name, round);
+      const acceptedMs = await elapsedMs(() => broker.restart());
+      record('accepted', acceptedMs);
+      record('delivered', acceptedMs + (await receiveQueued(broker.port, `device${round}`, 2)));
+      await crash(broker, round + 1);
+      return true;
+    });
+    if (!succeeded) failed.add(broker); // the next round's message was not published
   }
-  const row = (name: string, of: readonly number[], bounds = ['', '']) => [
-    name,
-    spread(of),
-    ...bounds,
-    String(of.length),
-  ];
-  return table(
-    ['start to ready', 'ms (min / median / max)', 'floor', 'goal', 'rounds'],
-    [
-      row('node -e 0', node),
-      row('empty directory', empty, ['1,000', '400']),
-      row('second start of the same', used, ['1,000', '400']),
-      row('1 GiB of messages that wait for a session', stopped, ['3,000', '1,500']),
-      row('the same after kill -9', killed, ['3,000', '1,500']),
-    ],
-  );
-}
-
-async function startNode(): Promise<number> {
-  const from = performance.now();
-  await once(spawn(process.execPath, ['-e', '0']), 'close');
-  return performance.now() - from;
-}
-
-async function start(dataPath: string): Promise<Started> {
-  const from = performance.now();
-  const flags = ['start', '--data-path', dataPath, '--set', 'log.format=json', ...PORTS];
-  const server = spawn(LAUNCHER, flags, { stdio: ['ignore', 'pipe', 'inherit'] });
-  for await (const line of createInterface({ input: server.stdout })) {
-    if (!line.includes('"msg":"ready"')) continue;
-    const tookMs = performance.now() - from;
-    server.stdout.resume();
-    return { tookMs, server, mqtt: JSON.parse(line).mqtt };
-  }
-  throw new Error('the server ended before it was ready');
-}
-
-async function end({ server }: Started, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-  const closed = once(server, 'close');
-  server.kill(signal);
-  await closed;
-}
-
-async function startAndEnd(dataPath: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<number> {
-  const started = await start(dataPath);
-  await end(started, signal);
-  return started.tookMs;
-}
-
-async function fill(dataPath: string): Promise<void> {
-  const started = await start(dataPath);
-  const url = `mqtt://${started.mqtt}`;
-  const away = { clientId: 'away', clean: false, properties: { sessionExpiryInterval: 86_400 } };
-  const subscriber = await connectAsync(url, { ...away, protocolVersion: 5 });
-  await subscriber.subscribeAsync('#', { qos: 1 });
-  await subscriber.endAsync();
-  const publisher = await connectAsync(url, { protocolVersion: 5 });
-  for (let sent = 0; sent < GIB_OF_MESSAGES; sent += AT_ONCE) {
-    const topics = Array.from({ length: AT_ONCE }, (_, index) => `site/${index}`);
-    await Promise.all(topics.map((topic) => publisher.publishAsync(topic, PAYLOAD, { qos: 1 })));
-  }
-  await publisher.endAsync();
-  await end(started, 'SIGTERM');
+  return { markdown: samples.byRow(), comparison: samples.comparison() };
 }

@@ -1,17 +1,15 @@
-// What a user downloads.
+// Measures the size of the release archives.
 
 import { execFileSync } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type BenchContext, table } from './statistics.js';
+import { format } from './samples.js';
+import type { BenchContext, Report } from './section.js';
 
-export async function run({ scratch }: BenchContext): Promise<string> {
-  execFileSync(process.execPath, ['scripts/package.mjs', '--out', scratch], { stdio: ['ignore', 'ignore', 'inherit'] });
-  const rows = readdirSync(scratch).map((name) => [
-    name,
-    (statSync(join(scratch, name)).size / 1e6).toFixed(2),
-    '10',
-    '4',
-  ]);
-  return table(['archive', 'MB', 'floor', 'goal'], rows);
+export async function run({ scratch }: BenchContext): Promise<Report> {
+  const args = ['scripts/package.mjs', '--built', '--out', scratch];
+  execFileSync(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'], timeout: 150_000 });
+  const archives = readdirSync(scratch).filter((name) => name.endsWith('gz'));
+  const lines = archives.map((name) => `- \`${name}\`: ${format(statSync(join(scratch, name)).size / 1e6)} MB`);
+  return { markdown: lines.join('\n') };
 }

@@ -1,0 +1,137 @@
+// Configures and starts the brokers under test.
+
+import type { ChildProcess } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir, userInfo } from 'node:os';
+import { join, resolve } from 'node:path';
+import { findPeer } from './peers.js';
+import { freePort, launch, pinned, poll, SERVER_CORE, stop, waitForPort } from './processes.js';
+import { connectPacket, runClient } from './raw-clients.js';
+import { EARLIER, OURS } from './samples.js';
+
+export const LAUNCHER = resolve('apps/robust-server/dist/bin/robust-server');
+
+export interface BrokerKind {
+  readonly name: string;
+  readonly env?: NodeJS.ProcessEnv;
+  command(port: number, directory: string): Promise<readonly string[]>;
+}
+
+/** A broker on the server core. It keeps its port and data directory across restarts. */
+export class Broker {
+  readonly port: number;
+  readonly #kind: BrokerKind;
+  readonly #directory = mkdtempSync(join(tmpdir(), 'broker-'));
+  #process: ChildProcess | undefined;
+
+  private constructor(kind: BrokerKind, port: number) {
+    this.#kind = kind;
+    this.port = port;
+  }
+
+  static async start(kind: BrokerKind): Promise<Broker> {
+    const broker = new Broker(kind, await freePort());
+    await broker.restart();
+    return broker;
+  }
+
+  get process(): ChildProcess {
+    if (this.#process === undefined) throw new TypeError('the broker has not been started');
+    return this.#process;
+  }
+
+  /** Starts the stopped broker. Resolves when it has accepted an MQTT client. */
+  async restart(): Promise<void> {
+    const command = await this.#kind.command(this.port, this.#directory);
+    this.#process = launch(pinned(SERVER_CORE, command), this.#kind.env);
+    await waitForPort(this.#process, this.port);
+    await poll('a CONNACK', () => runClient(this.port, [connectPacket(`probe${this.port}`, 'clean')]).then(() => true));
+  }
+
+  /** Kills the broker and deletes its data. */
+  async remove(): Promise<void> {
+    await stop(this.process);
+    rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
+
+export const setFlags = (settings: readonly string[]): string[] => settings.flatMap((setting) => ['--set', setting]);
+
+/** Our server with default settings, except for its ports and `settings`. */
+export function robustmq(settings: readonly string[] = [], launcher = LAUNCHER): BrokerKind {
+  return {
+    name: OURS,
+    command: async (port, directory) => {
+      const ports = { 'mqtt.listeners.tcp.bind': port, 'grpc.bind': await freePort(), 'http.bind': await freePort() };
+      const binds = Object.entries(ports)
+        .filter(([key]) => !settings.some((setting) => setting.startsWith(key)))
+        .map(([key, value]) => `${key}=127.0.0.1:${value}`);
+      const flags = setFlags([...binds, 'mqtt.listeners.ws.bind=off', ...settings]);
+      return [launcher, 'start', '--data-path', directory, ...flags];
+    },
+  };
+}
+
+/** Returns this build, and the build that BENCH_EARLIER_SERVER names. */
+export function builds(): BrokerKind[] {
+  const earlier = process.env['BENCH_EARLIER_SERVER'];
+  return [robustmq(), ...(earlier ? [{ ...robustmq([], earlier), name: EARLIER }] : [])];
+}
+
+/** Returns Mosquitto if it is installed. Its queue is unlimited, so that it drops no message. */
+export function mosquitto(settings: readonly string[]): BrokerKind[] {
+  return findPeer('Mosquitto').map(({ name, program }) => ({
+    name,
+    command: async (port, directory) => {
+      const lines = [
+        `listener ${port} 127.0.0.1`,
+        `user ${userInfo().username}`,
+        `persistence_location ${directory}/`,
+        'allow_anonymous true',
+        'max_queued_messages 0',
+        'set_tcp_nodelay true',
+        'log_type error',
+        ...settings,
+      ];
+      return [program, '-c', writeConfig(directory, lines)];
+    },
+  }));
+}
+
+/** Returns FlashMQ if it is installed, with one thread and the largest queue that it allows. */
+export function flashmq(): BrokerKind[] {
+  return findPeer('FlashMQ').map(({ name, program }) => ({
+    name,
+    command: async (port, directory) => {
+      const lines = [
+        'allow_anonymous true',
+        'thread_count 1',
+        'quiet true',
+        'max_qos_msg_pending_per_client 65535',
+        'max_qos_bytes_pending_per_client 1000000000',
+        'listen {',
+        'protocol mqtt',
+        'inet_protocol ip4',
+        'inet4_bind_address 127.0.0.1',
+        `port ${port}`,
+        'tcp_nodelay true',
+        '}',
+      ];
+      return [program, '-c', writeConfig(directory, lines)];
+    },
+  }));
+}
+
+export const bareForwarder: BrokerKind = {
+  name: 'Bare Node',
+  command: async (port, directory) => {
+    const program = resolve('benches/bare-forwarder.mjs');
+    return [process.execPath, program, String(port), join(directory, 'log')];
+  },
+};
+
+function writeConfig(directory: string, lines: readonly string[]): string {
+  const file = join(directory, 'broker.conf');
+  writeFileSync(file, `${lines.join('\n')}\n`);
+  return file;
+}

@@ -1,0 +1,110 @@
+// Starts, measures and stops child processes. Linux only.
+
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { cpus } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+export const SERVER_CORE = 0;
+export const CLIENT_CORE = 1;
+const POLL_INTERVAL_MS = 10;
+const POLL_TIMEOUT_MS = 60_000;
+const CAN_PIN = cpus().length > 1 && spawnSync('taskset', ['-V']).error === undefined;
+
+const children: ChildProcess[] = [];
+/** Below the ephemeral range, so that no outgoing connection takes a port before its server binds it. */
+let nextPort = 20_000 + (process.pid % 10) * 1000;
+
+export function pinned(core: number, command: readonly string[]): readonly string[] {
+  return CAN_PIN ? ['taskset', '-c', String(core), ...command] : command;
+}
+
+/** Keeps the clients in this process off the server's core. */
+export function pinToClientCore(): void {
+  if (CAN_PIN) spawnSync('taskset', ['-a', '-c', '-p', String(CLIENT_CORE), String(process.pid)]);
+}
+
+/** Starts a process. Its standard error is shown only if it exits with an error. */
+export function launch([program = '', ...args]: readonly string[], env: NodeJS.ProcessEnv = {}): ChildProcess {
+  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], env: { ...process.env, ...env } });
+  let output = '';
+  child.stderr.on('data', (chunk) => {
+    output = (output + chunk).slice(-2000);
+  });
+  child.on('error', (error) => console.error(error.message));
+  child.on('close', (code) => code && console.error(`${program} exited with ${code}:\n${output}`));
+  children.push(child);
+  return child;
+}
+
+export const isRunning = (child: ChildProcess): boolean => child.exitCode === null && child.signalCode === null;
+
+export async function stop(child: ChildProcess, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
+  if (!isRunning(child)) return;
+  child.kill(signal);
+  await once(child, 'exit');
+}
+
+export const processCount = (): number => children.length;
+
+/** Kills the processes that were launched after `processCount()` returned `count`. */
+export async function killProcessesAfter(count: number): Promise<void> {
+  await Promise.all(children.slice(count).map((child) => stop(child)));
+}
+
+/** Calls `probe` until it returns true. An error counts as false. */
+export async function poll(what: string, probe: () => Promise<boolean>, intervalMs = POLL_INTERVAL_MS): Promise<void> {
+  const deadlineMs = performance.now() + POLL_TIMEOUT_MS;
+  while (!(await probe().catch(() => false))) {
+    if (performance.now() > deadlineMs) throw new Error(`timed out waiting for ${what}`);
+    await sleep(intervalMs);
+  }
+}
+
+export async function freePort(): Promise<number> {
+  for (;;) {
+    const port = nextPort++;
+    const server = createServer().listen(port, '127.0.0.1');
+    try {
+      await once(server, 'listening');
+    } catch {
+      continue; // in use
+    }
+    await once(server.close(), 'close');
+    return port;
+  }
+}
+
+export async function waitForPort(server: ChildProcess, port: number): Promise<void> {
+  await poll(`port ${port}`, async () => {
+    if (!isRunning(server)) return true;
+    const socket = connect(port, '127.0.0.1');
+    await once(socket, 'connect');
+    socket.destroy();
+    return true;
+  });
+  if (!isRunning(server)) throw new Error('the server exited during startup');
+}
+
+/** Returns the CPU time in microseconds that the threads of a process use while `work` runs. */
+export async function cpuMicroseconds({ pid }: ChildProcess, work: () => Promise<unknown>): Promise<number> {
+  const usedNs = () =>
+    readdirSync(`/proc/${pid}/task`)
+      .map((thread) => Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10))
+      .reduce((sum, ns) => sum + ns);
+  const beforeNs = usedNs();
+  await work();
+  return (usedNs() - beforeNs) / 1000;
+}
+
+export function residentMib({ pid }: ChildProcess): number {
+  return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
+}
+
+export async function elapsedMs(work: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now();
+  await work();
+  return performance.now() - startedAt;
+}

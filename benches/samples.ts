@@ -1,0 +1,111 @@
+// Collects measurements by row, contender and round, and formats them as Markdown tables.
+
+export const OURS = 'RobustMQ';
+export const EARLIER = 'earlier build';
+
+export interface Row {
+  readonly title: string;
+  /** The default is `lower`. */
+  readonly better?: 'lower' | 'higher';
+  readonly target?: string;
+}
+
+export class Samples<Key extends string> {
+  readonly #rows: ReadonlyMap<string, Row>;
+  readonly #rounds: number;
+  /** By contender and row; each list is indexed by round. */
+  readonly #values = new Map<string, Map<string, number[]>>();
+
+  constructor(rows: Readonly<Record<Key, Row>>, rounds: number) {
+    this.#rows = new Map(Object.entries(rows));
+    this.#rounds = rounds;
+  }
+
+  /** Returns a function that records the values of one contender in one round. */
+  recorder(contender: string, round: number): (row: Key, value: number) => void {
+    const rows = this.#values.get(contender) ?? new Map<string, number[]>();
+    this.#values.set(contender, rows);
+    return (row, value) => {
+      const values = rows.get(row) ?? [];
+      values[round] = value;
+      rows.set(row, values);
+      console.error(`round ${round + 1}, ${contender}, ${this.#rows.get(row)?.title}: ${format(value)}`);
+    };
+  }
+
+  /** Formats a table with one column per contender. A peer's cell has its median and our ratio to it. */
+  byRow(): string {
+    const peers = [...this.#values.keys()].filter((name) => name !== OURS && name !== EARLIER);
+    const hasTargets = [...this.#rows.values()].some(({ target }) => target !== undefined);
+    const lines = [...this.#rows].flatMap(([row, { title, target = '' }]) => {
+      const cells = [this.#range(OURS, row), ...peers.map((peer) => this.#peerCell(peer, row))];
+      return cells.some(Boolean) ? [[title, ...cells, ...(hasTargets ? [target] : [])]] : [];
+    });
+    return table(['Measurement', OURS, ...peers, ...(hasTargets ? ['Target'] : [])], lines);
+  }
+
+  /** Formats a table with one line per contender. */
+  byContender(heading: string): string {
+    const rows = [...this.#rows.keys()];
+    const lines = [...this.#values.keys()].map((name) => [name, ...rows.map((row) => this.#range(name, row))]);
+    return table([heading, ...[...this.#rows.values()].map(({ title }) => title)], lines);
+  }
+
+  /** Formats the comparison with the earlier build. Returns an empty string if no such build took part. */
+  comparison(): string {
+    if (!this.#values.has(EARLIER)) return '';
+    const lines = [...this.#rows].flatMap(([row, { title }]) => {
+      const ratios = this.#ratios(EARLIER, row);
+      const cells = [this.#range(OURS, row), this.#range(EARLIER, row), range(ratios) + this.#roundsNote(ratios)];
+      return cells.some(Boolean) ? [[title, ...cells]] : [];
+    });
+    return table(['Measurement', OURS, EARLIER, 'Ratio (above 1 is better)'], lines);
+  }
+
+  #byRound(contender: string, row: string): readonly number[] {
+    return this.#values.get(contender)?.get(row) ?? [];
+  }
+
+  #range(contender: string, row: string): string {
+    const values = this.#byRound(contender, row).filter(Number.isFinite);
+    return range(values) + this.#roundsNote(values);
+  }
+
+  #peerCell(peer: string, row: string): string {
+    const ratios = this.#ratios(peer, row);
+    if (ratios.length === 0) return this.#range(peer, row);
+    const values = this.#byRound(peer, row).filter(Number.isFinite);
+    return `${format(median(values))} (**${median(ratios).toFixed(2)}×**)${this.#roundsNote(ratios)}`;
+  }
+
+  /** Returns the ratio within each round, oriented so that a value above 1 means that our build is better. */
+  #ratios(other: string, row: string): number[] {
+    const theirs = this.#byRound(other, row);
+    const exponent = this.#rows.get(row)?.better === 'higher' ? 1 : -1;
+    return this.#byRound(OURS, row)
+      .map((ours, round) => (ours / (theirs[round] ?? Number.NaN)) ** exponent)
+      .filter(Number.isFinite);
+  }
+
+  #roundsNote({ length }: readonly number[]): string {
+    return length > 0 && length < this.#rounds ? `, ${length} of ${this.#rounds} rounds` : '';
+  }
+}
+
+export function median(values: readonly number[]): number {
+  const sorted = [...values].sort((a, b) => a - b);
+  const half = sorted.length / 2;
+  return ((sorted[Math.ceil(half) - 1] ?? Number.NaN) + (sorted[Math.floor(half)] ?? Number.NaN)) / 2;
+}
+
+export const format = (value: number): string => value.toLocaleString('en-US', { maximumSignificantDigits: 3 });
+
+function range(values: readonly number[]): string {
+  if (values.length < 2) return values.map(format).join('');
+  return `${format(median(values))} (${format(Math.min(...values))}–${format(Math.max(...values))})`;
+}
+
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`;
+  return [line(head), line(head.map(() => '---')), ...rows.map(line)].join('\n');
+}
