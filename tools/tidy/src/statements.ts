@@ -6,7 +6,7 @@ import { dottedName, type SourceFile, type SyntaxNode, walk } from './source-fil
 /** How many values an index.ts may export: more is a list nobody reads. Types are named as programs need them. */
 const EXPORTS_MAX = 35;
 /** Describes an API to servers and pages, a schema for each request and answer. */
-const API = /\/api\/index\.ts$/;
+const API = /\/api-schemas\/index\.ts$/;
 
 const USE_AT = 'use at(list, index) of @robustmq/stdx/at, which asserts what a cast only hopes';
 /** Notes that repeat what every index is meant to be. */
