@@ -1,10 +1,11 @@
-// Tells the cluster which journal nodes this client does not reach, so that nodes which it reaches write their shards.
+// Reports in the metadata which journal nodes this client cannot reach, so that their shards move to nodes that it can
+// reach.
 //
 // Invariants:
-//   - A node that does not answer is asked several times first: after a standstill of this process it is the answers
-//     that are late. The next question does not wait for the answer to the one before.
-//   - Who reaches half of the nodes or fewer says nothing: it is cut off itself.
-//   - What was reported is taken back when the node answers, and ends with its lease when this client is gone.
+//   - A node is probed several times before it is reported, because a pause of this process also delays responses.
+//     Probes do not wait for each other.
+//   - A client that reaches no more than half of the nodes reports nothing, because it is probably partitioned itself.
+//   - A report is withdrawn when the node responds, and expires with its lease if this client exits.
 
 import { LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -18,21 +19,21 @@ export interface UnreachedNodesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly meta: Pick<MetaClient, 'put' | 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>;
-  /** Names this client; no other one is called so. */
+  /** The unique id of this client. */
   readonly client: string;
-  /** The node that this client runs on, where it runs on one: that node writes the shards only if no other can. */
+  /** The node on which this client runs, if any. That node takes over the shards only if no other can. */
   readonly nodeId: number | undefined;
-  /** Whether a node says anything within this time. Never rejects. */
+  /** Checks whether a node responds within the timeout. Never rejects. */
   readonly ask: (node: number, timeoutMs: number) => Promise<NodeAnswer>;
-  /** The ids of all registered journal nodes. Rejects when the metadata does not answer. */
+  /** Returns the ids of all registered journal nodes. Rejects if the metadata service does not respond. */
   readonly ids: () => Promise<readonly number[]>;
 }
 
 const ANSWER_MS = 2_000;
-/** Pause between two questions. */
+/** Interval between probes. */
 const PAUSE_MS = 1_000;
 const QUESTIONS_MIN = 3;
-/** The restart of a node takes less, and a pause of its process counts as a death after ten seconds. */
+/** Longer than a node restart, and shorter than the ten seconds after which a paused process counts as dead. */
 const SILENT_MS = 4_000;
 const LEASE_MS = 15_000;
 
@@ -40,7 +41,7 @@ assert(QUESTIONS_MIN * PAUSE_MS > ANSWER_MS, 'after a standstill one of the ques
 
 export class UnreachedNodes {
   readonly #deps: UnreachedNodesDeps;
-  /** Nodes that are being asked. */
+  /** The nodes being probed. */
   readonly #checked = new Set<number>();
   readonly #closed = new AbortController();
 
@@ -48,7 +49,7 @@ export class UnreachedNodes {
     this.#deps = deps;
   }
 
-  /** The node did not answer a call: it is asked until it does, and reported meanwhile. */
+  /** Starts probing a node that did not respond to a call, and reports it while it stays unreachable. */
   check(node: number): void {
     if (this.#closed.signal.aborted || this.#checked.has(node)) return;
     this.#checked.add(node);
@@ -59,7 +60,7 @@ export class UnreachedNodes {
     this.#closed.abort();
   }
 
-  /** Asks the node again and again until it answers. */
+  /** Probes the node until it responds. */
   async #watch(node: number): Promise<void> {
     const { clock, meta, ask, logger } = this.#deps;
     const sinceMs = clock.now();
@@ -91,7 +92,7 @@ export class UnreachedNodes {
     logger.warn({ otherNode: node }, 'this node does not reach a journal node: others are to write its shards');
   }
 
-  /** The silent node is not asked once more. */
+  /** Returns whether this client reaches a majority of the nodes, without probing the silent one again. */
   async #reachesMostWithout(silent: number): Promise<boolean> {
     const { ask, ids } = this.#deps;
     const all = await ids();

@@ -1,11 +1,11 @@
-// A journal node among others, in meta: it says that it lives, takes over what it is told to, removes what it is told
-// to, and, if it is the one, looks after the others (replication-auditor.ts).
+// The periodic heartbeat of a journal node in a cluster. Each round publishes the node's liveness record and picks up
+// its takeover requests. Rounds also trigger file cleanup and, on the elected node, the audit (replication-auditor.ts).
 //
 // Invariants:
-//   - `journal/live/<node>` stands only while the lease of this process is kept alive: others may take it for gone when
-//     it does not. Being taken for gone costs a node its shards and nothing else: fences are at the replicas.
-//   - At most one node audits: the key with its lease says who. Two that both believe it only do work twice, for every
-//     change they make is a transaction.
+//   - `journal/live/<node>` exists only while this process renews its lease. Without it, peers treat the node as down.
+//     That costs the node only its role as writer, because the replicas enforce the fences.
+//   - The auditor is the node that holds a leased key. If two nodes both believe that they hold it, they only duplicate
+//     work, because every change is a transaction.
 
 import { LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -35,33 +35,31 @@ export interface NodeRoundsDeps {
   readonly directory: NodeDirectory;
   readonly auditor: Auditor;
   readonly queue: TakeOverQueue;
-  /** The record of this node; undefined while it can hold and write nothing. */
+  /** Returns this node's liveness record, or undefined if all its disks have failed. */
   readonly self: () => LiveRecord | undefined;
   readonly removal: FileRemoval;
   readonly prng: Prng;
-  /** Looks for shards that are this node's to write and that it does not. */
+  /** Reconciles the local shards with their assignments in the metadata. */
   readonly lookAfterOwn: () => Promise<void>;
-  /** Leaves the shards that this node writes and that are another's by now. */
+  /** Resigns from the shards that another node has taken over. */
   readonly leaveOvertaken: () => Promise<void>;
 }
 
-/** How often the lease is renewed while it lasts: it survives two lost renewals. */
+/** Lease renewals per TTL. The lease survives two lost renewals. */
 const BEATS_PER_LIFE = 4;
-/**
- * Others choose disks by their free space in steps of gigabytes: less than this is not worth a write of the metadata.
- */
+/** Placement compares free space in steps of gigabytes, so smaller changes are not worth a metadata write. */
 const FREE_STEP_BYTES = 64 * MiB;
 /**
- * Time limit for the last calls to the metadata at a stop. Without a majority of the metadata a call takes ten seconds,
- * and the end could not be told anyway.
+ * Timeout for the final metadata calls at shutdown. Without a metadata quorum, a call would take ten seconds and then
+ * fail.
  */
 const STOP_MS_MAX = 1_000;
 const ROUNDS_BETWEEN_REMOVALS = 30;
-/** A sweep reads all of the registry. */
+/** A sweep reads the whole registry. */
 const ROUNDS_BETWEEN_SWEEPS = 800;
-/** Requests to take a shard over that are removed at one time: enough to share the syncs of the metadata. */
+/** Takeover requests deleted concurrently, so that they share the syncs of the metadata service. */
 const FORGOTTEN_AT_ONCE = 128;
-/** The name of these rounds in the log. */
+/** The name of the heartbeat in log messages. */
 const ROUND = "this node's round with meta";
 const AS_KNOWN_HERE = { consistency: 'serializable' } as const;
 
@@ -70,9 +68,9 @@ export class NodeRounds {
   readonly #deps: NodeRoundsDeps;
   readonly #lease: LeaseRenewer;
   #renewal: 'works' | 'fails' = 'works';
-  /** The call that tells the others of this node. One at a time, because each may grant a lease. */
+  /** The in-flight update of the liveness record. Only one runs at a time, because each may acquire a lease. */
   #telling: Promise<void> | undefined;
-  /** The record of this node that the others have as long as the lease lasts. */
+  /** The liveness record as last published under the current lease. */
   #told: string | undefined;
   #timer: Timer | undefined;
   #round: Promise<void> = Promise.resolve();
@@ -82,10 +80,10 @@ export class NodeRounds {
   readonly #ended = new AbortController();
   #audits = false;
   readonly #underWay = new Set<string>();
-  /** The work that did not get on the last time: that is said once, however often it is tried. */
+  /** The tasks whose last run failed. A failure is logged once, however often it is retried. */
   readonly #stuck = new Set<string>();
   readonly #fullNodes: FullNodes;
-  /** Whether something changed since the last audit began. */
+  /** Whether something has changed since the last audit started. */
   #hasNews = false;
 
   constructor(options: NodeRoundsOptions, deps: NodeRoundsDeps) {
@@ -130,7 +128,7 @@ export class NodeRounds {
     return this.#ended.signal.aborted;
   }
 
-  /** Resolves after the first round, whatever came of it. */
+  /** Starts the heartbeat and resolves after the first round, even if that fails. */
   async start(): Promise<void> {
     assert(this.#rounds === 0, 'the rounds of a node begin once');
     for (const watch of this.#watches) watch.start();
@@ -138,7 +136,7 @@ export class NodeRounds {
     await this.#round;
   }
 
-  /** Ends the rounds: the others take this node for gone, and it takes part in nothing new. */
+  /** Stops the heartbeat and revokes the lease, so that peers treat this node as down. */
   async stop(): Promise<void> {
     this.#ended.abort();
     this.#audits = false;
@@ -150,11 +148,11 @@ export class NodeRounds {
 
   async #leave(): Promise<void> {
     await this.#round;
-    await this.#telling?.catch(() => {}); // a renewal may have begun it, and it may have got a lease
+    await this.#telling?.catch(() => {}); // an in-flight update may still acquire a lease
     await this.#lease.revoke().catch(() => {}); // it expires by itself
   }
 
-  /** A round now; the next one follows at its time, or at once when something came up meanwhile. */
+  /** Runs a round now. The next one follows after the interval, or immediately if another was requested meanwhile. */
   #begin(): void {
     if (this.#stopped) return;
     if (this.#pace !== 'waits') {
@@ -177,7 +175,7 @@ export class NodeRounds {
     this.#rounds++;
     try {
       if (this.#lease.id === undefined) await this.#tell();
-      // Both calls end before the next round begins.
+      // Both calls settle before the next round starts.
       for (const done of await Promise.allSettled([this.#tell(), this.#look()]))
         if (done.status === 'rejected') throw done.reason;
       if (this.#renewal === 'works') this.#gotOn(ROUND);
@@ -202,8 +200,8 @@ export class NodeRounds {
   }
 
   /**
-   * Reads what this node has of the metadata: whatever changes there begins another round (#watches), and what is
-   * done about it is a transaction.
+   * Reads the metadata and starts the due tasks. Stale reads are safe, because a change triggers another round
+   * (#watches) and every action is a transaction.
    */
   async #look(): Promise<void> {
     const [audits] = await Promise.all([
@@ -211,7 +209,7 @@ export class NodeRounds {
       this.#lookForTakeOvers(),
       this.#deps.directory.load(AS_KNOWN_HERE),
     ]);
-    if (this.#stopped) return; // nobody waited for the answer
+    if (this.#stopped) return; // stopped during the reads
     this.#fullNodes.look(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
       this.#beside('removal', () => this.#deps.removal.removeTombstoned());
@@ -219,14 +217,16 @@ export class NodeRounds {
     }
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
-    // A node that drains is to be empty soon: with a file left over it could not start again once it was forgotten.
+    // Sweep a draining node more often. With a leftover file, it could not start again after being unregistered.
     if (this.#rounds % (drains ? ROUNDS_BETWEEN_REMOVALS : ROUNDS_BETWEEN_SWEEPS) === 0)
       this.#beside('sweep', () => this.#deps.removal.sweep());
     this.#audits = audits && this.#renewal === 'works';
     if (this.#audits) this.#beside('audit', () => this.#audit());
   }
 
-  /** Long work beside the rounds, so that the lease is renewed meanwhile; one of a kind at a time. */
+  /**
+   * Runs a long task in the background, so that it does not delay the heartbeat. One task of each kind runs at a time.
+   */
   #beside(kind: string, work: () => Promise<void>): void {
     if (this.#underWay.has(kind)) return;
     this.#underWay.add(kind);
@@ -235,7 +235,7 @@ export class NodeRounds {
       .catch((error: unknown) => this.#gaveUp(kind, error))
       .finally(() => {
         this.#underWay.delete(kind);
-        if (this.#hasNews && this.#audits) this.#begin(); // it came up while an audit was under way
+        if (this.#hasNews && this.#audits) this.#begin(); // something changed during the audit
       });
   }
 
@@ -254,8 +254,8 @@ export class NodeRounds {
   }
 
   /**
-   * Called when others took this node for gone: its readers would wait for records that are appended elsewhere. Leaves
-   * the shards at once, and once more those that were being taken over just then.
+   * Resigns from lost shards after the lease has expired. Otherwise local readers would wait for records that are
+   * appended elsewhere. Checks again after one TTL, to catch takeovers that were in progress.
    */
   async #leaveOvertaken(): Promise<void> {
     const { clock, leaveOvertaken } = this.#deps;
@@ -281,10 +281,10 @@ export class NodeRounds {
     const self = this.#deps.self();
     const news = self === undefined ? 'nothing' : inSteps(self);
     if (news === this.#told) return;
-    this.#told = undefined; // until it is certain
+    this.#told = undefined; // unknown until the write is confirmed
     if (self) await meta.put(key, encodeRecord(self), { lease });
     else await meta.delete({ key });
-    if (this.#lease.id === lease) this.#told = news; // else the key went with its lease
+    if (this.#lease.id === lease) this.#told = news; // otherwise the key expired with its lease
   }
 
   async #lookForTakeOvers(): Promise<void> {
@@ -303,12 +303,13 @@ export class NodeRounds {
       );
   }
 
-  /** Whether this node is the one that audits. At most one has the key, as long as its lease lasts. */
+  /** Returns whether this node is the auditor, and tries to acquire the key if it is free. */
   async #holdsAuditorKey(): Promise<boolean> {
     const { meta } = this.#deps;
     const key = JOURNAL_KEYS.auditor;
     const mine = String(this.#options.nodeId);
-    const lease = this.#lease.id; // it may run out meanwhile, and a key without a lease would stay for ever
+    // read once: the lease may expire meanwhile, and a key without a lease would never expire
+    const lease = this.#lease.id;
     if (lease === undefined) return false;
     const found = await meta.get(key, AS_KNOWN_HERE);
     if (found) return found.value.toString() === mine && found.lease === lease;
@@ -318,7 +319,7 @@ export class NodeRounds {
   }
 }
 
-/** A text that changes only when the record changes in something that other nodes act upon. */
+/** Returns a fingerprint of the record that ignores small changes in free space. */
 function inSteps(record: LiveRecord): string {
   const step = (key: string, value: unknown) =>
     key === 'freeBytes' ? Math.floor(Number(value) / FREE_STEP_BYTES) : value;
