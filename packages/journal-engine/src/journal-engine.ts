@@ -24,7 +24,7 @@ import type { RecoveredShard } from './recovery/recover-shards.js';
 import type { JournalRegistry, LoadedRegistry, RegisteredShard } from './registry/journal-registry.js';
 import { ShardRegistration } from './registry/shard-registration.js';
 import { Compactor } from './retention/compactor.js';
-import { RetentionRounds } from './retention/retention-scheduler.js';
+import { RetentionScheduler } from './retention/retention-scheduler.js';
 import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { ShardTrimmer } from './retention/shard-trimmer.js';
@@ -45,24 +45,24 @@ import { assertClaim, type StorageClaims } from './shard/storage-claims.js';
 import { AbortableStore } from './tier/abortable-store.js';
 import { OrphanCollector } from './tier/orphan-collector.js';
 import { SegmentUploader } from './tier/segment-uploader.js';
-import { Tierer } from './tier/tiering-scheduler.js';
+import { TieringScheduler } from './tier/tiering-scheduler.js';
 
 /** The arguments of createShard(). */
-interface WantedShard {
+interface ShardRequest {
   readonly config: ShardConfig;
   readonly by: Claim | undefined;
 }
 
 /** Errors that a deposed writer may raise because it has missed the appends of its successor. */
-const DEPENDS_ON_ALL: ReadonlySet<string> = new Set(['SEQUENCE_GAP', 'END_MOVED']);
+const STALE_WRITER_CODES: ReadonlySet<string> = new Set(['SEQUENCE_GAP', 'END_MOVED']);
 /** Errors from a disk that accepts no writes. */
-const OF_THE_DISK: ReadonlySet<string> = new Set(['DISK_FULL', 'FAILED']);
+const DISK_ERROR_CODES: ReadonlySet<string> = new Set(['DISK_FULL', 'FAILED']);
 /** Minimum segment size. Smaller segments cost more in files and metadata records than they save. */
 const SMALLEST_SEGMENT_BYTES = 64 * KiB;
 /** How long close() waits for the object store: a quarter of the graceful shutdown timeout. */
 const STORE_TIMEOUT_MS = 5_000;
 
-export interface JournalEngineParts {
+export interface JournalEngineDeps {
   readonly options: ResolvedJournalOptions;
   /** The healthy disks; at least one. */
   readonly disks: readonly OpenDisk[];
@@ -92,24 +92,24 @@ export class JournalEngine {
   readonly mover: ShardMover;
   readonly trimmer: ShardTrimmer;
   readonly compactor: Compactor;
-  readonly retentionRounds: RetentionRounds;
+  readonly retentionRounds: RetentionScheduler;
   readonly segmentRepair: SegmentRepair;
   readonly scrubber: Scrubber;
   readonly replication: NodeReplication;
   readonly tiered: TieredSegments;
   /** Undefined without an object store. */
-  readonly tierer: Tierer | undefined;
-  readonly #parts: JournalEngineParts;
+  readonly tierer: TieringScheduler | undefined;
+  readonly #deps: JournalEngineDeps;
   readonly #objects: AbortableStore | undefined;
 
-  constructor(parts: JournalEngineParts) {
-    const { options, clock, logger, files, registry } = parts;
+  constructor(deps: JournalEngineDeps) {
+    const { options, clock, logger, files, registry } = deps;
     const { shards } = this;
-    this.#parts = parts;
-    this.claims = parts.claims;
+    this.#deps = deps;
+    this.claims = deps.claims;
 
     // Segment locations: local disks, peers' disks and the object store.
-    this.#objects = parts.objects && new AbortableStore(parts.objects);
+    this.#objects = deps.objects && new AbortableStore(deps.objects);
     this.tiered = new TieredSegments(this.#objects, { cacheBytes: options.tierCacheBytes, logger });
     const { tiered: tier } = this;
     const indexes = new SegmentIndexes(files, options.indexIntervalBytes, tier);
@@ -130,7 +130,7 @@ export class JournalEngine {
     this.trimmer = new ShardTrimmer({ clock, logger, disks, files, indexes, registry, reader, tier });
     this.compactor = this.#newCompactor();
     const { roller, trimmer, compactor } = this;
-    this.retentionRounds = new RetentionRounds(options, { clock, logger, shards, roller, trimmer, compactor });
+    this.retentionRounds = new RetentionScheduler(options, { clock, logger, shards, roller, trimmer, compactor });
     this.tierer = this.#objects && this.#newTierer(this.#objects, indexes);
 
     // Corruption detection and repair.
@@ -150,20 +150,20 @@ export class JournalEngine {
       this.#add(state, registered, open);
     }
     const { all: disks } = this.disks;
-    const looked = disks.length > 1 ? () => void this.mover.run() : undefined;
-    for (const disk of disks) await disk.start(looked);
+    const onChecked = disks.length > 1 ? () => void this.mover.run() : undefined;
+    for (const disk of disks) await disk.start(onChecked);
     this.retentionRounds.rounds.start();
     this.tierer?.rounds.start();
     this.segmentRepair.rounds.start();
     this.scrubber.start();
-    if (this.#isOneOfMany) await this.replication.start(loaded);
+    if (this.#isClustered) await this.replication.start(loaded);
   }
 
   /**
    * Whether the node is part of a cluster. A standalone node needs no lease, replication streams or metadata polling.
    */
-  get #isOneOfMany(): boolean {
-    return this.#parts.transport !== noPeers || this.#parts.options.replicationFactor > 1;
+  get #isClustered(): boolean {
+    return this.#deps.transport !== noPeers || this.#deps.options.replicationFactor > 1;
   }
 
   /** Called when a segment has been closed, which may make compaction worthwhile. */
@@ -172,17 +172,17 @@ export class JournalEngine {
   }
 
   #newDisks(indexes: SegmentIndexes): JournalDisks {
-    const { options, clock, logger, transport } = this.#parts;
+    const { options, clock, logger, transport } = this.#deps;
     const { shards } = this;
     const ofEach = { ...options, tailCacheBytes: shareOf(options, 'tailCacheBytes') };
     const damaged = (segment: Segment) => this.scrubber.suspect(segment);
     const deps = { clock, logger, indexes, transport, shards, damaged };
-    const disks = this.#parts.disks.map((disk) => new JournalDisk(ofEach, disk, deps));
-    return new JournalDisks(disks, this.#parts);
+    const disks = this.#deps.disks.map((disk) => new JournalDisk(ofEach, disk, deps));
+    return new JournalDisks(disks, this.#deps);
   }
 
   #newRoller(): Roller {
-    const { clock, logger, prng } = this.#parts;
+    const { clock, logger, prng } = this.#deps;
     return new Roller({
       ...{ clock, logger, shards: this.shards },
       newBackoff: () => new Backoff({ firstMs: 50, longestMs: 5_000 }, prng),
@@ -192,7 +192,7 @@ export class JournalEngine {
   }
 
   #newMover(): ShardMover {
-    const { options, clock, logger, registry } = this.#parts;
+    const { options, clock, logger, registry } = this.#deps;
     return new ShardMover({
       ...{ clock, logger, registry, shards: this.shards, producersMax: options.producersMax },
       shouldLeave: (disk) => this.disks.shouldLeave(disk),
@@ -216,7 +216,7 @@ export class JournalEngine {
   }
 
   #newCompactor(): Compactor {
-    const { options, clock, logger, files, registry } = this.#parts;
+    const { options, clock, logger, files, registry } = this.#deps;
     const { disks, roller, trimmer } = this;
     const { remote, spreader } = this.replication;
     return new Compactor({
@@ -225,13 +225,13 @@ export class JournalEngine {
     });
   }
 
-  #newTierer(store: ObjectStore, indexes: SegmentIndexes): Tierer {
-    const { options, clock, logger, files, registry } = this.#parts;
+  #newTierer(store: ObjectStore, indexes: SegmentIndexes): TieringScheduler {
+    const { options, clock, logger, files, registry } = this.#deps;
     let isStopped = () => false;
     const uploader = new SegmentUploader({ ...options, store, files, indexes, isStopped: () => isStopped() });
-    const isCollector = () => !this.#isOneOfMany || this.replication.isAuditor;
+    const isCollector = () => !this.#isClustered || this.replication.isAuditor;
     const orphans = new OrphanCollector({ clock, logger, store, registry, isCollector });
-    const tierer = new Tierer(options, {
+    const tierer = new TieringScheduler(options, {
       ...{ clock, logger, registry, indexes, uploader, orphans },
       shards: this.shards,
       store: this.disks,
@@ -242,7 +242,7 @@ export class JournalEngine {
   }
 
   #newReplication(indexes: SegmentIndexes): NodeReplication {
-    const { options, clock, logger, prng, files, meta, registry, transport } = this.#parts;
+    const { options, clock, logger, prng, files, meta, registry, transport } = this.#deps;
     const { disks, shards } = this;
     return new NodeReplication(options, {
       ...{ clock, logger, prng, disks, files, indexes, tier: this.tiered, meta, registry, transport, shards },
@@ -266,7 +266,7 @@ export class JournalEngine {
     await storageErrors(async () => {
       const disk = this.disks.next;
       if (!disk) {
-        const code = this.#isOneOfMany ? 'UNAVAILABLE' : 'FAILED'; // the client retries on another node
+        const code = this.#isClustered ? 'UNAVAILABLE' : 'FAILED'; // the client retries on another node
         throw new StorageError(code, 'no disk of this node works; check them and restart it');
       }
       disk.coming++;
@@ -279,8 +279,8 @@ export class JournalEngine {
     });
   }
 
-  async #createOn(disk: JournalDisk, id: ShardId, { config, by }: WantedShard): Promise<void> {
-    const { registry, options } = this.#parts;
+  async #createOn(disk: JournalDisk, id: ShardId, { config, by }: ShardRequest): Promise<void> {
+    const { registry, options } = this.#deps;
     const { replicationFactor: replication } = options;
     const isReplicated = replication > 1;
     const own = { replicas: [disk.replica], writer: undefined };
@@ -297,7 +297,7 @@ export class JournalEngine {
   }
 
   /** Changes a shard's retention. Updates the metadata first, so that the change survives a restart. */
-  async #adoptConfig(handle: ShardHandle, { config, by }: WantedShard): Promise<void> {
+  async #adoptConfig(handle: ShardHandle, { config, by }: ShardRequest): Promise<void> {
     const { log, registration } = handle;
     if (by !== undefined) await this.claims.claimShard(handle, by, by);
     if (configChange(log.id, log.config, config) === 'none') return;
@@ -305,12 +305,12 @@ export class JournalEngine {
       assertClaim(record, by);
       return { to: { ...record, config }, put: [], drop: [], tombstones: [] };
     });
-    log.configure(config, segmentBytesOf(config, this.#parts.options));
+    log.configure(config, segmentBytesOf(config, this.#deps.options));
   }
 
   /** Handles a shard that already exists, because a concurrent local call or another node created it. */
-  async #adopt(id: ShardId, wanted: WantedShard): Promise<void> {
-    const found = await this.#parts.registry.findShard(id);
+  async #adopt(id: ShardId, wanted: ShardRequest): Promise<void> {
+    const found = await this.#deps.registry.findShard(id);
     if (!found) throw new StorageError('UNAVAILABLE', `shard ${id} is being deleted; retry`);
     const handle = this.shards.find(id);
     if (!handle && found.record.replication && configChange(id, found.record.config, wanted.config) === 'none') {
@@ -330,7 +330,7 @@ export class JournalEngine {
         if (log.isDeleted) throw new StorageError('SHARD_NOT_FOUND', `no shard ${id}`);
         assertClaim(registration.current.record, by);
         const { segments } = log;
-        await this.#parts.registry.deleteShard(registration.current);
+        await this.#deps.registry.deleteShard(registration.current);
         log.markDeleted();
         this.replication.replicator.resign(log);
         for (const segment of segments) this.disks.forget(segment);
@@ -354,12 +354,12 @@ export class JournalEngine {
    * taking it over.
    */
   async absence(id: ShardId): Promise<StorageError> {
-    if (!this.#isOneOfMany) return new StorageError('SHARD_NOT_FOUND', `no shard ${id}: create it first`);
+    if (!this.#isClustered) return new StorageError('SHARD_NOT_FOUND', `no shard ${id}: create it first`);
     try {
-      const found = await this.#parts.registry.findShard(id);
+      const found = await this.#deps.registry.findShard(id);
       if (!found) return new StorageError('SHARD_NOT_FOUND', `no shard ${id}: create it first`);
       const { writer } = found.record;
-      if (writer?.node === this.#parts.options.nodeId)
+      if (writer?.node === this.#deps.options.nodeId)
         return new StorageError('UNAVAILABLE', `shard ${id} is being taken over by this node; retry`);
       return new StorageError('NOT_LEADER', `shard ${id} is written by node ${writer?.node ?? 'of its first segment'}`);
     } catch (error) {
@@ -377,18 +377,18 @@ export class JournalEngine {
   async confirmed(handle: ShardHandle, error: unknown): Promise<unknown> {
     if (!(error instanceof StorageError)) return error;
     const { log, registration } = handle;
-    if (OF_THE_DISK.has(error.code) && this.replication.willLeave(handle))
+    if (DISK_ERROR_CODES.has(error.code) && this.replication.willLeave(handle))
       return new StorageError('UNAVAILABLE', `shard ${log.id} moves to another disk or node: ${error.message}`, {
         cause: error,
       });
-    if (!DEPENDS_ON_ALL.has(error.code)) return error;
-    const found = await this.#parts.registry.findShard(log.id).catch(() => undefined);
+    if (!STALE_WRITER_CODES.has(error.code)) return error;
+    const found = await this.#deps.registry.findShard(log.id).catch(() => undefined);
     const isOurs = found !== undefined && found.record.writer?.token === registration.current.record.writer?.token;
     return isOurs ? error : await this.absence(log.id);
   }
 
   get replicationFactor(): number {
-    return this.#parts.options.replicationFactor;
+    return this.#deps.options.replicationFactor;
   }
 
   listShards(prefix: string): ShardId[] {
@@ -434,7 +434,7 @@ export class JournalEngine {
    * reachable.
    */
   async handOver(removed?: () => readonly number[]): Promise<void> {
-    if (this.#isOneOfMany) await this.replication.handOver(removed);
+    if (this.#isClustered) await this.replication.handOver(removed);
   }
 
   /**
@@ -444,7 +444,7 @@ export class JournalEngine {
   async close(): Promise<void> {
     await this.handOver();
     const { all: disks } = this.disks;
-    const timeout = this.#parts.clock.setTimer(STORE_TIMEOUT_MS, () => this.#objects?.leave());
+    const timeout = this.#deps.clock.setTimer(STORE_TIMEOUT_MS, () => this.#objects?.abort());
     for (const disk of disks) disk.stopLooking();
     for (const { writer } of disks) writer.makeBatches();
     for (const { log } of this.shards.all()) log.commits.submitUnsynced();
@@ -464,13 +464,13 @@ export class JournalEngine {
   #addNew(created: RegisteredShard, disk: HomeDisk): ShardHandle {
     const { name, uid, config, epoch } = created.record;
     const segments = [new Segment({ shardUid: uid, epoch, generation: 0 }, 0)];
-    const producers = new StoredProducers(this.#parts.options.producersMax);
+    const producers = new StoredProducers(this.#deps.options.producersMax);
     const state = { id: name as ShardId, uid, config, logStart: 0, segments, producers }; // validated by createShard
     return this.#add(state, created, disk);
   }
 
   #add(state: ShardLogState, registered: RegisteredShard, disk: HomeDisk): ShardHandle {
-    const { options, clock, registry } = this.#parts;
+    const { options, clock, registry } = this.#deps;
     assert(state.uid === registered.record.uid, 'a shard is opened with its own record');
     const segmentBytes = segmentBytesOf(state.config, options);
     const log = new ShardLog(state, { ...options, segmentBytes }, { clock, writer: disk.writer });

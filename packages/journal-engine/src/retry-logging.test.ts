@@ -3,13 +3,13 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { FreeSpace } from './disk/free-space.js';
 import { Compactor } from './retention/compactor.js';
-import { RetentionRounds } from './retention/retention-scheduler.js';
+import { RetentionScheduler } from './retention/retention-scheduler.js';
 import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { Segment } from './segment/segment.js';
 import { Roller } from './shard/segment-roller.js';
 import { ShardMover } from './shard/shard-mover.js';
-import { Tierer } from './tier/tiering-scheduler.js';
+import { TieringScheduler } from './tier/tiering-scheduler.js';
 
 const ROUNDS = 50;
 const fails = () => Promise.reject(new Error('the disk does not answer'));
@@ -32,7 +32,7 @@ function newShard() {
 /** What each of them does in a round, where something it needs fails every time. */
 const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => Promise<unknown>>> = {
   retention: (deps) => {
-    const rounds = new RetentionRounds({ retentionIntervalMs: 1, segmentAgeMs: 1, compactSegmentAgeMs: 1 }, {
+    const rounds = new RetentionScheduler({ retentionIntervalMs: 1, segmentAgeMs: 1, compactSegmentAgeMs: 1 }, {
       ...deps,
       trimmer: { enforce: fails },
     } as never);
@@ -71,7 +71,7 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
   },
   tiering: (deps) => {
     const options = { tierAfterMs: 1, tierKeepLocalBytes: 1, tierIntervalMs: 1, tierPartBytes: 1 };
-    const tierer = new Tierer(options, { ...deps, orphans: { collectIfDue: fails } } as never);
+    const tierer = new TieringScheduler(options, { ...deps, orphans: { collectIfDue: fails } } as never);
     return () => tierer.rounds.runOnce();
   },
   'a look at the free space': (deps) => {

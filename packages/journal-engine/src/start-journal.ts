@@ -10,11 +10,11 @@ import type { ShardId } from '@robustmq/storage-adapter';
 import { type Disk, nodeDisk } from '@robustmq/wal';
 import { metricsByDisk } from './disk/disk-metrics.js';
 import type { DiskReport } from './disk/journal-disks.js';
-import { NodeFiles } from './disk/multi-disk-files.js';
-import { letGo, releaseReplayed } from './disk/open-disk.js';
+import { MultiDiskFiles } from './disk/multi-disk-files.js';
+import { closeQuietly, releaseReplayed } from './disk/open-disk.js';
 import { type FoundDirectories, findDirectories, openDisks } from './disk/open-disks.js';
 import { assertRegistered, disksToRegister, reportDisks } from './disk/registered-disks.js';
-import { explainStart } from './disk/startup-space-error.js';
+import { explainStartupError } from './disk/startup-space-error.js';
 import { JournalEngine } from './journal-engine.js';
 import { JournalShardStorage } from './journal-shard-storage.js';
 import { assertNotGivenUp } from './lost-nodes/declare-nodes-lost.js';
@@ -23,7 +23,7 @@ import type { DiskStatus } from './model/disk-state.js';
 import { JournalError } from './model/errors.js';
 import { type JournalOptions, type ResolvedJournalOptions, resolveJournalOptions } from './model/options.js';
 import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
-import { shareShards } from './recovery/enable-replication.js';
+import { enableReplication } from './recovery/enable-replication.js';
 import { recoverShards } from './recovery/recover-shards.js';
 import { JournalRegistry } from './registry/journal-registry.js';
 import type { ObjectStore } from './segment/object-store.js';
@@ -124,7 +124,7 @@ export async function startEngine(
       throw error;
     });
   } catch (error) {
-    throw await explainStart(error, options.directories, deps.disk);
+    throw await explainStartupError(error, options.directories, deps.disk);
   }
 }
 
@@ -137,7 +137,7 @@ async function recoverEngine(
   const { onProgress = () => {} } = deps;
   const startedMs = clock.now();
   const registry = new JournalRegistry(meta, options.nodeId);
-  await registry.beginLife();
+  await registry.startInstance();
   for (const { directory, incarnation } of found.directories) await assertNotGivenUp(meta, directory, incarnation);
   const loaded = await registry.load(onProgress);
   await assertRegistered(loaded, { ...options, ...found }, disk);
@@ -162,11 +162,11 @@ async function recoverEngine(
     });
     assert(registered.length >= disks.length, 'a disk that works is registered');
     const isComplete = registered.length === disks.length;
-    const files = disks.length === 1 && disks[0] ? disks[0].files : new NodeFiles(disks);
+    const files = disks.length === 1 && disks[0] ? disks[0].files : new MultiDiskFiles(disks);
     const context = { ...options, disks, isComplete, files, registry, clock, logger, onProgress };
     const recovered = await recoverShards(context, loaded);
     const found = { alone: recovered, disks, loaded };
-    const now = await shareShards(found, { meta, registry, logger, options: { ...options, onProgress } });
+    const now = await enableReplication(found, { meta, registry, logger, options: { ...options, onProgress } });
     for (const opened of now.disks) await releaseReplayed(opened); // the ends are now in the metadata
     const claims = new StorageClaims({ ...options, meta, offsets: deps.offsets ?? meta, clock });
     const engine = new JournalEngine({
@@ -182,7 +182,7 @@ async function recoverEngine(
     logger.info({ disks: disks.length, shards: recovered.length, frames, ms }, 'journal is ready');
     return engine;
   } catch (error) {
-    for (const opened of disks) await letGo(opened);
+    for (const opened of disks) await closeQuietly(opened);
     throw error;
   }
 }

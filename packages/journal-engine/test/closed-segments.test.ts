@@ -3,7 +3,7 @@
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
 import { Segment } from '../src/segment/segment.js';
-import type { JournalLife } from '../src/testing/simulation/sim-journal-node.js';
+import type { JournalInstance } from '../src/testing/simulation/sim-journal-node.js';
 import { texts } from './simulated-journal.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
@@ -19,7 +19,7 @@ const appendOf = (storage: ShardStorage, id: number) =>
 const keptOf = ({ index, producersAtEnd }: Segment) => ({ index, producersAtEnd });
 const NOTHING = { index: undefined, producersAtEnd: undefined };
 
-const checkpoint = ({ engine }: JournalLife) =>
+const checkpoint = ({ engine }: JournalInstance) =>
   Promise.all(engine.disks.all.map(({ flusher }) => flusher.checkpoint()));
 
 it('keeps neither the producers nor the index of closed segments, on no node, and still knows who appended', async () => {

@@ -94,7 +94,7 @@ export class CrashWorkload {
     this.#connection = this.#tiering === 'on' ? this.objects.connect(this.#clock) : undefined;
     const stored = this.#connection ? { objects: this.#connection } : {};
     if (this.#directories === 'two')
-      for (const place of PLACES) this.#mounts.saidFreeBytes.set(place, this.#prng.pick([1, 3, 9]) * ROOM_BYTES);
+      for (const place of PLACES) this.#mounts.freeBytesOverrides.set(place, this.#prng.pick([1, 3, 9]) * ROOM_BYTES);
     try {
       this.#journal = await startJournal(
         {
@@ -207,13 +207,13 @@ export class CrashWorkload {
   /** One of the disks has no room for a while: its shards go on on the other one. */
   async #crowdOut(): Promise<void> {
     const place = this.#prng.pick(PLACES);
-    const freeBytes = this.#mounts.saidFreeBytes.get(place) ?? ROOM_BYTES;
-    this.#mounts.saidFreeBytes.set(place, 0);
+    const freeBytes = this.#mounts.freeBytesOverrides.get(place) ?? ROOM_BYTES;
+    this.#mounts.freeBytesOverrides.set(place, 0);
     await this.#clock.advanceAndSettle(3000);
     const left = this.#running.disks.find(({ directory }) => directory === place)?.shards ?? 0;
     assert(this.disk.halted || left <= 1, `${left} shards stay on a full disk; only a relaxed one may`);
     this.moved++;
-    this.#mounts.saidFreeBytes.set(place, freeBytes);
+    this.#mounts.freeBytesOverrides.set(place, freeBytes);
     await this.#clock.advanceAndSettle(1000);
   }
 

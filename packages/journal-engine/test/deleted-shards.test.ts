@@ -90,8 +90,8 @@ it('its files go also when a node looks for some to remove while it is being del
   await cluster.pass(1_000, () => storage.append(SHARD, [{ payload: Buffer.from('a') }]));
   for (const node of others) await cluster.pass(1_000, () => lifeOf(node).engine.disks.flush());
   const registry = cluster.registryOf(writer);
-  const bury = registry.bury.bind(registry);
-  jest.spyOn(registry, 'bury').mockImplementation(async (tombstones) => {
+  const bury = registry.addTombstones.bind(registry);
+  jest.spyOn(registry, 'addTombstones').mockImplementation(async (tombstones) => {
     await bury(tombstones);
     for (const node of others) await lifeOf(node).engine.replication.removal.removeTombstoned();
   });

@@ -5,7 +5,7 @@ import type { AppendRecord } from '@robustmq/storage-adapter';
 import fc from 'fast-check';
 import { BatchCursor, readProducer } from '../src/batch/batch-decoder.js';
 import { encodeBody, encodeProducer, producerBytes, recordBytes } from '../src/batch/batch-encoder.js';
-import { type BatchPlace, bodyIsIntact, readHeader, writeBatchHeader } from '../src/batch/batch-format.js';
+import { type BatchHeaderFields, bodyIsIntact, readHeader, writeBatchHeader } from '../src/batch/batch-format.js';
 import { StoredProducers } from '../src/batch/producer-table.js';
 import { decodeSidecar, encodeSidecar } from '../src/segment/index-sidecar.js';
 import { parseSegmentFileName, Segment, segmentFileName, sidecarFileName } from '../src/segment/segment.js';
@@ -39,7 +39,7 @@ const places = fc.record({
 
 function encode(
   given: AppendRecord[],
-  place: Omit<BatchPlace, 'kind' | 'hasProducer' | 'recordCount' | 'offsetSpan'>,
+  place: Omit<BatchHeaderFields, 'kind' | 'hasProducer' | 'recordCount' | 'offsetSpan'>,
   producer: { id: string; epoch: number; sequence: number } | undefined,
 ): Buffer {
   const appends = [{ records: given.slice(0, 3) }, { records: given.slice(3) }];

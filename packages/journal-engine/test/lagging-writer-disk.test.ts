@@ -3,7 +3,7 @@
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardConfig } from '@robustmq/storage-adapter';
 import type { JournalOptions } from '../src/model/options.js';
-import type { JournalLife } from '../src/testing/simulation/sim-journal-node.js';
+import type { JournalInstance } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 jest.setTimeout(60_000); // a busy machine
@@ -70,7 +70,7 @@ it('refuses what would wait for its disk beyond the bound, and goes on when the 
 });
 
 /** Whether the disk works, and keeps nothing in memory for a file that will never have it. */
-async function expectNothingKept(cluster: SimulatedNodes, { engine, storage }: JournalLife): Promise<void> {
+async function expectNothingKept(cluster: SimulatedNodes, { engine, storage }: JournalInstance): Promise<void> {
   const [disk] = engine.disks.all;
   const other = parseShardId('other');
   await cluster.pass(1_000, () => storage.createShard(other, { cleanup: 'keep' }));

@@ -9,7 +9,7 @@ import { encodeRecord, JOURNAL_KEYS, type Replica, type SegmentRecord } from '..
 import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
 import { JournalRegistry } from '../src/registry/journal-registry.js';
 import { NodeDirectory } from '../src/registry/node-directory.js';
-import { ReplicaAccess } from '../src/replica/replica-client.js';
+import { ReplicaClient } from '../src/replica/replica-client.js';
 
 const clock = new ManualClock();
 const closed: SegmentRecord = {
@@ -49,7 +49,7 @@ async function auditorOf(segment: SegmentRecord, disks: readonly Disk[], repairB
     async (_to: Replica, _request: ReplicaRequest): Promise<ReplicaAnswer> => ({ kind: 'unknown' }),
   );
   const server = { handle, accept: () => ({ receive: () => {}, ended: () => {} }) };
-  const access = new ReplicaAccess({ node: 1, clock, server, transport: silent, timeoutMs: 1 });
+  const access = new ReplicaClient({ node: 1, clock, server, transport: silent, timeoutMs: 1 });
   const options = { nodeId: 1, auditIntervalMs: 10_000, repairGraceMs: 1, spreadAfterMs: 0, repairBytesPerSecond };
   const logger = { ...nullLogger, error: jest.fn() };
   const auditor = new Auditor(options, { clock, logger, meta: client, registry, directory, access });

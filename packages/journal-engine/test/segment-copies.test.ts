@@ -124,7 +124,7 @@ it('a copy that nobody put on a list goes, and cannot be listed any more on the 
   const { removal } = lifeOf(other).engine.replication;
   const registry = cluster.registryOf(other);
   const { copies } = registry;
-  const life = await cluster.pass(1_000, () => copies.lifeOf(other.id));
+  const life = await cluster.pass(1_000, () => copies.instanceOf(other.id));
   expect(await fetch()).toEqual({ kind: 'done' });
   await cluster.pass(5_000, async () => {
     await removal.sweep(); // until now somebody may have been about to

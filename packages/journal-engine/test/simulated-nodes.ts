@@ -6,7 +6,7 @@ import { decodeSegment, type SegmentRecord } from '../src/model/meta-records.js'
 import type { JournalOptions } from '../src/model/options.js';
 import type { SegmentKey } from '../src/model/replica-transport.js';
 import { JournalRegistry } from '../src/registry/journal-registry.js';
-import { type JournalLife, SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
+import { type JournalInstance, SimJournalNode } from '../src/testing/simulation/sim-journal-node.js';
 import { SimMeta } from '../src/testing/simulation/sim-meta.js';
 import { SimReplicaNetwork } from '../src/testing/simulation/sim-replica-network.js';
 
@@ -90,8 +90,8 @@ export class SimulatedNodes {
 }
 
 /** Of a node that runs. */
-export function lifeOf({ running }: SimJournalNode): JournalLife {
-  return running as JournalLife; // said above
+export function lifeOf({ running }: SimJournalNode): JournalInstance {
+  return running as JournalInstance; // said above
 }
 
 const newHost = (id: number): SimHost => ({ id, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 });

@@ -2,7 +2,7 @@
 
 import { expect, it, jest } from '@jest/globals';
 import { parseShardId, type ShardStorage } from '@robustmq/storage-adapter';
-import type { JournalLife } from '../src/testing/simulation/sim-journal-node.js';
+import type { JournalInstance } from '../src/testing/simulation/sim-journal-node.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 jest.setTimeout(60_000); // a busy machine
@@ -18,15 +18,15 @@ class Cluster extends SimulatedNodes {
     return cluster;
   }
 
-  async create({ storage }: JournalLife) {
+  async create({ storage }: JournalInstance) {
     await this.pass(5_000, () => storage.createShard(SHARD, { cleanup: 'keep' }));
   }
 
-  append({ storage }: JournalLife, text: string) {
+  append({ storage }: JournalInstance, text: string) {
     return this.pass(1_000, () => storage.append(SHARD, [{ payload: Buffer.from(text) }]));
   }
 
-  async read({ storage }: JournalLife) {
+  async read({ storage }: JournalInstance) {
     const query = { from: 0, maxRecords: 10, maxBytes: 1000 } as Parameters<ShardStorage['read']>[1];
     const page = await this.pass(1_000, () => storage.read(SHARD, query));
     return page?.records.map(({ payload }) => payload.toString());
@@ -37,15 +37,15 @@ class Cluster extends SimulatedNodes {
   }
 
   /** The next segment that is opened is fenced before its writer hears that it has it. */
-  fenceNext({ engine }: JournalLife) {
+  fenceNext({ engine }: JournalInstance) {
     void this.onOpened((opened) => {
       void engine.disks.all[0]?.store.fence({ ...opened, writerEpoch: opened.epoch + 1 });
     });
   }
 }
 
-const roll = ({ engine }: JournalLife) => engine.replication.replicator.roll(engine.shards.get(SHARD));
-const resign = ({ engine }: JournalLife) => engine.replication.replicator.resign(engine.shards.get(SHARD).log);
+const roll = ({ engine }: JournalInstance) => engine.replication.replicator.roll(engine.shards.get(SHARD));
+const resign = ({ engine }: JournalInstance) => engine.replication.replicator.resign(engine.shards.get(SHARD).log);
 
 it('writes a shard again that is given back before it has heard that it lost it', async () => {
   const cluster = await Cluster.start();

@@ -3,12 +3,12 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { TakeOverQueue } from '../src/cluster/takeover-queue.js';
+import { TakeoverQueue } from '../src/cluster/takeover-queue.js';
 import { encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../src/model/meta-records.js';
 import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
 import { JournalRegistry } from '../src/registry/journal-registry.js';
 import { NodeDirectory } from '../src/registry/node-directory.js';
-import { ReplicaAccess } from '../src/replica/replica-client.js';
+import { ReplicaClient } from '../src/replica/replica-client.js';
 
 /** More than are taken over at the same time. */
 const WAITING = 40;
@@ -36,7 +36,7 @@ it('takes over what can be taken over, however many shards wait for their disks'
   };
   const server = { handle: (_to: unknown, request: ReplicaRequest) => answer(request), accept: () => noSink };
   const transport = { ...noPeers, call: (_to: unknown, request: ReplicaRequest) => answer(request) };
-  const access = new ReplicaAccess({ node: 1, clock, server, transport, timeoutMs: 100 });
+  const access = new ReplicaClient({ node: 1, clock, server, transport, timeoutMs: 100 });
   let attempts = 0;
   const takeOver = {
     ...{ clock, logger: nullLogger, registry, directory, access, retryMs: 100 },
@@ -46,7 +46,7 @@ it('takes over what can be taken over, however many shards wait for their disks'
   };
   const taken: string[] = [];
   const prng = createPrng('take-over queue');
-  const queue = new TakeOverQueue({
+  const queue = new TakeoverQueue({
     ...{ clock, logger: nullLogger, prng, takeOver },
     taken: async ({ registered }) => void taken.push(registered.record.name),
   });

@@ -18,21 +18,21 @@ export class BinaryHeap<T> {
   }
 
   push(item: T): void {
-    let place = this.#items.push(item) - 1;
-    while (place > 0) {
-      const parent = (place - 1) >> 1;
+    let index = this.#items.push(item) - 1;
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
       const above = at(this.#items, parent);
       if (!this.#before(item, above)) break;
-      this.#items[place] = above;
-      place = parent;
+      this.#items[index] = above;
+      index = parent;
     }
-    this.#items[place] = item;
+    this.#items[index] = item;
   }
 
   shift(): T | undefined {
     const first = this.#items[0];
     const last = this.#items.pop();
-    if (last !== undefined && this.#items.length > 0) this.#sink(last);
+    if (last !== undefined && this.#items.length > 0) this.#siftDown(last);
     return first;
   }
 
@@ -41,17 +41,17 @@ export class BinaryHeap<T> {
   }
 
   /** Inserts an item at the root and sifts it down. */
-  #sink(item: T): void {
+  #siftDown(item: T): void {
     const size = this.#items.length;
-    let place = 0;
-    for (let child = 1; child < size; child = 2 * place + 1) {
+    let index = 0;
+    for (let child = 1; child < size; child = 2 * index + 1) {
       const right = child + 1;
       if (right < size && this.#before(at(this.#items, right), at(this.#items, child))) child = right;
       const below = at(this.#items, child);
       if (!this.#before(below, item)) break;
-      this.#items[place] = below;
-      place = child;
+      this.#items[index] = below;
+      index = child;
     }
-    this.#items[place] = item;
+    this.#items[index] = item;
   }
 }

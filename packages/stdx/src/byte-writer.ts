@@ -29,19 +29,19 @@ export class ByteWriter {
   }
 
   u8(value: number): this {
-    const at = this.#room(1);
+    const at = this.#reserve(1);
     this.#buffer.writeUInt8(value, at);
     return this;
   }
 
   u16(value: number): this {
-    const at = this.#room(2);
+    const at = this.#reserve(2);
     this.#buffer.writeUInt16BE(value, at);
     return this;
   }
 
   u32(value: number): this {
-    const at = this.#room(4);
+    const at = this.#reserve(4);
     this.#buffer.writeUInt32BE(value, at);
     return this;
   }
@@ -49,7 +49,7 @@ export class ByteWriter {
   /** Writes an integer up to 2^53 - 1 in eight bytes. */
   u64(value: number): this {
     assert(Number.isSafeInteger(value), 'a 64-bit field holds a safe whole number', value);
-    const at = this.#room(8);
+    const at = this.#reserve(8);
     writeU64(this.#buffer, value, at);
     return this;
   }
@@ -68,7 +68,7 @@ export class ByteWriter {
 
   /** Writes UTF-8 without a prefix. `size` is its length in bytes. */
   text(value: string, size: number): this {
-    const at = this.#room(size);
+    const at = this.#reserve(size);
     this.#buffer.write(value, at, 'utf8');
     return this;
   }
@@ -76,19 +76,19 @@ export class ByteWriter {
   /** Writes Latin-1 with a four-byte length prefix. */
   latin1(value: string): this {
     this.u32(value.length);
-    const at = this.#room(value.length);
+    const at = this.#reserve(value.length);
     this.#buffer.write(value, at, 'latin1');
     return this;
   }
 
   raw(value: Uint8Array): this {
-    const at = this.#room(value.length);
+    const at = this.#reserve(value.length);
     this.#buffer.set(value, at);
     return this;
   }
 
   /** Reserves bytes and returns their position. Call it before reading #buffer, which it may replace. */
-  #room(bytes: number): number {
+  #reserve(bytes: number): number {
     const at = this.#length;
     const needed = at + bytes;
     if (needed > this.#buffer.length) {

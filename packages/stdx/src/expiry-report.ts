@@ -20,7 +20,7 @@ export interface FileInForce {
   readonly pem: Buffer;
 }
 
-interface Said {
+interface Logged {
   readonly state: 'soon' | 'over';
   readonly atMs: number;
 }
@@ -30,7 +30,7 @@ export class ExpiryReport {
   readonly #logger: Logger;
   readonly #remedy: string;
   /** The last logged state and time for each certificate or list. */
-  #said: ReadonlyMap<string, Said> = new Map();
+  #logged: ReadonlyMap<string, Logged> = new Map();
 
   /** `remedy` tells the operator how to install a new file. */
   constructor(clock: Clock, logger: Logger, remedy = 'replace the file') {
@@ -42,22 +42,22 @@ export class ExpiryReport {
   /** Checks all files in use. Call it at startup and then periodically. */
   look(files: readonly FileInForce[]): void {
     const nowMs = this.#clock.wallTime();
-    const said = new Map<string, Said>();
+    const logged = new Map<string, Logged>();
     for (const { file, pem } of files) {
       for (const part of partsOfPem(pem)) {
         const state = stateOf(part, nowMs);
         if (state === undefined) continue;
         const key = `${file}\0${part.pem}`;
-        const before = this.#said.get(key);
-        const isNews = before?.state !== state || nowMs - before.atMs >= DAY_MS;
-        if (isNews) this.#say(part, file, state);
-        said.set(key, isNews ? { state, atMs: nowMs } : before);
+        const before = this.#logged.get(key);
+        const isDue = before?.state !== state || nowMs - before.atMs >= DAY_MS;
+        if (isDue) this.#log(part, file, state);
+        logged.set(key, isDue ? { state, atMs: nowMs } : before);
       }
     }
-    this.#said = said;
+    this.#logged = logged;
   }
 
-  #say({ kind, name, untilMs = 0 }: PemPart, file: string, state: 'soon' | 'over'): void {
+  #log({ kind, name, untilMs = 0 }: PemPart, file: string, state: 'soon' | 'over'): void {
     const fields = { file, name, until: new Date(untilMs).toISOString() };
     if (state === 'over')
       this.#logger.error(fields, `a ${kind} is over: ${this.#remedy}, ${CONSEQUENCES[kind]} until then`);

@@ -27,7 +27,7 @@ export class LimitedLog {
   readonly #options: Required<LimitedLogOptions>;
   #windowStartMs = Number.NEGATIVE_INFINITY;
   #lines = 0;
-  #leftOut = 0;
+  #suppressed = 0;
 
   constructor(clock: Clock, logger: Logger, options: LimitedLogOptions = {}) {
     this.#clock = clock;
@@ -48,15 +48,15 @@ export class LimitedLog {
       this.#logger[level](withShortTexts(typeof fields === 'function' ? fields() : fields), textOf(message));
       return;
     }
-    this.#leftOut++;
-    if (this.#leftOut > 1) return;
+    this.#suppressed++;
+    if (this.#suppressed > 1) return;
     const like = textOf(message);
-    this.#clock.setTimer(this.#windowStartMs + windowMs - nowMs, () => this.#sayLeftOut(like));
+    this.#clock.setTimer(this.#windowStartMs + windowMs - nowMs, () => this.#logSuppressed(like));
   }
 
-  #sayLeftOut(like: string): void {
-    const leftOut = this.#leftOut;
-    this.#leftOut = 0;
+  #logSuppressed(like: string): void {
+    const leftOut = this.#suppressed;
+    this.#suppressed = 0;
     this.#logger.warn({ leftOut, like }, 'lines were left out: there are more of a kind than are written');
   }
 }

@@ -17,9 +17,9 @@ export class PackedBytes {
       this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
       this.#used = 0;
     }
-    const room = this.#block.subarray(this.#used, this.#used + length);
+    const buffer = this.#block.subarray(this.#used, this.#used + length);
     this.#used += length;
-    return room;
+    return buffer;
   }
 
   copy(bytes: Uint8Array): Buffer {

@@ -41,16 +41,16 @@ export class SharedPortions {
 
   /** Resolves when all items have been visited. */
   async visit<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
-    let lookedMs = this.#clock.now();
+    let checkedMs = this.#clock.now();
     let stride = 1;
     let left = 1;
     for (const item of items) {
       if (--left === 0) {
         while (!this.#hasTime()) await nextTurn(this.#clock);
         const nowMs = this.#clock.now();
-        stride = nowMs - lookedMs < STRIDE_MS ? Math.min(2 * stride, STRIDE_MAX) : 1;
+        stride = nowMs - checkedMs < STRIDE_MS ? Math.min(2 * stride, STRIDE_MAX) : 1;
         left = stride;
-        lookedMs = nowMs;
+        checkedMs = nowMs;
       }
       visit(item);
     }
@@ -91,16 +91,16 @@ export class PortionedLoop<Item> {
       return;
     }
     this.#state = 'under way';
-    this.#goOn(this.#items()[Symbol.iterator]());
+    this.#runSlice(this.#items()[Symbol.iterator]());
   }
 
-  #goOn(items: Iterator<Item>): void {
+  #runSlice(items: Iterator<Item>): void {
     const untilMs = this.#clock.now() + PORTION_MS;
     assert(this.#state !== 'resting', 'a loop that goes on is under way');
     for (let next = items.next(); next.done !== true; next = items.next()) {
       this.#visit(next.value);
       if (this.#clock.now() < untilMs) continue;
-      this.#clock.setImmediate(() => this.#goOn(items));
+      this.#clock.setImmediate(() => this.#runSlice(items));
       return;
     }
     const isDone = this.#state === 'under way';

@@ -14,16 +14,16 @@ export interface Taken {
 }
 
 /** Connects once and returns the endpoint, or undefined if the connection is not accepted. */
-export async function findListener(place: HostAndPort, clock: Clock): Promise<Taken | undefined> {
-  const answer = await knock(place, clock);
-  return answer === 'refused' || answer === 'silent' ? undefined : answer;
+export async function findListener(target: HostAndPort, clock: Clock): Promise<Taken | undefined> {
+  const result = await probe(target, clock);
+  return result === 'refused' || result === 'silent' ? undefined : result;
 }
 
 /** Returns whether a previously reached endpoint still listens, or `unknown` if there is no response. */
 export async function stillListens({ ip, port }: Taken, clock: Clock): Promise<'yes' | 'no' | 'unknown'> {
-  const answer = await knock({ host: ip, port }, clock);
-  if (answer === 'refused') return 'no';
-  return answer === 'silent' ? 'unknown' : 'yes';
+  const result = await probe({ host: ip, port }, clock);
+  if (result === 'refused') return 'no';
+  return result === 'silent' ? 'unknown' : 'yes';
 }
 
 interface HostAndPort {
@@ -31,16 +31,16 @@ interface HostAndPort {
   readonly port: number;
 }
 
-function knock(place: HostAndPort, clock: Clock): Promise<Taken | 'refused' | 'silent'> {
+function probe(target: HostAndPort, clock: Clock): Promise<Taken | 'refused' | 'silent'> {
   return new Promise((resolve) => {
-    const socket = connect({ ...place });
-    const end = (answer: Taken | 'refused' | 'silent') => {
+    const socket = connect({ ...target });
+    const end = (result: Taken | 'refused' | 'silent') => {
       timer.cancel();
       socket.destroy();
-      resolve(answer);
+      resolve(result);
     };
     const timer = clock.setTimer(TIMEOUT_MS, () => end('silent'));
-    socket.once('connect', () => end({ ip: socket.remoteAddress ?? place.host, port: place.port }));
+    socket.once('connect', () => end({ ip: socket.remoteAddress ?? target.host, port: target.port }));
     socket.on('error', ({ code }: NodeJS.ErrnoException) => end(code === 'ECONNREFUSED' ? 'refused' : 'silent'));
   });
 }

@@ -51,10 +51,10 @@ export async function scanFrames(
         wanted = Math.max(WINDOW_BYTES, size);
         break;
       }
-      const place = { generation, position: position + at };
-      if (!frameIsIntact(window, at, { length: header.length, place }))
+      const location = { generation, position: position + at };
+      if (!frameIsIntact(window, at, { length: header.length, location }))
         return { end: position + at, nextSequence, lastGroupAt };
-      if (header.groupPlace === 0) lastGroupAt = position + at;
+      if (header.groupIndex === 0) lastGroupAt = position + at;
       onFrame(header, window.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + header.length));
       nextSequence++;
       at += size;
@@ -107,13 +107,13 @@ export async function findRemains(target: ScanTarget, from: number, missing: Mis
         wanted = Math.max(WINDOW_BYTES, size);
         break;
       }
-      const place = { generation, position: position + at };
-      if (!frameIsIntact(window, at, { length: header.length, place })) {
+      const location = { generation, position: position + at };
+      if (!frameIsIntact(window, at, { length: header.length, location })) {
         at += FRAME_ALIGNMENT;
         continue;
       }
       // The frame's write was issued after the missing frame was durable.
-      if (header.sequence - header.groupPlace > sequence)
+      if (header.sequence - header.groupIndex > sequence)
         return { kind: 'later', position: position + at, sequence: header.sequence };
       at += size;
       torn = { kind: 'torn', end: position + at };
@@ -125,10 +125,10 @@ export async function findRemains(target: ScanTarget, from: number, missing: Mis
 
 /** Returns the frame size if the header is plausible. Most bytes that look like a header are payload. */
 function plausibleSize(
-  { sequence, groupPlace, length }: FrameHeader,
+  { sequence, groupIndex, length }: FrameHeader,
   limits: { readonly sequence: number; readonly sequenceMax: number; readonly left: number },
 ): number | undefined {
-  if (sequence < limits.sequence || sequence > limits.sequenceMax || groupPlace > sequence) return undefined;
+  if (sequence < limits.sequence || sequence > limits.sequenceMax || groupIndex > sequence) return undefined;
   const size = frameBytes(length);
   return size <= limits.left ? size : undefined;
 }

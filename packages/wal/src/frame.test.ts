@@ -53,7 +53,7 @@ describe('the frame format', () => {
         group.forEach(({ kind, sequence, parts, length }, groupPlace) => {
           const header = readFrameHeader(bytes, at, generation);
           expect(header).toEqual({ kind, sequence, length, groupPlace });
-          expect(frameIsIntact(bytes, at, { length, place: { generation, position: position + at } })).toBe(true);
+          expect(frameIsIntact(bytes, at, { length, location: { generation, position: position + at } })).toBe(true);
           const payload = bytes.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + length);
           expect(payload.equals(Buffer.concat(parts))).toBe(true);
           at += frameBytes(length);
@@ -79,7 +79,7 @@ describe('the frame format', () => {
     const bytes = Buffer.concat(parts);
     const at = frameBytes(6);
     const place = { generation: 9, position: 64 + at };
-    expect(frameIsIntact(bytes, at, { length: payload.length, place })).toBe(true);
+    expect(frameIsIntact(bytes, at, { length: payload.length, location: place })).toBe(true);
     expect(readFrameHeader(bytes, at + frameBytes(payload.length), 9)).toMatchObject({ sequence: 2, kind: 3 });
   });
 
@@ -91,13 +91,14 @@ describe('the frame format', () => {
         const { length } = frame;
         const bytes = Buffer.concat(new GroupEncoder().encode([frame], written));
         if (frameSeed(written) !== frameSeed(other))
-          expect(frameIsIntact(bytes, 0, { length, place: other })).toBe(false);
+          expect(frameIsIntact(bytes, 0, { length, location: other })).toBe(false);
         const sameFile = { generation: written.generation, position: written.position + 8 };
         const laterLife = { generation: (written.generation % (2 ** 32 - 1)) + 1, position: written.position };
-        for (const place of [sameFile, laterLife]) expect(frameIsIntact(bytes, 0, { length, place })).toBe(false);
+        for (const place of [sameFile, laterLife])
+          expect(frameIsIntact(bytes, 0, { length, location: place })).toBe(false);
         const bit = chance % ((FRAME_HEADER_BYTES + length) * 8);
         bytes[bit >> 3] = (bytes[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-        expect(frameIsIntact(bytes, 0, { length, place: written })).toBe(false);
+        expect(frameIsIntact(bytes, 0, { length, location: written })).toBe(false);
       }),
     );
   });

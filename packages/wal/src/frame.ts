@@ -22,14 +22,14 @@ export const FRAME_HEADER_BYTES = 24;
 export const FRAME_ALIGNMENT = 8;
 
 /** The location of a frame: its file number and byte position. */
-export interface FramePlace {
+export interface FrameLocation {
   readonly generation: number;
   readonly position: number;
 }
 
 export interface FrameHeader {
   readonly length: number;
-  readonly groupPlace: number;
+  readonly groupIndex: number;
   readonly kind: number;
   readonly sequence: number;
 }
@@ -44,7 +44,7 @@ export function frameBytes(payloadBytes: number): number {
  * checksums for the same bytes, because each CRC step is a bijection of its state. So a stale frame in a recycled file,
  * or a misplaced frame, never validates.
  */
-export function frameSeed({ generation, position }: FramePlace): number {
+export function frameSeed({ generation, position }: FrameLocation): number {
   return (Math.imul(generation, 0x9e3779b1) ^ position) >>> 0;
 }
 
@@ -56,7 +56,7 @@ export function writeFrameHeader(
 ): void {
   into.writeUInt32BE(header.length, at + 4);
   into.writeUInt32BE(header.generation, at + 8);
-  into.writeUInt32BE(header.groupPlace, at + 12);
+  into.writeUInt32BE(header.groupIndex, at + 12);
   into.writeUInt8(header.kind, at + 16);
   into.writeUIntBE(Math.floor(header.sequence / 2 ** 32), at + 17, 3);
   into.writeUInt32BE(header.sequence >>> 0, at + 20);
@@ -67,14 +67,14 @@ export function readFrameHeader(from: Buffer, at: number, generation: number): F
   if (from.readUInt32BE(at + 8) !== generation) return undefined;
   return {
     length: from.readUInt32BE(at + 4),
-    groupPlace: from.readUInt32BE(at + 12),
+    groupIndex: from.readUInt32BE(at + 12),
     kind: from.readUInt8(at + 16),
     sequence: from.readUIntBE(at + 17, 3) * 2 ** 32 + from.readUInt32BE(at + 20),
   };
 }
 
 /** Verifies the checksum of the frame at `at` for the given location. */
-export function frameIsIntact(from: Buffer, at: number, frame: { length: number; place: FramePlace }): boolean {
+export function frameIsIntact(from: Buffer, at: number, frame: { length: number; location: FrameLocation }): boolean {
   const covered = from.subarray(at + 4, at + FRAME_HEADER_BYTES + frame.length);
-  return crc32(covered, frameSeed(frame.place)) === from.readUInt32BE(at);
+  return crc32(covered, frameSeed(frame.location)) === from.readUInt32BE(at);
 }

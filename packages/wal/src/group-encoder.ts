@@ -27,19 +27,19 @@ export class GroupEncoder {
   #scratch = Buffer.allocUnsafe(64 * 1024);
 
   /** Returns the buffers to write at the given file and position. */
-  encode(frames: readonly FrameToWrite[], place: { generation: number; position: number }): Uint8Array[] {
-    const { generation } = place;
-    assert(generation > 0 && place.position % FRAME_ALIGNMENT === 0, 'a frame begins at a multiple of 8 in a file');
+  encode(frames: readonly FrameToWrite[], location: { generation: number; position: number }): Uint8Array[] {
+    const { generation } = location;
+    assert(generation > 0 && location.position % FRAME_ALIGNMENT === 0, 'a frame begins at a multiple of 8 in a file');
     const scratch = this.#reserve(frames);
     const parts: Uint8Array[] = [];
-    let position = place.position;
+    let position = location.position;
     let used = 0;
-    let handedOut = 0;
-    for (let groupPlace = 0; groupPlace < frames.length; groupPlace++) {
-      const frame = at(frames, groupPlace);
+    let emitted = 0;
+    for (let groupIndex = 0; groupIndex < frames.length; groupIndex++) {
+      const frame = at(frames, groupIndex);
       const { kind, sequence, length, lastCrc } = frame;
       const start = used;
-      writeFrameHeader(scratch, start, { length, generation, groupPlace, kind, sequence });
+      writeFrameHeader(scratch, start, { length, generation, groupIndex, kind, sequence });
       used += FRAME_HEADER_BYTES;
       const seed = frameSeed({ generation, position });
       const end = frameBytes(length);
@@ -50,8 +50,8 @@ export class GroupEncoder {
         for (const [i, part] of frame.parts.entries())
           crc = i === last && lastCrc !== undefined ? joinCrc32(crc, lastCrc, part.length) : crc32(part, crc);
         scratch.writeUInt32BE(crc, start);
-        parts.push(scratch.subarray(handedOut, used), ...frame.parts.filter((part) => part.length > 0));
-        handedOut = used;
+        parts.push(scratch.subarray(emitted, used), ...frame.parts.filter((part) => part.length > 0));
+        emitted = used;
       } else {
         for (const part of frame.parts) {
           scratch.set(part, used);
@@ -66,7 +66,7 @@ export class GroupEncoder {
       position += end;
     }
     assert(used <= scratch.length, 'the memory was reserved for all frames');
-    if (used > handedOut) parts.push(scratch.subarray(handedOut, used));
+    if (used > emitted) parts.push(scratch.subarray(emitted, used));
     return parts;
   }
 

@@ -33,12 +33,12 @@ export class GroupWriter {
       await files.writeDurably(this.#encoder.encode(group.frames, files.place), group.bytes);
       return { kind: 'durable', group };
     } catch (cause) {
-      return isForNow(cause) ? await this.#cut(group, cause) : { kind: 'failed', group, cause };
+      return isForNow(cause) ? await this.#truncate(group, cause) : { kind: 'failed', group, cause };
     }
   }
 
   /** Truncates the log to its last durable frame. If that succeeds, a full disk is not a permanent failure. */
-  async #cut(group: FrameGroup | undefined, full: unknown): Promise<GroupOutcome> {
+  async #truncate(group: FrameGroup | undefined, full: unknown): Promise<GroupOutcome> {
     try {
       await this.#files.cut();
       return { kind: 'full', group, cause: full };

@@ -37,7 +37,7 @@ export function logFileNumbers(names: readonly string[]): number[] {
 }
 
 /** Returns the minimum size of a file whose frames end at `end`. Files grow in whole steps. */
-export function leastSize(end: number, { growBytes, fileBytes }: Omit<NewestFile, 'number'>): number {
+export function minimumFileSize(end: number, { growBytes, fileBytes }: Omit<NewestFile, 'number'>): number {
   return Math.min(Math.ceil(end / growBytes) * growBytes, Math.max(fileBytes, end));
 }
 
@@ -144,7 +144,7 @@ export class LogFiles {
       return;
     }
     if (end > tail.allocated) {
-      const grown = leastSize(end, this.#options);
+      const grown = minimumFileSize(end, this.#options);
       await tail.file.write([...parts, this.#zeros.subarray(0, grown - end)], tail.position);
       tail.allocated = grown;
     } else {
@@ -160,7 +160,7 @@ export class LogFiles {
     if (!tail) return;
     assert(tail.position <= tail.allocated, 'what is durable lies within the file');
     await tail.file.truncate(tail.position);
-    await tail.file.truncate(leastSize(tail.position, this.#options)); // sparse, so it needs no space
+    await tail.file.truncate(minimumFileSize(tail.position, this.#options)); // sparse, so it needs no space
     await datasyncOnce(tail.file);
     tail.allocated = tail.position;
   }
@@ -192,7 +192,7 @@ export class LogFiles {
   async release(number: number): Promise<void> {
     assert(!this.#tail || number <= this.#tail.number, 'the file that is written stays');
     for (let [oldest] = this.#live; oldest && oldest.number < number; [oldest] = this.#live)
-      await this.#keepOrRemove(oldest);
+      await this.#recycleOrRemove(oldest);
   }
 
   async close(): Promise<void> {
@@ -201,9 +201,9 @@ export class LogFiles {
     await tail?.file.close();
   }
 
-  async #keepOrRemove(oldest: LiveFile): Promise<void> {
+  async #recycleOrRemove(oldest: LiveFile): Promise<void> {
     const { number } = oldest;
-    const isKept = this.#free.length < this.#options.recycledFilesMax && (await this.#isFullSize(number));
+    const isKept = this.#free.length < this.#options.recycledFilesMax && (await this.#isRecyclable(number));
     if (!isKept) await this.#disk.remove(this.path(number));
     assert(this.#live[0] === oldest, 'the oldest file goes first');
     this.#live.shift();
@@ -214,7 +214,7 @@ export class LogFiles {
    * Returns whether the file can be recycled. A file enlarged for one large frame is not, because it would keep its
    * size forever.
    */
-  async #isFullSize(number: number): Promise<boolean> {
+  async #isRecyclable(number: number): Promise<boolean> {
     const file = await this.#disk.open(this.path(number), 'read');
     try {
       return (await file.size()) <= this.#options.fileBytes;

@@ -17,7 +17,7 @@ import type { Disk, DiskFile } from './disk/disk.js';
 import { WalError } from './errors.js';
 import { findRemains, type MissingFrame, type ScanResult, type ScanTarget, scanFrames } from './file-scan.js';
 import { FRAME_HEADER_BYTES } from './frame.js';
-import { type LiveFile, leastSize, logFileName, logFileNumbers } from './log-files.js';
+import { type LiveFile, logFileName, logFileNumbers, minimumFileSize } from './log-files.js';
 import type { ResolvedWalOptions } from './options.js';
 
 export interface WalFrame {
@@ -56,17 +56,17 @@ export async function recover(context: ReplayContext): Promise<Recovered> {
   const { disk, options } = context;
   const numbers = logFileNumbers(await disk.list(options.directory));
   const checkpoint = (await loadCheckpoint(disk, options.directory)) ?? (await firstCheckpoint(context, numbers));
-  refuseMissingFile(context, checkpoint, numbers);
+  rejectMissingFile(context, checkpoint, numbers);
   const needed = numbers.filter((number) => number >= checkpoint.firstFile);
   const scanned = await scanLiveFiles(context, checkpoint, needed);
   const { live, tail } = scanned;
   const nextSequence = tail?.nextSequence ?? checkpoint.firstFileSequence;
-  const behind = needed.filter((number) => number > (tail?.number ?? 0));
+  const filesAfterTail = needed.filter((number) => number > (tail?.number ?? 0));
   const fileBytesMax = await largestFile(context, needed);
-  for (const number of behind) {
+  for (const number of filesAfterTail) {
     const filesBetween = number - (tail?.number ?? checkpoint.firstFile - 1);
     const missing = { sequence: nextSequence, bytesBetween: filesBetween * fileBytesMax };
-    await refuseLaterFrames(context, number, missing);
+    await rejectLaterFrames(context, number, missing);
   }
   if (nextSequence < checkpoint.durable) throw lostTail(context, checkpoint, nextSequence);
   if (tail) await settleTail(context, tail, checkpoint);
@@ -76,7 +76,7 @@ export async function recover(context: ReplayContext): Promise<Recovered> {
   // Update the checkpoint before deleting a newer, unused file.
   if (!isDeepStrictEqual(newest, checkpoint.newest))
     await storeCheckpoint(disk, options.directory, { ...checkpoint, newest });
-  for (const number of behind) await disk.remove(pathOf(options, number));
+  for (const number of filesAfterTail) await disk.remove(pathOf(options, number));
   const free = await sortFreeFiles(context, numbers, checkpoint.firstFile);
   await disk.syncDirectory(options.directory);
   return {
@@ -109,7 +109,7 @@ async function firstCheckpoint(context: ReplayContext, numbers: readonly number[
   return checkpoint;
 }
 
-function refuseMissingFile({ options }: ReplayContext, checkpoint: Checkpoint, numbers: readonly number[]): void {
+function rejectMissingFile({ options }: ReplayContext, checkpoint: Checkpoint, numbers: readonly number[]): void {
   const missing = missingFile(checkpoint, numbers);
   if (missing === undefined) return;
   throw new WalError('CORRUPT', `${pathOf(options, missing)} is gone, and it held the end of the log`);
@@ -128,11 +128,11 @@ export function missingFile(checkpoint: Checkpoint, numbers: readonly number[]):
  * failure, the file extends at least to the growth step in which its last write starts. `rest` is the data after the
  * last frame.
  */
-export function isCutShort(
+export function isTruncated(
   { bytes, lastGroupAt, rest }: { readonly bytes: number; readonly lastGroupAt: number; readonly rest: Buffer },
   newest: NewestFile | undefined,
 ): boolean {
-  if (!newest || bytes >= leastSize(lastGroupAt, newest)) return false;
+  if (!newest || bytes >= minimumFileSize(lastGroupAt, newest)) return false;
   return rest.length < FRAME_HEADER_BYTES || rest.some((byte) => byte !== 0);
 }
 
@@ -167,7 +167,7 @@ async function scanLiveFiles(
 }
 
 /** Rejects with CORRUPT if a file after the tail holds frames of a later write. */
-async function refuseLaterFrames(context: ReplayContext, number: number, missing: MissingFrame): Promise<void> {
+async function rejectLaterFrames(context: ReplayContext, number: number, missing: MissingFrame): Promise<void> {
   const remains = await withFile(context, number, (target) => findRemains(target, 0, missing));
   if (remains.kind === 'later') {
     const { sequence } = missing;
@@ -194,7 +194,7 @@ async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkp
   await withFile(context, tail.number, async ({ file, bytes }) => {
     const rest = Buffer.alloc(Math.min(bytes - tail.end, FRAME_HEADER_BYTES));
     await file.read(rest, tail.end);
-    if (isCutShort({ bytes, lastGroupAt: tail.lastGroupAt, rest }, checkpoint.newest))
+    if (isTruncated({ bytes, lastGroupAt: tail.lastGroupAt, rest }, checkpoint.newest))
       throw new WalError('CORRUPT', `${path} was cut short to ${bytes} bytes. Nothing was changed`);
   });
   const file = await disk.open(path, 'read-write');
@@ -212,7 +212,7 @@ async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkp
     // The last group may be in the page cache without being durable, if the process was killed before its sync or a
     // failed sync left the pages clean. Rewriting it makes the following sync effective.
     if (lastGroup.length > 0) await file.write([lastGroup], tail.lastGroupAt);
-    const size = leastSize(tail.end, options);
+    const size = minimumFileSize(tail.end, options);
     if ((await file.size()) < size) await file.truncate(size);
     await file.datasync();
   } finally {

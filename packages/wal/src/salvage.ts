@@ -10,9 +10,9 @@ import { datasyncOnce, syncDirectoryOnce } from './disk/sync-failure.js';
 import { WalError } from './errors.js';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, frameBytes, frameIsIntact, readFrameHeader } from './frame.js';
 import { GroupEncoder } from './group-encoder.js';
-import { leastSize, logFileName, logFileNumbers } from './log-files.js';
+import { logFileName, logFileNumbers, minimumFileSize } from './log-files.js';
 import { resolveWalOptions } from './options.js';
-import { isCutShort, missingFile, type WalFrame } from './replay.js';
+import { isTruncated, missingFile, type WalFrame } from './replay.js';
 
 /** A corrupt byte range of a log file. */
 export interface DamagedPlace {
@@ -77,7 +77,7 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
       if (damagedFrom !== undefined)
         places.push({ path, position: damagedFrom, bytes: bytes.subarray(damagedFrom, at) });
       damagedFrom = undefined;
-      const { sequence, groupPlace, length, kind } = header;
+      const { sequence, groupIndex: groupPlace, length, kind } = header;
       if (groupPlace === 0) lastGroupAt = at;
       next ??= sequence;
       if (sequence > next) {
@@ -99,7 +99,7 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
     const rest = bytes.subarray(damagedFrom ?? bytes.length);
     if (damagedFrom !== undefined) places.push({ path, position: damagedFrom, bytes: rest });
     const bytesMax = Math.max(0, fileBytes - bytes.length + rest.length);
-    cut = isCutShort({ bytes: bytes.length, lastGroupAt, rest }, checkpoint?.newest)
+    cut = isTruncated({ bytes: bytes.length, lastGroupAt, rest }, checkpoint?.newest)
       ? { kind: 'cut', path, why: `cut short to ${bytes.length} bytes`, bytesMax }
       : undefined;
   }
@@ -123,7 +123,7 @@ export async function replaceLog(
 ): Promise<void> {
   const numbers = logFileNumbers(await disk.list(directory));
   const number = Math.max(0, ...numbers) + 1;
-  const first = await sequenceBehind(disk, directory);
+  const first = await nextFreeSequence(disk, directory);
   // Under the name of a missing file, a partial write would look like the torn end of an intact log and hide the loss.
   const temporary = `${directory}/replacement.tmp`;
   const { growBytes, fileBytes } = resolveWalOptions({ directory });
@@ -142,7 +142,7 @@ export async function replaceLog(
       position += frameBytes(length);
     }
     // Pad the file to its normal size, because replay.ts treats a shorter file as truncated.
-    await file.write([Buffer.alloc(leastSize(position, { growBytes, fileBytes }) - position)], position);
+    await file.write([Buffer.alloc(minimumFileSize(position, { growBytes, fileBytes }) - position)], position);
     await datasyncOnce(file);
   } finally {
     await file.close();
@@ -159,11 +159,11 @@ export async function replaceLog(
   });
 }
 
-async function sequenceBehind(disk: Disk, directory: string): Promise<number> {
-  let behind = (await readableCheckpoint(disk, directory))?.durable ?? 0;
+async function nextFreeSequence(disk: Disk, directory: string): Promise<number> {
+  let next = (await readableCheckpoint(disk, directory))?.durable ?? 0;
   for await (const step of salvageLog(disk, directory))
-    if (step.kind === 'frame') behind = Math.max(behind, step.frame.sequence + 1);
-  return behind;
+    if (step.kind === 'frame') next = Math.max(next, step.frame.sequence + 1);
+  return next;
 }
 
 async function readableCheckpoint(disk: Disk, directory: string): Promise<Checkpoint | undefined> {
@@ -178,7 +178,9 @@ async function readableCheckpoint(disk: Disk, directory: string): Promise<Checkp
 function intactFrame(bytes: Buffer, at: number, generation: number) {
   const header = readFrameHeader(bytes, at, generation);
   if (!header || at + frameBytes(header.length) > bytes.length) return undefined;
-  return frameIsIntact(bytes, at, { length: header.length, place: { generation, position: at } }) ? header : undefined;
+  return frameIsIntact(bytes, at, { length: header.length, location: { generation, position: at } })
+    ? header
+    : undefined;
 }
 
 /** Some file systems reject reads of 2 GiB or more. */

@@ -318,7 +318,7 @@ export class Wal {
     const state = this.#state;
     if (state.kind === 'failed') return state.error;
     if (state.kind === 'full' && !this.#closing) {
-      state.space.look((freeBytes) => this.#acceptAgain(state, freeBytes));
+      state.space.check((freeBytes) => this.#acceptAgain(state, freeBytes));
       return state.error;
     }
     return new WalError('CLOSED', `the log in ${this.#options.directory} is closed`);

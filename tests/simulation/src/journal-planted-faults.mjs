@@ -124,7 +124,7 @@ export const JOURNAL_PLANTED_FAULTS = [
     what: 'a segment is taken to be in the object store because the store said so',
     from: 11,
     file: `${JOURNAL}/tier/segment-uploader.ts`,
-    changes: [["if ((await this.#verify(segment, place)) === 'damaged') return 'damaged';", '']],
+    changes: [["if ((await this.#verify(segment, location)) === 'damaged') return 'damaged';", '']],
   },
   {
     name: 'frees-before-it-is-stored',

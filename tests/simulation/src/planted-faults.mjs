@@ -260,7 +260,7 @@ export const PLANTED_FAULTS = [
     what: 'a log that is damaged in its middle is taken for one that was torn there, and cut',
     from: 100_265, // few seeds flip a bit that matters, and the database has not seen, before the power goes
     file: 'packages/wal/src/file-scan.ts',
-    changes: [['if (header.sequence - header.groupPlace > sequence)', 'if (header.sequence < 0)']],
+    changes: [['if (header.sequence - header.groupIndex > sequence)', 'if (header.sequence < 0)']],
   },
   {
     name: 'writes-behind-torn-record',

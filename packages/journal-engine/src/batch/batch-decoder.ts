@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { readU64 } from '@robustmq/stdx/u64';
 import type { Offset, Producer, StoredRecord } from '@robustmq/storage-adapter';
 import { BATCH_HEADER_BYTES, batchHasProducer, RECORD_HEADER_BYTES } from './batch-format.js';
-import { readBack } from './producer-codec.js';
+import { fromEncodedProducer } from './producer-codec.js';
 
 const NO_TAGS: readonly string[] = [];
 
@@ -21,7 +21,7 @@ export function readProducer(batch: Buffer): Producer | undefined {
   const idBytes = batch.readUInt16BE(BATCH_HEADER_BYTES);
   const at = BATCH_HEADER_BYTES + 2 + idBytes;
   assert(at + 12 <= batch.length, 'a producer lies within its batch');
-  return readBack({
+  return fromEncodedProducer({
     id: batch.toString('utf8', BATCH_HEADER_BYTES + 2, at),
     epoch: batch.readUInt32BE(at),
     sequence: readU64(batch, at + 4),

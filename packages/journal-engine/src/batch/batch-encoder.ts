@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { writeU64 } from '@robustmq/stdx/u64';
 import { type AppendRecord, type Producer, StorageError } from '@robustmq/storage-adapter';
 import { BATCH_HEADER_BYTES, RECORD_HEADER_BYTES } from './batch-format.js';
-import { writtenProducer } from './producer-codec.js';
+import { toEncodedProducer } from './producer-codec.js';
 
 const HAS_KEY = 1;
 const TAG_BYTES_MAX = 65_535;
@@ -39,7 +39,7 @@ function tagBytes(tags: readonly string[]): number {
 }
 
 export function producerBytes(producer: Producer | undefined): number {
-  return producer ? 14 + Buffer.byteLength(writtenProducer(producer).id) : 0;
+  return producer ? 14 + Buffer.byteLength(toEncodedProducer(producer).id) : 0;
 }
 
 /** Encodes the body of a batch, into `batch` if given. Leaves the header blank for writeBatchHeader(). */
@@ -62,7 +62,7 @@ export function encodeBody(
 
 /** Writes a producer, which takes producerBytes() bytes. Returns the end position. */
 export function encodeProducer(into: Buffer, producer: Producer, start: number): number {
-  const { id, epoch, sequence } = writtenProducer(producer);
+  const { id, epoch, sequence } = toEncodedProducer(producer);
   const idBytes = into.write(id, start + 2, 'utf8');
   assert(start + idBytes + 14 <= into.length, 'a producer has the room that was counted for it');
   into.writeUInt16BE(idBytes, start);
@@ -87,9 +87,9 @@ export function encodeRecords(
 export function encodeRecord(
   batch: Buffer,
   { key, tags, payload }: EncodableRecord,
-  place: { readonly at: number; readonly delta: number },
+  location: { readonly at: number; readonly delta: number },
 ): number {
-  const start = place.at;
+  const start = location.at;
   let at = start + RECORD_HEADER_BYTES;
   const keyBytes = key === undefined ? 0 : batch.write(key, at, 'utf8');
   at += keyBytes;
@@ -103,7 +103,7 @@ export function encodeRecord(
   assert(tags === undefined || tags.length <= TAGS_MAX, 'the number of tags fits its byte: others would be lost');
   batch.set(payload, at);
   batch.writeUInt32BE(payload.length, start);
-  batch.writeUInt32BE(place.delta, start + 4);
+  batch.writeUInt32BE(location.delta, start + 4);
   batch.writeUInt16BE(keyBytes, start + 8);
   batch[start + 10] = key === undefined ? 0 : HAS_KEY;
   batch[start + 11] = tags?.length ?? 0;

@@ -47,7 +47,7 @@ const OPENING = 1;
 const HAS_PRODUCER = 1;
 const CRC_START = 8;
 /** Below this size, recomputing the checksum is as fast as reusing it. */
-const SUMMED_FROM_BYTES = 4096;
+const CRC_REUSE_BYTES_MIN = 4096;
 
 export type BatchKind = 'records' | 'opening';
 
@@ -67,28 +67,30 @@ export interface BatchHeader {
 }
 
 /** The header fields that the caller supplies. */
-export type BatchPlace = Omit<BatchHeader, 'bodyBytes' | 'bodyCrc' | 'headerCrc'> & { readonly hasProducer: boolean };
+export type BatchHeaderFields = Omit<BatchHeader, 'bodyBytes' | 'bodyCrc' | 'headerCrc'> & {
+  readonly hasProducer: boolean;
+};
 
 /** Writes the header into the first 64 bytes of `batch`. The body must be complete. */
-export function writeBatchHeader(batch: Buffer, place: BatchPlace): void {
+export function writeBatchHeader(batch: Buffer, fields: BatchHeaderFields): void {
   assert(batch.length >= BATCH_HEADER_BYTES, 'a batch has room for its header');
-  assert(place.offsetSpan >= place.recordCount, 'a batch covers an offset for each of its records');
-  assert(place.kind === 'records' || place.offsetSpan === 0, 'an opening covers no offset');
+  assert(fields.offsetSpan >= fields.recordCount, 'a batch covers an offset for each of its records');
+  assert(fields.kind === 'records' || fields.offsetSpan === 0, 'an opening covers no offset');
   const body = batch.subarray(BATCH_HEADER_BYTES);
   batch.writeUInt32BE(BATCH_MAGIC, 0);
   batch.writeUInt32BE(crc32(body), 8);
   batch.writeUInt32BE(body.length, 12);
-  batch.writeUInt32BE(place.shardUid, 16);
-  batch.writeUInt32BE(place.epoch, 20);
-  writeU64(batch, place.baseOffset, 24);
-  writeU64(batch, place.timestampMs, 32);
-  writeU64(batch, place.position, 40);
-  batch.writeUInt32BE(place.recordCount, 48);
-  batch.writeUInt32BE(place.offsetSpan, 52);
+  batch.writeUInt32BE(fields.shardUid, 16);
+  batch.writeUInt32BE(fields.epoch, 20);
+  writeU64(batch, fields.baseOffset, 24);
+  writeU64(batch, fields.timestampMs, 32);
+  writeU64(batch, fields.position, 40);
+  batch.writeUInt32BE(fields.recordCount, 48);
+  batch.writeUInt32BE(fields.offsetSpan, 52);
   batch[56] = BATCH_VERSION;
-  batch[57] = place.kind === 'opening' ? OPENING : 0;
-  batch.writeUInt16BE(place.hasProducer ? HAS_PRODUCER : 0, 58);
-  batch.writeUInt32BE(place.generation, 60);
+  batch[57] = fields.kind === 'opening' ? OPENING : 0;
+  batch.writeUInt16BE(fields.hasProducer ? HAS_PRODUCER : 0, 58);
+  batch.writeUInt32BE(fields.generation, 60);
   batch.writeUInt32BE(crc32(batch.subarray(CRC_START, BATCH_HEADER_BYTES)), 4);
 }
 
@@ -96,7 +98,7 @@ export function writeBatchHeader(batch: Buffer, place: BatchPlace): void {
  * Copies a batch for another epoch and position. Only the header changes, because the body does not depend on its
  * location.
  */
-export function movedBatch(batch: Buffer, { epoch, position }: Pick<BatchHeader, 'epoch' | 'position'>): Buffer {
+export function relocateBatch(batch: Buffer, { epoch, position }: Pick<BatchHeader, 'epoch' | 'position'>): Buffer {
   assert(batch.readUInt32BE(0) === BATCH_MAGIC, 'what moves is a sealed batch');
   const moved = Buffer.from(batch);
   moved.writeUInt32BE(epoch, 20);
@@ -134,8 +136,8 @@ export function readHeader(bytes: Buffer, at = 0): BatchHeader | undefined {
  * Splits a batch into parts for the WAL. Passes on the body checksum from the header, so that the WAL does not
  * recompute it.
  */
-export function summedParts(batch: Buffer): { readonly parts: readonly Buffer[]; readonly lastCrc?: number } {
-  if (batch.length < SUMMED_FROM_BYTES) return { parts: [batch] };
+export function walParts(batch: Buffer): { readonly parts: readonly Buffer[]; readonly lastCrc?: number } {
+  if (batch.length < CRC_REUSE_BYTES_MIN) return { parts: [batch] };
   const parts = [batch.subarray(0, BATCH_HEADER_BYTES), batch.subarray(BATCH_HEADER_BYTES)];
   return { parts, lastCrc: batch.readUInt32BE(8) };
 }

@@ -14,7 +14,7 @@ import { PackedBytes } from '@robustmq/stdx/packed-bytes';
 const FIRST_SLAB_BYTES = 64 * 1024;
 const SLAB_BYTES_MAX = 16 * 1024 * 1024;
 /** A slab fits at least this many batches, which limits the unused space at its end. */
-const PARTS_MIN = 3;
+const BATCHES_PER_SLAB_MIN = 3;
 /** Batches are released in allocation order, so one slab becomes free while another fills up. */
 const FREE_SLABS_MAX = 2;
 
@@ -49,17 +49,17 @@ export class BatchMemory {
   #filling: Slab | undefined;
   #used = 0;
   #free: Slab[] = [];
-  readonly #unreturned = new PackedBytes();
+  readonly #unpooled = new PackedBytes();
 
-  /** `keptBytesMax` is the total size of the cached batches. */
-  constructor(keptBytesMax: number) {
-    this.#slabBytesMax = Math.min(SLAB_BYTES_MAX, Math.max(FIRST_SLAB_BYTES, Math.floor(keptBytesMax / 4)));
+  /** `cachedBytesMax` is the total size of the cached batches. */
+  constructor(cachedBytesMax: number) {
+    this.#slabBytesMax = Math.min(SLAB_BYTES_MAX, Math.max(FIRST_SLAB_BYTES, Math.floor(cachedBytesMax / 4)));
   }
 
   /** Allocates from a slab and takes a reference for the caller. Returns undefined if the batch is too large. */
   take(bytes: number): { readonly buffer: Buffer; readonly slab: Slab } | undefined {
     assert(bytes > 0, 'a batch has bytes');
-    if (bytes * PARTS_MIN > this.#slabBytesMax) return undefined;
+    if (bytes * BATCHES_PER_SLAB_MIN > this.#slabBytesMax) return undefined;
     let slab = this.#filling;
     if (slab === undefined || this.#used + bytes > slab.bytes.length) slab = this.#next(bytes);
     const from = this.#used;
@@ -71,14 +71,14 @@ export class BatchMemory {
 
   /** Allocates garbage-collected memory for a batch whose lifetime is unknown. */
   takeForGood(bytes: number): Buffer {
-    return this.#unreturned.take(bytes);
+    return this.#unpooled.take(bytes);
   }
 
   #next(bytes: number): Slab {
     const before = this.#filling;
     this.#used = 0;
     if (before?.isFree && before.bytes.length === this.#slabBytesMax) return before;
-    const size = Math.max((before?.bytes.length ?? FIRST_SLAB_BYTES / 2) * 2, bytes * PARTS_MIN);
+    const size = Math.max((before?.bytes.length ?? FIRST_SLAB_BYTES / 2) * 2, bytes * BATCHES_PER_SLAB_MIN);
     this.#filling = this.#free.pop() ?? new Slab(Math.min(size, this.#slabBytesMax), (slab) => this.#onFree(slab));
     assert(this.#filling.bytes.length >= bytes, 'a slab has room for the batch that it is for');
     return this.#filling;

@@ -16,7 +16,7 @@ const UPPER_FORM = /^\0e[0-9a-f]{6}$/;
 const ID_BYTES_MAX = 65_535;
 
 /** Returns the producer with its id and epoch in encoded form. */
-export function writtenProducer(producer: Producer): Producer {
+export function toEncodedProducer(producer: Producer): Producer {
   const { id, epoch, sequence } = producer;
   if (epoch < LOW_EPOCHS && id !== '' && !hasUpper(id)) return producer;
   const upper = Math.floor(epoch / LOW_EPOCHS)
@@ -26,8 +26,8 @@ export function writtenProducer(producer: Producer): Producer {
   return { id: `${id}\0e${upper}`, epoch: epoch % LOW_EPOCHS, sequence };
 }
 
-/** Reverses writtenProducer(). */
-export function readBack(written: Producer): Producer {
+/** Reverses toEncodedProducer(). */
+export function fromEncodedProducer(written: Producer): Producer {
   const { id, epoch, sequence } = written;
   if (!hasUpper(id)) return written;
   const upper = Number.parseInt(id.slice(-UPPER_DIGITS), 16);
@@ -46,7 +46,7 @@ export function assertProducer(producer: Producer): void {
       'INVALID_ARGUMENT',
       `producer ${id} of epoch ${epoch}, sequence ${sequence}: both are whole numbers from 0 to 2^53 - 1`,
     );
-  const bytes = Buffer.byteLength(writtenProducer(producer).id);
+  const bytes = Buffer.byteLength(toEncodedProducer(producer).id);
   if (bytes > ID_BYTES_MAX)
     throw new StorageError('INVALID_ARGUMENT', `a producer's id of ${bytes} bytes, at most ${ID_BYTES_MAX}`);
 }

@@ -11,7 +11,7 @@ import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { type ProducerState, ProducerTable } from '@robustmq/storage-adapter';
 import { readProducer } from './batch-decoder.js';
 import { BATCH_HEADER_BYTES, type BatchHeader } from './batch-format.js';
-import { readBack, writtenProducer } from './producer-codec.js';
+import { fromEncodedProducer, toEncodedProducer } from './producer-codec.js';
 
 export class StoredProducers extends ProducerTable {
   readonly #producersMax: number;
@@ -37,7 +37,7 @@ export class StoredProducers extends ProducerTable {
   encode(): Buffer {
     const writer = new ByteWriter(64 + this.size * 64).u32(this.size);
     for (const [producerId, { epoch: producerEpoch, batches }] of this.entries()) {
-      const { id, epoch } = writtenProducer({ id: producerId, epoch: producerEpoch, sequence: 0 });
+      const { id, epoch } = toEncodedProducer({ id: producerId, epoch: producerEpoch, sequence: 0 });
       assert(batches.length <= 255, 'a producer is remembered by its last few batches', batches.length);
       writer.string(id).u32(epoch).u8(batches.length);
       for (const { sequence, records, firstOffset } of batches) writer.u64(sequence).u32(records).u64(firstOffset);
@@ -59,7 +59,7 @@ export class StoredProducers extends ProducerTable {
     const states = new Map<string, ProducerState>();
     const reader = new ByteReader(snapshot);
     for (let left = reader.u32(); left > 0; left--) {
-      const { id, epoch } = readBack({ id: reader.string(), epoch: reader.u32(), sequence: 0 });
+      const { id, epoch } = fromEncodedProducer({ id: reader.string(), epoch: reader.u32(), sequence: 0 });
       const batches = Array.from({ length: reader.u8() }, () => ({
         sequence: reader.u64(),
         records: reader.u32(),

@@ -22,7 +22,7 @@ import { JOURNAL_SERVICE } from '../transport/journal-rpc.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/raw-message.js';
 import { storageError } from '../transport/rpc-failure.js';
 import type { AppendGroup } from './append-group.js';
-import { LongCall } from './reconnecting-stream.js';
+import { ReconnectingStream } from './reconnecting-stream.js';
 
 /** Maximum message size, unless a single append is larger. Limits head-of-line blocking. */
 const MESSAGE_BYTES_MAX = 512 * KiB;
@@ -38,7 +38,7 @@ export interface ConnectedQueue {
   lost(error: StorageError): void;
 }
 
-interface Travelling {
+interface PendingGroup {
   readonly queue: ConnectedQueue;
   readonly group: AppendGroup;
   readonly attempt: number;
@@ -59,15 +59,15 @@ export interface AppendConnectionInit {
 
 export class AppendConnection {
   readonly #init: AppendConnectionInit;
-  readonly #call: LongCall<Buffer, Buffer>;
+  readonly #call: ReconnectingStream<Buffer, Buffer>;
   readonly #wanted = new Set<ConnectedQueue>();
   /** Groups waiting to be written, in order. */
-  readonly #outgoing = new Map<AppendGroup, Travelling>();
+  readonly #outgoing = new Map<AppendGroup, PendingGroup>();
   #outgoingBytes = 0;
-  readonly #unanswered = new Map<number, Travelling>();
-  #unansweredBytes = 0;
+  readonly #inFlight = new Map<number, PendingGroup>();
+  #inFlightBytes = 0;
   #windowBytes = 0;
-  #takesIfEnd = false;
+  #supportsIfEnd = false;
   #ordinal = 0;
   #flush: 'idle' | 'scheduled' = 'idle';
   /** Whether close() was called. Queues without pending appends are not notified, so they check this flag. */
@@ -77,14 +77,14 @@ export class AppendConnection {
   constructor(init: AppendConnectionInit) {
     this.#init = init;
     const { clock, backoff, connectTimeoutMs, where } = init;
-    this.#call = new LongCall({
+    this.#call = new ReconnectingStream({
       clock,
       backoff,
       connectTimeoutMs,
       where,
       open: () => this.#open(),
-      onMessage: (frame) => this.#heard(frame),
-      onLost: (error) => this.#lost(error),
+      onMessage: (frame) => this.#onFrame(frame),
+      onLost: (error) => this.#onLost(error),
       isWanted: () => this.#wanted.size > 0,
     });
   }
@@ -99,7 +99,7 @@ export class AppendConnection {
   }
 
   get unansweredBytes(): number {
-    return this.#unansweredBytes;
+    return this.#inFlightBytes;
   }
 
   /** Opens the stream. Calls the queue's pump() on success and its lost() on failure. */
@@ -123,10 +123,10 @@ export class AppendConnection {
    */
   withdraw(groups: readonly AppendGroup[]): void {
     for (const group of groups) {
-      const travelling = this.#outgoing.get(group);
-      if (!travelling) continue;
+      const pending = this.#outgoing.get(group);
+      if (!pending) continue;
       this.#outgoing.delete(group);
-      this.#outgoingBytes -= travelling.bytes;
+      this.#outgoingBytes -= pending.bytes;
     }
     assert(this.#outgoingBytes >= 0, 'what waits to be sent is counted');
     if (this.#outgoing.size > 0) this.#scheduleFlush(); // the next group may be small enough for the window
@@ -144,7 +144,7 @@ export class AppendConnection {
   close(): void {
     this.isClosed = true;
     this.#call.close();
-    this.#lost(new StorageError('UNAVAILABLE', `the connection to ${this.#init.where()} was closed`));
+    this.#onLost(new StorageError('UNAVAILABLE', `the connection to ${this.#init.where()} was closed`));
   }
 
   #open() {
@@ -156,9 +156,9 @@ export class AppendConnection {
       responseDeserialize,
       callMetadata(identity, node),
     );
-    this.#takesIfEnd = false;
+    this.#supportsIfEnd = false;
     call.on('metadata', (abilities) => {
-      this.#takesIfEnd = takesIfEnd(abilities);
+      this.#supportsIfEnd = takesIfEnd(abilities);
     });
     return call;
   }
@@ -168,9 +168,9 @@ export class AppendConnection {
     while (this.isUp) {
       const [next] = this.#outgoing.values();
       if (!next) return;
-      const isFull = this.#unansweredBytes > 0 && this.#unansweredBytes + next.bytes > this.#windowBytes;
+      const isFull = this.#inFlightBytes > 0 && this.#inFlightBytes + next.bytes > this.#windowBytes;
       if (isFull) return;
-      if (why === 'gathered' && this.#unanswered.size > 0 && this.#outgoingBytes < this.#init.frameBytes) {
+      if (why === 'gathered' && this.#inFlight.size > 0 && this.#outgoingBytes < this.#init.frameBytes) {
         this.#wait();
         return;
       }
@@ -187,16 +187,17 @@ export class AppendConnection {
 
   #writeMessage(): void {
     const taken = this.#take();
-    const bytes = taken.reduce((sum, travelling) => sum + travelling.bytes, 0);
+    const bytes = taken.reduce((sum, pending) => sum + pending.bytes, 0);
     const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + bytes);
     let at = MESSAGE_HEADER_BYTES;
     const refused: (() => void)[] = [];
-    for (const travelling of taken) {
-      const { queue, group, attempt } = travelling;
+    for (const pending of taken) {
+      const { queue, group, attempt } = pending;
       try {
-        if (group.ifEnd !== undefined && !this.#takesIfEnd) throw new StorageError('NOT_SUPPORTED', this.#isOlder());
+        if (group.ifEnd !== undefined && !this.#supportsIfEnd)
+          throw new StorageError('NOT_SUPPORTED', this.#oldVersionMessage());
         const end = writeAppend(message, group, { ordinal: this.#ordinal + 1, at });
-        assert(end === at + travelling.bytes, 'an append is as long as it said');
+        assert(end === at + pending.bytes, 'an append is as long as it said');
         at = end;
       } catch (cause) {
         const text = `an append to shard ${group.shard} cannot be written: ${errorMessage(cause)}`;
@@ -207,26 +208,26 @@ export class AppendConnection {
         continue;
       }
       group.fate = 'written';
-      this.#unanswered.set(++this.#ordinal, travelling);
-      this.#unansweredBytes += travelling.bytes;
+      this.#inFlight.set(++this.#ordinal, pending);
+      this.#inFlightBytes += pending.bytes;
     }
     if (at > MESSAGE_HEADER_BYTES) this.#call.write(sealMessage(message.subarray(0, at)), () => {});
     for (const refuse of refused) refuse();
   }
 
-  #isOlder(): string {
+  #oldVersionMessage(): string {
     return `${this.#init.where()} runs an earlier version, which takes no appends that depend on the end: upgrade it`;
   }
 
-  #take(): Travelling[] {
+  #take(): PendingGroup[] {
     let bytes = 0;
-    const taken: Travelling[] = [];
-    for (const travelling of this.#outgoing.values()) {
-      const total = bytes + travelling.bytes;
-      if (taken.length > 0 && (total > MESSAGE_BYTES_MAX || this.#unansweredBytes + total > this.#windowBytes)) break;
+    const taken: PendingGroup[] = [];
+    for (const pending of this.#outgoing.values()) {
+      const total = bytes + pending.bytes;
+      if (taken.length > 0 && (total > MESSAGE_BYTES_MAX || this.#inFlightBytes + total > this.#windowBytes)) break;
       bytes = total;
-      taken.push(travelling);
-      this.#outgoing.delete(travelling.group);
+      taken.push(pending);
+      this.#outgoing.delete(pending.group);
     }
     assert(taken.length > 0, 'a message takes an append along, or the writing would never end');
     this.#outgoingBytes -= bytes;
@@ -234,42 +235,42 @@ export class AppendConnection {
     return taken;
   }
 
-  #heard(frame: Buffer): void {
+  #onFrame(frame: Buffer): void {
     for (const outcome of readOutcomes(frame)) {
-      if (outcome.kind === 'welcome') this.#welcomed(outcome.windowBytes);
-      else this.#answered(outcome);
+      if (outcome.kind === 'welcome') this.#onWelcome(outcome.windowBytes);
+      else this.#onOutcome(outcome);
     }
     this.#write('gathered');
   }
 
-  #welcomed(windowBytes: number): void {
+  #onWelcome(windowBytes: number): void {
     this.#windowBytes = windowBytes;
     const queues = [...this.#wanted];
     this.#wanted.clear();
     for (const queue of queues) queue.pump();
   }
 
-  #answered(outcome: Exclude<Outcome, { kind: 'welcome' }>): void {
-    const travelling = this.#unanswered.get(outcome.ordinal);
-    if (!travelling) throw new RangeError(`an outcome for append ${outcome.ordinal}, which nobody waits for`);
-    this.#unanswered.delete(outcome.ordinal);
-    this.#unansweredBytes -= travelling.bytes;
-    assert(this.#unansweredBytes >= 0, 'an append is answered once');
-    assert(this.#unanswered.size > 0 || this.#unansweredBytes === 0, 'where nothing is unanswered the window is free');
-    const { queue, group, attempt } = travelling;
+  #onOutcome(outcome: Exclude<Outcome, { kind: 'welcome' }>): void {
+    const pending = this.#inFlight.get(outcome.ordinal);
+    if (!pending) throw new RangeError(`an outcome for append ${outcome.ordinal}, which nobody waits for`);
+    this.#inFlight.delete(outcome.ordinal);
+    this.#inFlightBytes -= pending.bytes;
+    assert(this.#inFlightBytes >= 0, 'an append is answered once');
+    assert(this.#inFlight.size > 0 || this.#inFlightBytes === 0, 'where nothing is unanswered the window is free');
+    const { queue, group, attempt } = pending;
     if (outcome.kind === 'done') queue.settled(group, attempt, outcome);
     else queue.settled(group, attempt, { kind: 'refused', error: storageError(outcome.code, outcome.message) });
   }
 
-  #lost(error: StorageError): void {
+  #onLost(error: StorageError): void {
     const queues = new Set(this.#wanted);
-    for (const { queue } of this.#unanswered.values()) queues.add(queue);
+    for (const { queue } of this.#inFlight.values()) queues.add(queue);
     for (const { queue } of this.#outgoing.values()) queues.add(queue);
     this.#wanted.clear();
-    this.#unanswered.clear();
+    this.#inFlight.clear();
     this.#outgoing.clear();
     this.#outgoingBytes = 0;
-    this.#unansweredBytes = 0;
+    this.#inFlightBytes = 0;
     this.#windowBytes = 0;
     this.#ordinal = 0;
     this.#linger?.cancel();

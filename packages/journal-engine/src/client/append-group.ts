@@ -76,10 +76,10 @@ export class AppendGroup {
   resolve(firstOffset: number): void {
     let next = firstOffset;
     for (const { records, resolve } of this.appends) {
-      const behind = next + records.length;
+      const end = next + records.length;
       // the offsets of a batch are consecutive
-      resolve({ firstOffset: next as Offset, lastOffset: (behind - 1) as Offset });
-      next = behind;
+      resolve({ firstOffset: next as Offset, lastOffset: (end - 1) as Offset });
+      next = end;
     }
     assert(next === firstOffset + this.recordCount, 'each record of a group has its offset');
   }

@@ -28,7 +28,7 @@ import type { AppendConnection, GroupOutcome } from './append-connection.js';
 import { AppendGroup } from './append-group.js';
 
 /** Must be below the five batches that the journal tracks per producer. */
-const UNANSWERED_MAX = 4;
+const IN_FLIGHT_MAX = 4;
 
 export interface AppendQueueDeps {
   readonly clock: Clock;
@@ -117,14 +117,14 @@ export class AppendQueue {
   /** Returns whether the next group may be sent. While a rejection is being resolved, only retries are sent. */
   #maySend(): boolean {
     const [next] = this.#waiting;
-    if (!next || this.#sent.length >= this.#unansweredMax) return false;
+    if (!next || this.#sent.length >= this.#inFlightMax) return false;
     if (next.attempt > 0) return true;
     if (next.ifEnd !== undefined && this.#sent.some(({ ifEnd }) => ifEnd !== undefined)) return false;
     return this.#refusal === undefined && !this.#sent.some(({ gap }) => gap);
   }
 
-  get #unansweredMax(): number {
-    return this.#established === 'yes' ? UNANSWERED_MAX : 1;
+  get #inFlightMax(): number {
+    return this.#established === 'yes' ? IN_FLIGHT_MAX : 1;
   }
 
   #send(connection: AppendConnection): void {
@@ -138,8 +138,8 @@ export class AppendQueue {
     }
     group.attempt++;
     this.#sent.push(group);
-    assert(this.#sent.length <= UNANSWERED_MAX, 'the journal remembers what may come again');
-    assert(this.#sent.length <= this.#unansweredMax, 'until the journal has kept one of an epoch, one is under way');
+    assert(this.#sent.length <= IN_FLIGHT_MAX, 'the journal remembers what may come again');
+    assert(this.#sent.length <= this.#inFlightMax, 'until the journal has kept one of an epoch, one is under way');
     connection.send(this, group);
   }
 
@@ -147,7 +147,7 @@ export class AppendQueue {
     if (group.attempt !== attempt) return;
     const at = this.#sent.indexOf(group);
     if (at < 0) return; // already timed out
-    if (outcome.kind === 'refused' && isAway(outcome.error)) {
+    if (outcome.kind === 'refused' && isRetriable(outcome.error)) {
       this.lost(outcome.error);
       return;
     }
@@ -164,7 +164,7 @@ export class AppendQueue {
     }
     this.#endRefusal();
     this.pump();
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
   #done(group: AppendGroup, firstOffset: number): void {
@@ -189,16 +189,16 @@ export class AppendQueue {
     const settled = this.#sent.length === 0 && (this.#waiting[0]?.attempt ?? 0) === 0;
     const refusal = this.#refusal;
     if (refusal === undefined || !settled) return;
-    const behind = refusal.next === 'never' ? [] : this.#waiting.filter(({ origin }) => origin === 'gathered');
-    this.#waiting = this.#waiting.filter((group) => !behind.includes(group));
-    this.#beginEpoch();
-    for (const group of behind) this.#reject(group, refusal);
+    const following = refusal.next === 'never' ? [] : this.#waiting.filter(({ origin }) => origin === 'gathered');
+    this.#waiting = this.#waiting.filter((group) => !following.includes(group));
+    this.#startEpoch();
+    for (const group of following) this.#reject(group, refusal);
   }
 
   /**
    * Starts a new epoch once no append is in flight. Queued groups lose their old sequence and get a new one when sent.
    */
-  #beginEpoch(): void {
+  #startEpoch(): void {
     assert(this.#sent.length === 0, 'an epoch ends when nothing of it is under way');
     this.#refusal = undefined;
     this.#epoch++;
@@ -218,11 +218,11 @@ export class AppendQueue {
     this.#waiting = [...this.#takeSent(), ...this.#waiting];
     if (this.#writer.kind === 'known') this.#writer = { kind: 'unknown' };
     if (error.next === 'never') this.#rejectAll(error);
-    else if (this.#waiting.length > 0) this.#later();
-    this.#tellIdle();
+    else if (this.#waiting.length > 0) this.#retryLater();
+    this.#notifyIdle();
   }
 
-  #later(): void {
+  #retryLater(): void {
     if (this.#writer.kind !== 'unknown') return;
     const { clock, backoff } = this.#deps;
     const timer = clock.setTimer(backoff.nextDelayMs(), () => {
@@ -243,26 +243,26 @@ export class AppendQueue {
       const failed = asStorageError(error);
       this.#lastError = failed;
       if (failed.next === 'never') this.#rejectAll(failed);
-      else this.#later();
+      else this.#retryLater();
     }
   }
 
   /** Fails the appends that have been pending for longer than `giveUpMs`. */
   expire(giveUpMs: number): void {
-    const bornBefore = this.#deps.clock.now() - giveUpMs;
+    const cutoffMs = this.#deps.clock.now() - giveUpMs;
     const oldest = this.#sent[0] ?? this.#waiting[0];
-    if (!oldest || oldest.createdMs > bornBefore) return;
-    const isOld = ({ attempt, createdMs }: AppendGroup) => attempt > 0 || createdMs <= bornBefore;
+    if (!oldest || oldest.createdMs > cutoffMs) return;
+    const isOld = ({ attempt, createdMs }: AppendGroup) => attempt > 0 || createdMs <= cutoffMs;
     // A gathered group that times out also fails all later gathered groups. A standalone group affects no others.
     const isGathered = ({ origin }: AppendGroup) => origin === 'gathered';
-    const takesOthers = [...this.#sent, ...this.#waiting].some((group) => isGathered(group) && isOld(group));
-    const isOver = (group: AppendGroup) => isOld(group) || (takesOthers && isGathered(group));
-    const given = [...this.#takeSent(), ...this.#waiting.filter(isOver)];
-    this.#waiting = this.#waiting.filter((group) => !isOver(group));
-    this.#beginEpoch();
-    for (const group of given) this.#giveUp(group, giveUpMs);
+    const failsFollowing = [...this.#sent, ...this.#waiting].some((group) => isGathered(group) && isOld(group));
+    const isExpired = (group: AppendGroup) => isOld(group) || (failsFollowing && isGathered(group));
+    const expired = [...this.#takeSent(), ...this.#waiting.filter(isExpired)];
+    this.#waiting = this.#waiting.filter((group) => !isExpired(group));
+    this.#startEpoch();
+    for (const group of expired) this.#timeOut(group, giveUpMs);
     this.pump();
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
   /**
@@ -276,7 +276,7 @@ export class AppendQueue {
     return sent;
   }
 
-  #giveUp(group: AppendGroup, giveUpMs: number): void {
+  #timeOut(group: AppendGroup, giveUpMs: number): void {
     const why = this.#lastError ? `: ${this.#lastError.message}` : '';
     const text = `shard ${this.shard} was not answered for ${giveUpMs} ms${why}`;
     this.#reject(group, new StorageError('UNAVAILABLE', text, { cause: this.#lastError }));
@@ -286,9 +286,9 @@ export class AppendQueue {
   #rejectAll(error: StorageError): void {
     const groups = [...this.#takeSent(), ...this.#waiting];
     this.#waiting = [];
-    if (groups.length > 0) this.#beginEpoch();
+    if (groups.length > 0) this.#startEpoch();
     for (const group of groups) this.#reject(group, error);
-    this.#tellIdle();
+    this.#notifyIdle();
   }
 
   /** Rejects a group. Uses UNKNOWN_OUTCOME if the group may have been stored, unless the shard no longer exists. */
@@ -313,7 +313,7 @@ export class AppendQueue {
     assert(this.isIdle, 'nothing waits in a queue that is closed');
   }
 
-  #tellIdle(): void {
+  #notifyIdle(): void {
     if (!this.isIdle) return;
     for (const resolve of this.#idle.splice(0)) resolve();
   }
@@ -323,7 +323,7 @@ export class AppendQueue {
  * Returns whether the error is retriable on this or another node. If a replaced writer already stored the append, the
  * retry returns the original offset.
  */
-function isAway({ code }: StorageError): boolean {
+function isRetriable({ code }: StorageError): boolean {
   return code === 'UNAVAILABLE' || code === 'NOT_LEADER' || code === 'UNKNOWN_OUTCOME';
 }
 

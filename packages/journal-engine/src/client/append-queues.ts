@@ -20,10 +20,10 @@ import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { AppendQueue, type AppendQueueDeps } from './append-queue.js';
 
 /** How long close() waits for pending appends. Shutdown must not hang on an unreachable node. */
-const CLOSE_GIVE_UP_MS = 5_000;
+const CLOSE_TIMEOUT_MS = 5_000;
 /** Number of timeout checks per giveUpMs. A check runs at least once a second. */
-const EXPIRE_LOOKS = 20;
-const LOOK_MS_MAX = 1_000;
+const CHECKS_PER_TIMEOUT = 20;
+const CHECK_INTERVAL_MS_MAX = 1_000;
 /** A shard is reported as stalled when its oldest append has waited this long. A normal handover is faster. */
 const STALLED_MS = 3_000;
 /** A moving shard has a new writer within seconds, and four lookups a second are cheap. */
@@ -33,7 +33,7 @@ const BACKOFF = { firstMs: 20, longestMs: 250 };
 const SILENT_MS = 1_000;
 assert(SILENT_MS < STALLED_MS, 'another writer is looked for before a shard is said to take nothing');
 /** Maximum number of shards checked at a time. A hung node may be the writer of thousands. */
-const ASKED_MAX = 64;
+const MOVE_CHECKS_MAX = 64;
 
 export interface AppendQueuesOptions {
   readonly giveUpMs: number;
@@ -58,7 +58,7 @@ export class AppendQueues {
   #giveUpMs: number;
   #expiry: Timer | undefined;
   /** The last logged stall state. */
-  #said: 'all are written' | 'some are not' = 'all are written';
+  #logged: 'all are written' | 'some are not' = 'all are written';
 
   constructor(options: AppendQueuesOptions, deps: AppendQueuesDeps) {
     this.#options = options;
@@ -93,7 +93,7 @@ export class AppendQueues {
       this.#pendingBytes += bytes;
       const queue = this.#queue(shard);
       const settled = queue.append(records, options, bytes);
-      this.#dirtied(queue);
+      this.#markDirty(queue);
       return settled;
     } catch (error) {
       return Promise.reject(error);
@@ -111,7 +111,7 @@ export class AppendQueues {
   }
 
   async close(): Promise<void> {
-    this.#giveUpMs = Math.min(this.#giveUpMs, CLOSE_GIVE_UP_MS);
+    this.#giveUpMs = Math.min(this.#giveUpMs, CLOSE_TIMEOUT_MS);
     this.#expiry?.cancel();
     this.#expiry = this.#setExpiry();
     await Promise.all([...this.#queues.values()].map((queue) => queue.drain()));
@@ -149,7 +149,7 @@ export class AppendQueues {
   }
 
   /** Schedules the queue to be flushed at the end of this event-loop iteration. */
-  #dirtied(queue: AppendQueue): void {
+  #markDirty(queue: AppendQueue): void {
     this.#dirty.push(queue);
     if (this.#dirty.length === 1)
       this.#deps.clock.setImmediate(() => {
@@ -161,24 +161,24 @@ export class AppendQueues {
   }
 
   #setExpiry(): Timer {
-    const lookMs = Math.min(LOOK_MS_MAX, Math.ceil(this.#giveUpMs / EXPIRE_LOOKS));
-    return this.#deps.clock.setTimer(lookMs, () => {
+    const intervalMs = Math.min(CHECK_INTERVAL_MS_MAX, Math.ceil(this.#giveUpMs / CHECKS_PER_TIMEOUT));
+    return this.#deps.clock.setTimer(intervalMs, () => {
       this.#expiry = undefined;
       for (const queue of this.#queues.values()) queue.expire(this.#giveUpMs);
-      this.#lookForMoved();
+      this.#checkForMoves();
       this.#report();
       if (this.#pendingBytes > 0 || [...this.#queues.values()].some(({ isIdle }) => !isIdle))
         this.#expiry = this.#setExpiry();
     });
   }
 
-  #lookForMoved(): void {
+  #checkForMoves(): void {
     const beforeMs = this.#deps.clock.now() - SILENT_MS;
     const silent = [...this.#queues.values()].flatMap((queue) => {
       const node = queue.silentSince(beforeMs);
       return node === undefined ? [] : [{ queue, node }];
     });
-    for (const { queue, node } of silent.slice(0, ASKED_MAX))
+    for (const { queue, node } of silent.slice(0, MOVE_CHECKS_MAX))
       void this.#deps.hasMoved(queue.shard, node).then((hasMoved) => {
         const text = `the node that wrote shard ${queue.shard} does not answer, and another one writes it now`;
         if (hasMoved && queue.silentSince(beforeMs) === node) queue.lost(new StorageError('UNAVAILABLE', text));
@@ -188,8 +188,8 @@ export class AppendQueues {
   #report(): void {
     const { trouble } = this;
     const now = trouble === undefined ? 'all are written' : 'some are not';
-    if (now === this.#said) return;
-    this.#said = now;
+    if (now === this.#logged) return;
+    this.#logged = now;
     if (trouble === undefined) this.#deps.logger.info('no appends wait any more');
     else this.#deps.logger.warn(`appends wait: ${trouble}`);
   }

@@ -40,10 +40,10 @@ export class RemoteCalls {
    * Retries an idempotent call until it succeeds, fails permanently or exceeds requestTimeoutMs. Calls `missed` before
    * each retry. Throws StorageError.
    */
-  async repeat<Response>(
+  async retry<Response>(
     find: (attempt: number) => Promise<NodeConnection>,
     call: (connection: NodeConnection, timeoutMs: number) => Promise<Response>,
-    missed: () => void = () => {},
+    onRetry: () => void = () => {},
   ): Promise<Response> {
     const { requestTimeoutMs, attemptTimeoutMs } = this.#limits;
     const endMs = this.#clock.now() + requestTimeoutMs;
@@ -55,8 +55,8 @@ export class RemoteCalls {
       } catch (thrown) {
         const error = errorOf(thrown);
         const delayMs = backoff.nextDelayMs();
-        if (!isWorthRepeating(error) || this.#clock.now() + delayMs + ATTEMPT_MS_MIN > endMs) throw error;
-        missed();
+        if (!isRetriable(error) || this.#clock.now() + delayMs + ATTEMPT_MS_MIN > endMs) throw error;
+        onRetry();
         this.repeated++;
         await pause(this.#clock, delayMs);
       }
@@ -72,6 +72,6 @@ function errorOf(thrown: unknown): StorageError {
 }
 
 /** Returns whether the error is transient and a retry is safe. */
-function isWorthRepeating({ code }: StorageError): boolean {
+function isRetriable({ code }: StorageError): boolean {
   return code === 'UNAVAILABLE' || code === 'NOT_LEADER' || code === 'NOT_YET';
 }

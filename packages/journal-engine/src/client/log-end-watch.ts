@@ -8,7 +8,7 @@ import type { NodeConnection } from './node-connection.js';
 import type { TailConnection } from './tail-connection.js';
 
 /** Delay before resubscribing after a failure. This client's own appends are still reported in the meantime. */
-const AGAIN_MS = 200;
+const RETRY_MS = 200;
 
 /** The subscription for a shard that has listeners. */
 interface Watched {
@@ -17,21 +17,21 @@ interface Watched {
   timer: Timer | undefined;
 }
 
-export interface EndWatchDeps {
+export interface LogEndWatchDeps {
   readonly clock: Clock;
   readonly findWriter: (shard: ShardId) => Promise<NodeConnection>;
   readonly forgetWriter: (shard: ShardId) => void;
 }
 
-export class EndWatch {
-  readonly #deps: EndWatchDeps;
+export class LogEndWatch {
+  readonly #deps: LogEndWatchDeps;
   readonly #watched = new Map<ShardId, Watched>();
   readonly #listeners = new EndListeners({
-    onFirst: (shard) => this.#begin(shard),
-    onNone: (shard) => this.#end(shard),
+    onFirst: (shard) => this.#start(shard),
+    onNone: (shard) => this.#stop(shard),
   });
 
-  constructor(deps: EndWatchDeps) {
+  constructor(deps: LogEndWatchDeps) {
     this.#deps = deps;
   }
 
@@ -50,21 +50,21 @@ export class EndWatch {
     const watched = this.#watched.get(shard);
     if (!watched?.subscription) return;
     watched.subscription.tail.unsubscribe(watched.subscription.id);
-    this.#again(watched);
+    this.#retry(watched);
   }
 
   close(): void {
-    for (const shard of [...this.#watched.keys()]) this.#end(shard);
+    for (const shard of [...this.#watched.keys()]) this.#stop(shard);
   }
 
-  #begin(shard: ShardId): void {
+  #start(shard: ShardId): void {
     assert(!this.#watched.has(shard), 'a shard is watched once');
     const watched: Watched = { shard, subscription: undefined, timer: undefined };
     this.#watched.set(shard, watched);
     void this.#subscribe(watched);
   }
 
-  #isOver(watched: Watched): boolean {
+  #isStopped(watched: Watched): boolean {
     return this.#watched.get(watched.shard) !== watched;
   }
 
@@ -72,30 +72,30 @@ export class EndWatch {
     const { shard } = watched;
     try {
       const { tail } = await this.#deps.findWriter(shard);
-      if (this.#isOver(watched)) return;
+      if (this.#isStopped(watched)) return;
       assert(watched.subscription === undefined, 'a shard is asked for once at a time');
       const id = tail.subscribe({
         shard,
         onEnd: (end) => this.grew(shard, end),
         onOver: () => {
           this.#deps.forgetWriter(shard);
-          this.#again(watched);
+          this.#retry(watched);
         },
       });
       watched.subscription = { tail, id };
     } catch {
-      this.#again(watched); // the shard may be created later
+      this.#retry(watched); // the shard may be created later
     }
   }
 
-  #again(watched: Watched): void {
+  #retry(watched: Watched): void {
     watched.subscription = undefined;
-    if (this.#isOver(watched)) return;
+    if (this.#isStopped(watched)) return;
     watched.timer?.cancel();
-    watched.timer = this.#deps.clock.setTimer(AGAIN_MS, () => void this.#subscribe(watched));
+    watched.timer = this.#deps.clock.setTimer(RETRY_MS, () => void this.#subscribe(watched));
   }
 
-  #end(shard: ShardId): void {
+  #stop(shard: ShardId): void {
     const watched = this.#watched.get(shard);
     if (!watched) return;
     this.#watched.delete(shard);

@@ -9,12 +9,12 @@ import { type JournalNode, NodeConnection } from './node-connection.js';
 import type { ResolvedRemoteStorageOptions } from './remote-options.js';
 
 /** How long the node list is cached. Many shards lose their writer at the same time, and they share one lookup. */
-const FRESH_MS = 100;
+const CACHE_MS = 100;
 /**
  * Timeout for refreshing the node list when a cached list exists. A metadata election takes 1 to 3 s, and the cached
  * list is wrong only about nodes that have just left.
  */
-const ANSWER_MS_MAX = 3_500;
+const REFRESH_TIMEOUT_MS = 3_500;
 
 export type NodeAnswer = 'answers' | 'is silent' | 'is not registered';
 
@@ -30,8 +30,8 @@ export class NodeConnections {
   readonly #deps: NodeConnectionsDeps;
   readonly #connections = new Map<number, NodeConnection>();
   #known: readonly JournalNode[] = [];
-  #askedAtMs = Number.NEGATIVE_INFINITY;
-  #asking: Promise<void> | undefined;
+  #refreshedAtMs = Number.NEGATIVE_INFINITY;
+  #refreshing: Promise<void> | undefined;
   /** `is silent`: a lookup timed out, and callers do not wait for the metadata service until it responds again. */
   #metadata: 'answers' | 'is silent' = 'answers';
   #state: 'open' | 'closed' = 'open';
@@ -127,25 +127,25 @@ export class NodeConnections {
 
   async #refresh(): Promise<void> {
     const { clock, findNodes } = this.#deps;
-    if (this.#known.length > 0 && clock.now() - this.#askedAtMs < FRESH_MS) return;
-    this.#asking ??= findNodes()
+    if (this.#known.length > 0 && clock.now() - this.#refreshedAtMs < CACHE_MS) return;
+    this.#refreshing ??= findNodes()
       .then((nodes) => {
         this.#known = [...nodes].sort((a, b) => a.node - b.node);
-        this.#askedAtMs = clock.now();
+        this.#refreshedAtMs = clock.now();
         this.#metadata = 'answers';
       })
       .finally(() => {
-        this.#asking = undefined;
+        this.#refreshing = undefined;
       });
     if (this.#known.length > 0) {
       // Fall back to the cached list, so that the metadata service stays off the data path.
-      const waitMs = this.#metadata === 'answers' ? ANSWER_MS_MAX : 0;
-      const answer = await waitAtMost(clock, waitMs, this.#asking).catch(() => 'failed');
+      const waitMs = this.#metadata === 'answers' ? REFRESH_TIMEOUT_MS : 0;
+      const answer = await waitAtMost(clock, waitMs, this.#refreshing).catch(() => 'failed');
       if (answer === 'late') this.#metadata = 'is silent';
       return;
     }
     try {
-      await this.#asking;
+      await this.#refreshing;
     } catch (error) {
       const text = `the journal nodes cannot be found in the metadata: ${error instanceof Error ? error.message : String(error)}`;
       throw new StorageError('UNAVAILABLE', text, { cause: error });

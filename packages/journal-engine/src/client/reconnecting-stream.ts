@@ -21,7 +21,7 @@ export interface DuplexCall<Request, Response> {
   on(event: 'end', listener: () => void): unknown;
 }
 
-export interface LongCallInit<Request, Response> {
+export interface ReconnectingStreamInit<Request, Response> {
   readonly clock: Clock;
   readonly backoff: Backoff;
   /** Timeout for the peer's first message. */
@@ -42,11 +42,11 @@ type Phase<Request, Response> =
   | { readonly kind: 'waiting'; readonly timer: Timer }
   | { readonly kind: 'closed' };
 
-export class LongCall<Request, Response> {
-  readonly #init: LongCallInit<Request, Response>;
+export class ReconnectingStream<Request, Response> {
+  readonly #init: ReconnectingStreamInit<Request, Response>;
   #phase: Phase<Request, Response> = { kind: 'idle' };
 
-  constructor(init: LongCallInit<Request, Response>) {
+  constructor(init: ReconnectingStreamInit<Request, Response>) {
     this.#init = init;
   }
 
@@ -79,12 +79,12 @@ export class LongCall<Request, Response> {
     const late = () =>
       this.#lost(call, new StorageError('UNAVAILABLE', `${where()} said nothing for ${connectTimeoutMs} ms`));
     this.#phase = { kind: 'connecting', call, timer: clock.setTimer(connectTimeoutMs, late) };
-    call.on('data', (response) => this.#heard(call, response));
+    call.on('data', (response) => this.#onData(call, response));
     call.on('error', (failure) => this.#lost(call, fromRpcFailure(failure, where()).error));
     call.on('end', () => this.#lost(call, new StorageError('UNAVAILABLE', `${where()} ended the stream`)));
   }
 
-  #heard(call: DuplexCall<Request, Response>, response: Response): void {
+  #onData(call: DuplexCall<Request, Response>, response: Response): void {
     const phase = this.#phase;
     if ((phase.kind !== 'connecting' && phase.kind !== 'up') || phase.call !== call) return; // an older stream
     if (phase.kind === 'connecting') {

@@ -4,29 +4,29 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { StorageError } from '@robustmq/storage-adapter';
 
 /** Interval for checking the shard's writer in the metadata while the call is pending. */
-const LOOK_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 /**
  * Settles with the call, or rejects with UNAVAILABLE if the shard has moved. `hasMoved` must not reject. The call
  * itself runs on until its own timeout.
  */
-export function answeredByWriter<Response>(
+export function rejectIfMoved<Response>(
   call: Promise<Response>,
   { clock, hasMoved }: { readonly clock: Clock; readonly hasMoved: () => Promise<boolean> },
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
     let timer: Timer | undefined;
     let state: 'waits' | 'over' = 'waits';
-    const lookLater = () => {
-      timer = clock.setTimer(LOOK_MS, () => void look());
+    const scheduleCheck = () => {
+      timer = clock.setTimer(CHECK_INTERVAL_MS, () => void check());
     };
-    const look = async () => {
+    const check = async () => {
       const moved = await hasMoved();
       if (state === 'over') return;
       if (moved) reject(new StorageError('UNAVAILABLE', 'the node does not answer, and another one writes the shard'));
-      else lookLater();
+      else scheduleCheck();
     };
-    lookLater();
+    scheduleCheck();
     call.then(resolve, reject).finally(() => {
       state = 'over';
       timer?.cancel();

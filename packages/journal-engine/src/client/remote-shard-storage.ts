@@ -46,21 +46,21 @@ import { decodePage } from '../transport/record-page.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { AppendQueues } from './append-queues.js';
 import { RemoteCalls } from './call-retries.js';
-import { EndWatch } from './log-end-watch.js';
+import { LogEndWatch } from './log-end-watch.js';
 import type { JournalNode, NodeConnection, RequestOf, ResponseOf, UnaryMethod } from './node-connection.js';
 import { NodeConnections } from './node-connections.js';
-import { answeredByWriter } from './reject-if-shard-moved.js';
+import { rejectIfMoved } from './reject-if-shard-moved.js';
 import {
   type RemoteStorageOptions,
   type ResolvedRemoteStorageOptions,
   resolveRemoteStorageOptions,
 } from './remote-options.js';
 import { TailFollower } from './tail-follower.js';
-import { UnreachedNodes } from './unreachable-nodes.js';
-import { ShardWriters } from './writer-lookup.js';
+import { UnreachableNodes } from './unreachable-nodes.js';
+import { WriterLookup } from './writer-lookup.js';
 
 /** A claim updates every shard record. Concurrent updates share the syncs of the metadata service. */
-const CLAIMED_AT_ONCE = 128;
+const CLAIM_CONCURRENCY = 128;
 /** Page limits for follow(). A single record may exceed them. */
 const FOLLOWED_PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
 /** The largest u32. A reader that requests more records gets them in pages anyway. */
@@ -70,7 +70,7 @@ const RECORDS_MAX = 0xffff_ffff;
  * Timeout for the first attempt of a call that any node can serve, doubled for each further node. A node that cannot
  * reach the metadata service would otherwise block the call.
  */
-const ANY_MS = 1_000;
+const ANY_NODE_TIMEOUT_MS = 1_000;
 
 export interface RemoteStorageDeps {
   /** The metadata store in which the journal registers its shards. Not closed with the storage. */
@@ -92,11 +92,11 @@ export class RemoteShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #options: ResolvedRemoteStorageOptions;
   readonly #clock: Clock;
-  readonly #unreached: UnreachedNodes;
-  readonly #writers: ShardWriters;
+  readonly #unreached: UnreachableNodes;
+  readonly #writers: WriterLookup;
   readonly #nodes: NodeConnections;
   readonly #calls: RemoteCalls;
-  readonly #watch: EndWatch;
+  readonly #watch: LogEndWatch;
   readonly #followers = new Set<TailFollower>();
   readonly #offsetsMeta: MetaClient;
   #offsets: GroupOffsets;
@@ -118,17 +118,17 @@ export class RemoteShardStorage extends ShardStorage {
     this.capabilities = capabilities;
     this.#options = options;
     this.#clock = clock;
-    this.#unreached = new UnreachedNodes({
+    this.#unreached = new UnreachableNodes({
       ...{ clock, logger, meta, client: Math.floor(prng.next() * 2 ** 48).toString(36), nodeId },
       ask: (node, timeoutMs) => this.#nodes.ask(node, timeoutMs),
       ids: () => this.#nodes.ids(),
     });
-    this.#writers = new ShardWriters(meta, (node) => this.#unreached.check(node));
+    this.#writers = new WriterLookup(meta, (node) => this.#unreached.check(node));
     this.#offsetsMeta = offsets;
     this.#offsets = this.#offsetsOf(undefined);
     this.#nodes = nodes;
     this.#calls = new RemoteCalls(options, { clock, prng });
-    this.#watch = new EndWatch({
+    this.#watch = new LogEndWatch({
       clock,
       findWriter: (shard) => this.#findWriter(shard),
       forgetWriter: (shard) => this.#writers.forget(shard),
@@ -154,7 +154,7 @@ export class RemoteShardStorage extends ShardStorage {
     const nodes = new NodeConnections(options, { clock, prng, findNodes });
     try {
       const calls = new RemoteCalls(options, { clock, prng });
-      const described = await calls.repeat(
+      const described = await calls.retry(
         (attempt) => nodes.any(attempt),
         (connection, timeoutMs) => connection.call('describe', {}, timeoutMs),
       );
@@ -207,8 +207,8 @@ export class RemoteShardStorage extends ShardStorage {
   protected override async _claim(epoch: number): Promise<void> {
     this.#nodes.speakFor({ epoch });
     // from now on a new shard either has this epoch or appears in the list below
-    await this.#askAny('claim', { shard: '' });
-    await this.#askEach((shard) => this.#ask(shard, 'claim', { shard }));
+    await this.#callAny('claim', { shard: '' });
+    await this.#forEachShard((shard) => this.#callWriter(shard, 'claim', { shard }));
     this.#offsets = this.#offsetsOf({ epoch });
   }
 
@@ -219,8 +219,8 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   protected override async _fence({ writer, epoch }: WriterClaim): Promise<void> {
-    await this.#askAny('claimWriter', { shard: '', writer, epoch });
-    await this.#askEach((shard) => this.#ask(shard, 'claimWriter', { shard, writer, epoch }));
+    await this.#callAny('claimWriter', { shard: '', writer, epoch });
+    await this.#forEachShard((shard) => this.#callWriter(shard, 'claimWriter', { shard, writer, epoch }));
   }
 
   #offsetsOf(claim: Claim | undefined): GroupOffsets {
@@ -229,19 +229,19 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   /** Calls `ask` for every shard. */
-  async #askEach(ask: (shard: ShardId) => Promise<unknown>): Promise<void> {
+  async #forEachShard(ask: (shard: ShardId) => Promise<unknown>): Promise<void> {
     const shards = await this.#writers.names('');
     const askOne = (shard: ShardId) =>
       ask(shard).catch((error: unknown) => {
         // The shard was deleted in the meantime.
         if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND') throw error;
       });
-    for (let at = 0; at < shards.length; at += CLAIMED_AT_ONCE)
-      await Promise.all(shards.slice(at, at + CLAIMED_AT_ONCE).map(askOne));
+    for (let at = 0; at < shards.length; at += CLAIM_CONCURRENCY)
+      await Promise.all(shards.slice(at, at + CLAIM_CONCURRENCY).map(askOne));
   }
 
   protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
-    await this.#calls.repeat(
+    await this.#calls.retry(
       (attempt) => this.#creator(shard, attempt),
       (connection, timeoutMs) => connection.call('createShard', { shard, config: configToWire(config) }, timeoutMs),
       () => this.#writers.forget(shard),
@@ -264,7 +264,7 @@ export class RemoteShardStorage extends ShardStorage {
     await this.#queues.drain(shard);
     let attempts = 0;
     await this.#calls
-      .repeat(
+      .retry(
         () => this.#findWriter(shard),
         (connection, timeoutMs) => {
           attempts++;
@@ -286,7 +286,7 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   protected override async _describeShard(shard: ShardId): Promise<ShardDescription> {
-    const found = await this.#ask(shard, 'describeShard', { shard });
+    const found = await this.#callWriter(shard, 'describeShard', { shard });
     return {
       shard,
       config: configFromWire(found.config),
@@ -305,23 +305,23 @@ export class RemoteShardStorage extends ShardStorage {
 
   protected override async _read(shard: ShardId, { from, maxRecords, maxBytes }: ReadOptions): Promise<ReadResult> {
     const request = { shard, from, ...bounds(maxRecords, maxBytes) };
-    return readResult(await this.#ask(shard, 'read', request));
+    return readResult(await this.#callWriter(shard, 'read', request));
   }
 
   protected override async _readByTag(shard: ShardId, query: TagQuery): Promise<ReadResult> {
     const { tag, from, maxRecords, maxBytes } = query;
     const request = { shard, tag, from, ...bounds(maxRecords, maxBytes) };
-    return readResult(await this.#ask(shard, 'readByTag', request));
+    return readResult(await this.#callWriter(shard, 'readByTag', request));
   }
 
   protected override async _readByKey(shard: ShardId, { key }: KeyQuery): Promise<StoredRecord | undefined> {
-    const { page } = await this.#ask(shard, 'readByKey', { shard, key });
+    const { page } = await this.#callWriter(shard, 'readByKey', { shard, key });
     return decodePage(page)[0];
   }
 
   protected override async _offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
     const request = { shard, timestampMs: Math.ceil(timestampMs) };
-    return parseOffset((await this.#ask(shard, 'findOffset', request)).offset);
+    return parseOffset((await this.#callWriter(shard, 'findOffset', request)).offset);
   }
 
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
@@ -341,7 +341,7 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   protected override async _trim(shard: ShardId, before: Offset): Promise<void> {
-    await this.#ask(shard, 'trim', { shard, before });
+    await this.#callWriter(shard, 'trim', { shard, before });
   }
 
   protected override _commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void> {
@@ -388,15 +388,15 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   /** Sends an idempotent call to the shard's writer, with retries. */
-  #ask<Method extends UnaryMethod>(
+  #callWriter<Method extends UnaryMethod>(
     shard: ShardId,
     method: Method,
     request: RequestOf<Method>,
   ): Promise<ResponseOf<Method>> {
-    return this.#calls.repeat(
+    return this.#calls.retry(
       () => this.#findWriter(shard),
       (connection, timeoutMs) =>
-        answeredByWriter(connection.call(method, request, timeoutMs), {
+        rejectIfMoved(connection.call(method, request, timeoutMs), {
           clock: this.#clock,
           hasMoved: () => this.#writers.hasMoved(shard, connection.node),
         }),
@@ -404,9 +404,9 @@ export class RemoteShardStorage extends ShardStorage {
     );
   }
 
-  #askAny<Method extends UnaryMethod>(method: Method, request: RequestOf<Method>): Promise<ResponseOf<Method>> {
-    let waitMs = ANY_MS / 2;
-    return this.#calls.repeat(
+  #callAny<Method extends UnaryMethod>(method: Method, request: RequestOf<Method>): Promise<ResponseOf<Method>> {
+    let waitMs = ANY_NODE_TIMEOUT_MS / 2;
+    return this.#calls.retry(
       (attempt) => this.#nodes.any(attempt),
       (connection, timeoutMs) => {
         waitMs *= 2;

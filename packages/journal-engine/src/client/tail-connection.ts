@@ -10,7 +10,7 @@ import type { JournalServiceClient, TailRequest, TailResponse } from '../gen/rob
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { decodePage } from '../transport/record-page.js';
 import { storageError } from '../transport/rpc-failure.js';
-import { type DuplexCall, LongCall } from './reconnecting-stream.js';
+import { type DuplexCall, ReconnectingStream } from './reconnecting-stream.js';
 
 export interface TailListener {
   readonly shard: ShardId;
@@ -41,17 +41,17 @@ export interface TailConnectionInit {
 }
 
 export class TailConnection {
-  readonly #call: LongCall<TailRequest, TailResponse>;
+  readonly #call: ReconnectingStream<TailRequest, TailResponse>;
   readonly #listeners = new Map<number, TailListener>();
   #lastId = 0;
 
   constructor(init: TailConnectionInit) {
     const { client, identity, node, ...rest } = init;
-    this.#call = new LongCall({
+    this.#call = new ReconnectingStream({
       ...rest,
       // the generated overloads are less precise
       open: () => client.tail(callMetadata(identity, node)) as DuplexCall<TailRequest, TailResponse>,
-      onMessage: (response) => this.#heard(response),
+      onMessage: (response) => this.#onResponse(response),
       onLost: (error) => this.#lost(error),
       isWanted: () => this.#listeners.size > 0,
     });
@@ -79,8 +79,8 @@ export class TailConnection {
     this.#lost(new StorageError('UNAVAILABLE', 'the connection was closed'));
   }
 
-  #heard({ ends, records, failures }: TailResponse): void {
-    if (!this.#stands) this.#begin();
+  #onResponse({ ends, records, failures }: TailResponse): void {
+    if (!this.#isEstablished) this.#onEstablished();
     for (const { subscription, page, next, end } of records) {
       const listener = this.#listeners.get(subscription);
       listener?.onRecords?.({ records: decodePage(page), next, end, bytes: page.length });
@@ -93,11 +93,11 @@ export class TailConnection {
     }
   }
 
-  #stands = false;
+  #isEstablished = false;
 
   /** Sends the queued subscriptions after the stream's first message. */
-  #begin(): void {
-    this.#stands = true;
+  #onEstablished(): void {
+    this.#isEstablished = true;
     for (const [id, listener] of this.#listeners) this.#request(id, listener);
   }
 
@@ -110,7 +110,7 @@ export class TailConnection {
   }
 
   #lost(error: StorageError): void {
-    this.#stands = false;
+    this.#isEstablished = false;
     const listeners = [...this.#listeners.values()];
     this.#listeners.clear();
     for (const listener of listeners) listener.onOver(error);

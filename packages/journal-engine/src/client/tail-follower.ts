@@ -19,7 +19,7 @@ import type { NodeConnection } from './node-connection.js';
 
 const CREDIT_BYTES = 1024 * KiB;
 /** Delay before retrying after the stream has ended. */
-const AGAIN_MS = 200;
+const RETRY_MS = 200;
 
 export interface TailFollowerDeps {
   readonly clock: Clock;
@@ -30,7 +30,7 @@ export interface TailFollowerDeps {
 }
 
 /** A page and the credit it consumed. */
-interface Sent extends ReadResult {
+interface ReceivedPage extends ReadResult {
   readonly bytes: number;
 }
 
@@ -38,18 +38,18 @@ export class TailFollower {
   readonly shard: ShardId;
   readonly #deps: TailFollowerDeps;
   readonly #listener: FollowListener;
-  readonly #over = new AbortController();
+  readonly #stopped = new AbortController();
   #next: Offset;
   /** Cancels the current subscription. */
   #unsubscribe = () => {};
 
   constructor(
-    place: { readonly shard: ShardId; readonly from: Offset },
+    start: { readonly shard: ShardId; readonly from: Offset },
     listener: FollowListener,
     deps: TailFollowerDeps,
   ) {
-    this.shard = place.shard;
-    this.#next = place.from;
+    this.shard = start.shard;
+    this.#next = start.from;
     this.#listener = listener;
     this.#deps = deps;
   }
@@ -60,7 +60,7 @@ export class TailFollower {
    */
   async run(): Promise<void> {
     const { clock, read } = this.#deps;
-    const { signal } = this.#over;
+    const { signal } = this.#stopped;
     await Promise.resolve();
     try {
       while (!signal.aborted) {
@@ -68,7 +68,7 @@ export class TailFollower {
         await this.#take(page);
         if (this.#next < page.end) continue;
         await this.#listen();
-        await pause(clock, AGAIN_MS, signal);
+        await pause(clock, RETRY_MS, signal);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -79,7 +79,7 @@ export class TailFollower {
   }
 
   end(): void {
-    this.#over.abort();
+    this.#stopped.abort();
     this.#unsubscribe();
   }
 
@@ -93,12 +93,12 @@ export class TailFollower {
     const { findWriter, forgetWriter } = this.#deps;
     const { shard } = this;
     const connection = await findWriter(shard).catch(() => undefined); // the next read reports the error
-    if (connection === undefined || this.#over.signal.aborted) return;
+    if (connection === undefined || this.#stopped.signal.aborted) return;
     const { tail } = connection;
-    const sent: Sent[] = [];
+    const received: ReceivedPage[] = [];
     let state: 'sends' | 'silent' = 'sends';
     let wake = () => {};
-    const fallSilent = () => {
+    const onStreamEnd = () => {
       state = 'silent';
       wake();
     };
@@ -108,20 +108,20 @@ export class TailFollower {
       creditBytes: CREDIT_BYTES,
       onEnd: () => {},
       onRecords: ({ records, next, end, bytes }) => {
-        sent.push({ records, next: parseOffset(next), end: parseOffset(end), bytes });
+        received.push({ records, next: parseOffset(next), end: parseOffset(end), bytes });
         wake();
       },
       onOver: () => {
         forgetWriter(shard);
-        fallSilent();
+        onStreamEnd();
       },
     });
     this.#unsubscribe = () => {
       tail.unsubscribe(id);
-      fallSilent();
+      onStreamEnd();
     };
     for (let taken = 0; ; ) {
-      const page = sent.shift();
+      const page = received.shift();
       if (page !== undefined) {
         await this.#take(page);
         taken += page.bytes;
@@ -137,7 +137,7 @@ export class TailFollower {
   }
 
   async #take(page: ReadResult): Promise<void> {
-    if (this.#over.signal.aborted || page.next === this.#next) return;
+    if (this.#stopped.signal.aborted || page.next === this.#next) return;
     this.#next = page.next;
     await this.#listener.onRecords(page);
   }

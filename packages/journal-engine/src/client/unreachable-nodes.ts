@@ -15,7 +15,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 import type { NodeAnswer } from './node-connections.js';
 
-export interface UnreachedNodesDeps {
+export interface UnreachableNodesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly meta: Pick<MetaClient, 'put' | 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>;
@@ -29,23 +29,26 @@ export interface UnreachedNodesDeps {
   readonly ids: () => Promise<readonly number[]>;
 }
 
-const ANSWER_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 /** Interval between probes. */
-const PAUSE_MS = 1_000;
-const QUESTIONS_MIN = 3;
+const PROBE_INTERVAL_MS = 1_000;
+const FAILED_PROBES_MIN = 3;
 /** Longer than a node restart, and shorter than the ten seconds after which a paused process counts as dead. */
 const SILENT_MS = 4_000;
 const LEASE_MS = 15_000;
 
-assert(QUESTIONS_MIN * PAUSE_MS > ANSWER_MS, 'after a standstill one of the questions is a new one');
+assert(
+  FAILED_PROBES_MIN * PROBE_INTERVAL_MS > PROBE_TIMEOUT_MS,
+  'after a standstill one of the questions is a new one',
+);
 
-export class UnreachedNodes {
-  readonly #deps: UnreachedNodesDeps;
+export class UnreachableNodes {
+  readonly #deps: UnreachableNodesDeps;
   /** The nodes being probed. */
   readonly #checked = new Set<number>();
   readonly #closed = new AbortController();
 
-  constructor(deps: UnreachedNodesDeps) {
+  constructor(deps: UnreachableNodesDeps) {
     this.#deps = deps;
   }
 
@@ -66,15 +69,15 @@ export class UnreachedNodes {
     const sinceMs = clock.now();
     const answered = new AbortController();
     const over = AbortSignal.any([answered.signal, this.#closed.signal]);
-    const lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: PAUSE_MS }, { meta, clock });
-    let unanswered = 0;
+    const lease = new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: PROBE_INTERVAL_MS }, { meta, clock });
+    let failedProbes = 0;
     while (!over.aborted) {
-      void ask(node, ANSWER_MS).then((answer) => {
-        if (answer === 'is silent') unanswered++;
+      void ask(node, PROBE_TIMEOUT_MS).then((answer) => {
+        if (answer === 'is silent') failedProbes++;
         else answered.abort();
       });
-      await pause(clock, PAUSE_MS, over);
-      const isSilent = !over.aborted && unanswered >= QUESTIONS_MIN && clock.now() - sinceMs >= SILENT_MS;
+      await pause(clock, PROBE_INTERVAL_MS, over);
+      const isSilent = !over.aborted && failedProbes >= FAILED_PROBES_MIN && clock.now() - sinceMs >= SILENT_MS;
       if (isSilent && lease.id === undefined)
         await this.#report(node, lease).catch(() => void lease.revoke().catch(() => {})); // retried in the next round
     }
@@ -96,7 +99,7 @@ export class UnreachedNodes {
   async #reachesMostWithout(silent: number): Promise<boolean> {
     const { ask, ids } = this.#deps;
     const all = await ids();
-    const answers = await Promise.all(all.filter((node) => node !== silent).map((node) => ask(node, ANSWER_MS)));
+    const answers = await Promise.all(all.filter((node) => node !== silent).map((node) => ask(node, PROBE_TIMEOUT_MS)));
     return answers.filter((answer) => answer === 'answers').length > all.length / 2;
   }
 }

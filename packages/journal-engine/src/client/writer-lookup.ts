@@ -8,12 +8,12 @@ import { decodeSegment, decodeShard, JOURNAL_KEYS } from '../model/meta-records.
 
 const PAGE_KEYS = 1_000;
 
-export class ShardWriters {
+export class WriterLookup {
   readonly #meta: MetaClient;
   readonly #missed: (node: number) => void;
   readonly #known = new Map<ShardId, number>();
   /** Pending lookups, shared by all calls that are stuck on the same hung writer. */
-  readonly #looking = new Map<ShardId, Promise<number | undefined>>();
+  readonly #lookups = new Map<ShardId, Promise<number | undefined>>();
 
   /** `missed` is called with a node that did not respond or no longer writes a shard. */
   constructor(meta: MetaClient, missed: (node: number) => void) {
@@ -28,7 +28,7 @@ export class ShardWriters {
   async nodeOf(shard: ShardId): Promise<number | undefined> {
     const known = this.#known.get(shard);
     if (known !== undefined) return known;
-    const node = await answered(() => this.#find(shard));
+    const node = await withStorageErrors(() => this.#find(shard));
     if (node !== undefined) this.#known.set(shard, node);
     return node;
   }
@@ -39,9 +39,9 @@ export class ShardWriters {
    */
   async hasMoved(shard: ShardId, from: number): Promise<boolean> {
     this.#missed(from);
-    const look = this.#looking.get(shard) ?? this.#find(shard).finally(() => this.#looking.delete(shard));
-    this.#looking.set(shard, look);
-    const now = await look.catch(() => undefined);
+    const lookup = this.#lookups.get(shard) ?? this.#find(shard).finally(() => this.#lookups.delete(shard));
+    this.#lookups.set(shard, lookup);
+    const now = await lookup.catch(() => undefined);
     return now !== undefined && now !== from;
   }
 
@@ -58,7 +58,7 @@ export class ShardWriters {
     for (let after: string | undefined; ; ) {
       const from = after === undefined ? {} : { after };
       const wanted = { prefix: JOURNAL_KEYS.shards + prefix };
-      const { kvs } = await answered(() => this.#meta.range(wanted, { limit: PAGE_KEYS, ...from }));
+      const { kvs } = await withStorageErrors(() => this.#meta.range(wanted, { limit: PAGE_KEYS, ...from }));
       // validated when the shard was created
       names.push(...kvs.map(({ key }) => key.slice(JOURNAL_KEYS.shards.length) as ShardId));
       after = kvs.at(-1)?.key;
@@ -77,7 +77,7 @@ export class ShardWriters {
   }
 }
 
-async function answered<T>(ask: () => Promise<T>): Promise<T> {
+async function withStorageErrors<T>(ask: () => Promise<T>): Promise<T> {
   try {
     return await ask();
   } catch (error) {

@@ -3,7 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 import { noPeers } from '../model/replica-transport.js';
-import { CrashWatch } from './crash-detector.js';
+import { CrashDetector } from './crash-detector.js';
 
 it('takes back the lease of a node where nobody listens any more, and of no other', async () => {
   const memory = createMemoryMeta();
@@ -19,7 +19,7 @@ it('takes back the lease of a node where nobody listens any more, and of no othe
   };
   const gone = meta.watch({ prefix: JOURNAL_KEYS.live })[Symbol.asyncIterator]();
   const next = gone.next();
-  new CrashWatch({ node: 1, meta, logger: nullLogger, transport: { ...noPeers, isDown } }).look();
+  new CrashDetector({ node: 1, meta, logger: nullLogger, transport: { ...noPeers, isDown } }).probe();
   expect((await next).value).toMatchObject({ events: [{ type: 'delete', key: JOURNAL_KEYS.liveNode(3) }] });
   await gone.return?.();
   expect(asked.sort()).toEqual([2, 3]);

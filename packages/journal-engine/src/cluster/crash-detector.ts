@@ -11,18 +11,18 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
 
-export interface CrashWatchDeps {
+export interface CrashDetectorDeps {
   readonly node: number;
   readonly meta: MetaClient;
   readonly logger: Logger;
   readonly transport: ReplicaTransport;
 }
 
-export class CrashWatch {
-  readonly #deps: CrashWatchDeps;
+export class CrashDetector {
+  readonly #deps: CrashDetectorDeps;
   #state: 'idle' | 'looking' | 'looking, and once more' | 'stopped' = 'idle';
 
-  constructor(deps: CrashWatchDeps) {
+  constructor(deps: CrashDetectorDeps) {
     this.#deps = deps;
   }
 
@@ -31,21 +31,21 @@ export class CrashWatch {
   }
 
   /** Probes the peers. Called when a connection to a peer ends. */
-  look(): void {
+  probe(): void {
     if (this.#state === 'looking') this.#state = 'looking, and once more';
     if (this.#state !== 'idle' || !this.#deps.transport.isDown) return;
     this.#state = 'looking';
-    void this.#lookAtAll()
+    void this.#probeAll()
       .catch((error: unknown) => this.#deps.logger.debug(`nodes were not looked after: ${errorMessage(error)}`))
       .then(() => {
         assert(this.#state !== 'idle', 'one look is under way at a time');
         const isDue = this.#state === 'looking, and once more';
         if (this.#state !== 'stopped') this.#state = 'idle';
-        if (isDue) this.look();
+        if (isDue) this.probe();
       });
   }
 
-  async #lookAtAll(): Promise<void> {
+  async #probeAll(): Promise<void> {
     const { node: self, meta, transport, logger } = this.#deps;
     // Read the leases before probing. A node that restarts in the meantime has a different lease.
     const { kvs } = await meta.range({ prefix: JOURNAL_KEYS.live });

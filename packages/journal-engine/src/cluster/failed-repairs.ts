@@ -29,7 +29,7 @@ const DAMAGED_PAUSE_MS = 60_000;
 const ADVICE =
   'start the nodes that are away, or put the file of a backup in its place on one of these while it is stopped';
 
-export class FailedCopies {
+export class FailedRepairs {
   readonly #deps: { readonly clock: Clock; readonly logger: Logger };
   /** Failures by file name, oldest first. */
   readonly #failures = new Map<string, Failure>();
@@ -46,23 +46,23 @@ export class FailedCopies {
   due<T extends WantedCopy>(wanted: readonly T[]): T[] {
     const files = new Set(wanted.map(({ file }) => file));
     for (const file of this.#failures.keys()) if (!files.has(file)) this.#failures.delete(file);
-    const turns = new Map([...this.#failures.keys()].map((file, at) => [file, at + 1]));
-    const turnOf = ({ file }: T) => turns.get(file) ?? 0;
-    return wanted.filter((copy) => !this.#rests(copy)).sort((a, b) => turnOf(a) - turnOf(b));
+    const ranks = new Map([...this.#failures.keys()].map((file, at) => [file, at + 1]));
+    const rankOf = ({ file }: T) => ranks.get(file) ?? 0;
+    return wanted.filter((copy) => !this.#isBackingOff(copy)).sort((a, b) => rankOf(a) - rankOf(b));
   }
 
-  note({ file, shard, sources }: WantedCopy, reason: string): void {
-    const isSaid = this.#failures.get(file)?.reason === reason;
+  record({ file, shard, sources }: WantedCopy, reason: string): void {
+    const isLogged = this.#failures.get(file)?.reason === reason;
     this.#failures.delete(file); // moves the entry to the end
     this.#failures.set(file, { reason, atMs: this.#deps.clock.now(), sources });
-    if (isSaid) return;
+    if (isLogged) return;
     const { logger } = this.#deps;
     const where = { shard, file, nodes: sources.map(({ node }) => node) };
     if (reason === 'damaged') logger.error(where, `a segment is damaged on every disk that answers; ${ADVICE}`);
     else logger.warn({ ...where, answer: reason }, 'a segment could not be copied');
   }
 
-  #rests({ file, sources }: WantedCopy): boolean {
+  #isBackingOff({ file, sources }: WantedCopy): boolean {
     const failure = this.#failures.get(file);
     if (failure?.reason !== 'damaged' || this.#deps.clock.now() - failure.atMs >= DAMAGED_PAUSE_MS) return false;
     return sources.every((source) => failure.sources.some((asked) => isSameDisk(asked, source)));

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 
 /** Backoff for restarting a broken watch. */
-const AGAIN = { firstMs: 100, longestMs: 5_000 };
+const RETRY = { firstMs: 100, longestMs: 5_000 };
 
 export interface KeyWatchDeps {
   readonly meta: MetaClient;
@@ -25,7 +25,7 @@ export class KeyWatch {
   constructor(prefix: string, deps: KeyWatchDeps) {
     this.#prefix = prefix;
     this.#deps = deps;
-    this.#backoff = new Backoff(AGAIN, deps.prng);
+    this.#backoff = new Backoff(RETRY, deps.prng);
   }
 
   start(): void {

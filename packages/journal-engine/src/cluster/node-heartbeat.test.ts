@@ -3,7 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
-import { NodeRounds, type NodeRoundsDeps } from './node-heartbeat.js';
+import { NodeHeartbeat, type NodeHeartbeatDeps } from './node-heartbeat.js';
 
 const nothing = async () => {};
 /** All that it needs of them. */
@@ -15,8 +15,8 @@ const neighbours = {
 it('who audits says so under a lease, also when the one it had runs out meanwhile', async () => {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  const deps = { clock, logger: nullLogger, meta, ...neighbours } as unknown as NodeRoundsDeps; // said above
-  const rounds = new NodeRounds({ nodeId: 1, livenessMs: 3000 }, deps);
+  const deps = { clock, logger: nullLogger, meta, ...neighbours } as unknown as NodeHeartbeatDeps; // said above
+  const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, deps);
   const granted = jest.spyOn(meta, 'grantLease');
   await meta.put(JOURNAL_KEYS.auditor, Buffer.from('2'));
   await rounds.start();
@@ -50,9 +50,9 @@ it('says once that the metadata does not answer, and once that it does again', a
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   const logger = { ...nullLogger, warn: jest.fn(), info: jest.fn() };
-  const rounds = new NodeRounds({ nodeId: 1, livenessMs: 3000 }, {
+  const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, {
     ...{ clock, logger, meta, ...neighbours },
-  } as unknown as NodeRoundsDeps); // said above
+  } as unknown as NodeHeartbeatDeps); // said above
   const grant = jest.spyOn(meta, 'grantLease').mockRejectedValue(new Error('there is no majority'));
   await rounds.start();
   for (let beats = 0; beats < 5; beats++) await clock.advanceAndSettle(750);
@@ -69,8 +69,8 @@ const record = { incarnation: 'a', freeBytes: 0, open: 0, leads: 0 };
 function roundsOf(more: object) {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  const deps = { clock, logger: nullLogger, meta, ...neighbours, ...more } as unknown as NodeRoundsDeps; // said above
-  return { clock, meta, rounds: new NodeRounds({ nodeId: 1, livenessMs: 3000 }, deps) };
+  const deps = { clock, logger: nullLogger, meta, ...neighbours, ...more } as unknown as NodeHeartbeatDeps; // said above
+  return { clock, meta, rounds: new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, deps) };
 }
 
 async function expectToLive({ clock, meta }: Pick<ReturnType<typeof roundsOf>, 'clock' | 'meta'>) {
@@ -154,8 +154,8 @@ it('does not say that it lives when it was stopped while it got its lease', asyn
   const self = () => ({ incarnation: 'a', freeBytes: 0, open: 0, leads: 0 });
   const load = () => new Promise<void>((resolve) => clock.setTimer(100, resolve)); // rounds lie between renewals
   const directory = { load, known: [] };
-  const deps = { clock, logger: nullLogger, meta, ...neighbours, self, directory } as unknown as NodeRoundsDeps; // said above
-  const rounds = new NodeRounds({ nodeId: 1, livenessMs: 3000 }, deps);
+  const deps = { clock, logger: nullLogger, meta, ...neighbours, self, directory } as unknown as NodeHeartbeatDeps; // said above
+  const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, deps);
   const started = rounds.start();
   await clock.advanceAndSettle(100);
   await started;

@@ -18,35 +18,35 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
 import type { NodeDirectory } from '../registry/node-directory.js';
 import { KeyWatch } from './key-watch.js';
-import { FullNodes } from './peer-disk-warnings.js';
+import { PeerDiskWarnings } from './peer-disk-warnings.js';
 import type { Auditor } from './replication-auditor.js';
-import type { FileRemoval } from './segment-file-cleanup.js';
-import type { TakeOverQueue } from './takeover-queue.js';
+import type { SegmentFileCleanup } from './segment-file-cleanup.js';
+import type { TakeoverQueue } from './takeover-queue.js';
 
-export interface NodeRoundsOptions {
+export interface NodeHeartbeatOptions {
   readonly nodeId: number;
   readonly livenessMs: number;
 }
 
-export interface NodeRoundsDeps {
+export interface NodeHeartbeatDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly meta: MetaClient;
   readonly directory: NodeDirectory;
   readonly auditor: Auditor;
-  readonly queue: TakeOverQueue;
+  readonly queue: TakeoverQueue;
   /** Returns this node's liveness record, or undefined if all its disks have failed. */
   readonly self: () => LiveRecord | undefined;
-  readonly removal: FileRemoval;
+  readonly removal: SegmentFileCleanup;
   readonly prng: Prng;
   /** Reconciles the local shards with their assignments in the metadata. */
   readonly lookAfterOwn: () => Promise<void>;
   /** Resigns from the shards that another node has taken over. */
-  readonly leaveOvertaken: () => Promise<void>;
+  readonly resignOvertaken: () => Promise<void>;
 }
 
 /** Lease renewals per TTL. The lease survives two lost renewals. */
-const BEATS_PER_LIFE = 4;
+const BEATS_PER_TTL = 4;
 /** Placement compares free space in steps of gigabytes, so smaller changes are not worth a metadata write. */
 const FREE_STEP_BYTES = 64 * MiB;
 /**
@@ -58,20 +58,20 @@ const ROUNDS_BETWEEN_REMOVALS = 30;
 /** A sweep reads the whole registry. */
 const ROUNDS_BETWEEN_SWEEPS = 800;
 /** Takeover requests deleted concurrently, so that they share the syncs of the metadata service. */
-const FORGOTTEN_AT_ONCE = 128;
+const DELETE_CONCURRENCY = 128;
 /** The name of the heartbeat in log messages. */
 const ROUND = "this node's round with meta";
-const AS_KNOWN_HERE = { consistency: 'serializable' } as const;
+const LOCAL_READ = { consistency: 'serializable' } as const;
 
-export class NodeRounds {
-  readonly #options: NodeRoundsOptions;
-  readonly #deps: NodeRoundsDeps;
+export class NodeHeartbeat {
+  readonly #options: NodeHeartbeatOptions;
+  readonly #deps: NodeHeartbeatDeps;
   readonly #lease: LeaseRenewer;
   #renewal: 'works' | 'fails' = 'works';
   /** The in-flight update of the liveness record. Only one runs at a time, because each may acquire a lease. */
-  #telling: Promise<void> | undefined;
+  #publishing: Promise<void> | undefined;
   /** The liveness record as last published under the current lease. */
-  #told: string | undefined;
+  #published: string | undefined;
   #timer: Timer | undefined;
   #round: Promise<void> = Promise.resolve();
   #pace: 'waits' | 'runs' | 'runs, and once more' = 'waits';
@@ -79,19 +79,19 @@ export class NodeRounds {
   #rounds = 0;
   readonly #ended = new AbortController();
   #audits = false;
-  readonly #underWay = new Set<string>();
+  readonly #runningTasks = new Set<string>();
   /** The tasks whose last run failed. A failure is logged once, however often it is retried. */
-  readonly #stuck = new Set<string>();
-  readonly #fullNodes: FullNodes;
+  readonly #failingTasks = new Set<string>();
+  readonly #fullNodes: PeerDiskWarnings;
   /** Whether something has changed since the last audit started. */
-  #hasNews = false;
+  #hasChanges = false;
 
-  constructor(options: NodeRoundsOptions, deps: NodeRoundsDeps) {
+  constructor(options: NodeHeartbeatOptions, deps: NodeHeartbeatDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#fullNodes = new FullNodes(options.nodeId, deps.logger);
+    this.#fullNodes = new PeerDiskWarnings(options.nodeId, deps.logger);
     this.#lease = new LeaseRenewer(
-      { ttlMs: options.livenessMs, renewEveryMs: options.livenessMs / BEATS_PER_LIFE },
+      { ttlMs: options.livenessMs, renewEveryMs: options.livenessMs / BEATS_PER_TTL },
       {
         meta: deps.meta,
         clock: deps.clock,
@@ -113,8 +113,8 @@ export class NodeRounds {
           ...deps,
           changed: (events) => {
             if (!events.some(comesOrGoes)) return;
-            this.#hasNews = true;
-            this.#begin();
+            this.#hasChanges = true;
+            this.#startRound();
           },
         }),
     );
@@ -132,7 +132,7 @@ export class NodeRounds {
   async start(): Promise<void> {
     assert(this.#rounds === 0, 'the rounds of a node begin once');
     for (const watch of this.#watches) watch.start();
-    this.#begin();
+    this.#startRound();
     await this.#round;
   }
 
@@ -148,12 +148,12 @@ export class NodeRounds {
 
   async #leave(): Promise<void> {
     await this.#round;
-    await this.#telling?.catch(() => {}); // an in-flight update may still acquire a lease
+    await this.#publishing?.catch(() => {}); // an in-flight update may still acquire a lease
     await this.#lease.revoke().catch(() => {}); // it expires by itself
   }
 
   /** Runs a round now. The next one follows after the interval, or immediately if another was requested meanwhile. */
-  #begin(): void {
+  #startRound(): void {
     if (this.#stopped) return;
     if (this.#pace !== 'waits') {
       this.#pace = 'runs, and once more';
@@ -166,19 +166,19 @@ export class NodeRounds {
       const isDue = this.#pace === 'runs, and once more';
       this.#pace = 'waits';
       if (this.#stopped) return;
-      const pauseMs = isDue ? 0 : this.#options.livenessMs / BEATS_PER_LIFE;
-      this.#timer = this.#deps.clock.setTimer(pauseMs, () => this.#begin());
+      const pauseMs = isDue ? 0 : this.#options.livenessMs / BEATS_PER_TTL;
+      this.#timer = this.#deps.clock.setTimer(pauseMs, () => this.#startRound());
     });
   }
 
   async #runRound(): Promise<void> {
     this.#rounds++;
     try {
-      if (this.#lease.id === undefined) await this.#tell();
+      if (this.#lease.id === undefined) await this.#publish();
       // Both calls settle before the next round starts.
-      for (const done of await Promise.allSettled([this.#tell(), this.#look()]))
+      for (const done of await Promise.allSettled([this.#publish(), this.#poll()]))
         if (done.status === 'rejected') throw done.reason;
-      if (this.#renewal === 'works') this.#gotOn(ROUND);
+      if (this.#renewal === 'works') this.#onTaskSuccess(ROUND);
     } catch (error) {
       this.#roundFailed(error);
     }
@@ -186,16 +186,16 @@ export class NodeRounds {
 
   #roundFailed(error: unknown): void {
     this.#audits = false;
-    this.#gaveUp(ROUND, error);
+    this.#onTaskFailure(ROUND, error);
   }
 
-  #gotOn(work: string): void {
-    if (this.#stuck.delete(work)) this.#deps.logger.info(`${work} gets on again`);
+  #onTaskSuccess(work: string): void {
+    if (this.#failingTasks.delete(work)) this.#deps.logger.info(`${work} gets on again`);
   }
 
-  #gaveUp(work: string, error: unknown): void {
-    if (this.#stopped || this.#stuck.has(work)) return;
-    this.#stuck.add(work);
+  #onTaskFailure(work: string, error: unknown): void {
+    if (this.#stopped || this.#failingTasks.has(work)) return;
+    this.#failingTasks.add(work);
     this.#deps.logger.warn(`${work} was given up, and is tried until it gets on: ${errorMessage(error)}`);
   }
 
@@ -203,75 +203,75 @@ export class NodeRounds {
    * Reads the metadata and starts the due tasks. Stale reads are safe, because a change triggers another round
    * (#watches) and every action is a transaction.
    */
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const [audits] = await Promise.all([
       this.#holdsAuditorKey(),
-      this.#lookForTakeOvers(),
-      this.#deps.directory.load(AS_KNOWN_HERE),
+      this.#pollTakeovers(),
+      this.#deps.directory.load(LOCAL_READ),
     ]);
     if (this.#stopped) return; // stopped during the reads
-    this.#fullNodes.look(this.#deps.directory.known);
+    this.#fullNodes.update(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
-      this.#beside('removal', () => this.#deps.removal.removeTombstoned());
-      this.#beside('look at own shards', () => this.#deps.lookAfterOwn());
+      this.#inBackground('removal', () => this.#deps.removal.removeTombstoned());
+      this.#inBackground('look at own shards', () => this.#deps.lookAfterOwn());
     }
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
     // Sweep a draining node more often. With a leftover file, it could not start again after being unregistered.
     if (this.#rounds % (drains ? ROUNDS_BETWEEN_REMOVALS : ROUNDS_BETWEEN_SWEEPS) === 0)
-      this.#beside('sweep', () => this.#deps.removal.sweep());
+      this.#inBackground('sweep', () => this.#deps.removal.sweep());
     this.#audits = audits && this.#renewal === 'works';
-    if (this.#audits) this.#beside('audit', () => this.#audit());
+    if (this.#audits) this.#inBackground('audit', () => this.#audit());
   }
 
   /**
    * Runs a long task in the background, so that it does not delay the heartbeat. One task of each kind runs at a time.
    */
-  #beside(kind: string, work: () => Promise<void>): void {
-    if (this.#underWay.has(kind)) return;
-    this.#underWay.add(kind);
+  #inBackground(kind: string, work: () => Promise<void>): void {
+    if (this.#runningTasks.has(kind)) return;
+    this.#runningTasks.add(kind);
     work()
-      .then(() => this.#gotOn(kind))
-      .catch((error: unknown) => this.#gaveUp(kind, error))
+      .then(() => this.#onTaskSuccess(kind))
+      .catch((error: unknown) => this.#onTaskFailure(kind, error))
       .finally(() => {
-        this.#underWay.delete(kind);
-        if (this.#hasNews && this.#audits) this.#begin(); // something changed during the audit
+        this.#runningTasks.delete(kind);
+        if (this.#hasChanges && this.#audits) this.#startRound(); // something changed during the audit
       });
   }
 
   async #audit(): Promise<void> {
-    this.#hasNews = false;
+    this.#hasChanges = false;
     await this.#deps.auditor.runRound();
-    this.#beside('repair', () => this.#deps.auditor.repair());
+    this.#inBackground('repair', () => this.#deps.auditor.repair());
   }
 
   /** Registers again after the lease has expired. Never rejects. */
   async #rejoin(): Promise<void> {
-    this.#told = undefined;
-    this.#beside('look for shards that others took over', () => this.#leaveOvertaken());
-    await this.#telling?.catch(() => {}); // a write in flight belongs to the expired lease
-    await this.#tell().catch((error: unknown) => this.#roundFailed(error));
+    this.#published = undefined;
+    this.#inBackground('look for shards that others took over', () => this.#resignOvertaken());
+    await this.#publishing?.catch(() => {}); // a write in flight belongs to the expired lease
+    await this.#publish().catch((error: unknown) => this.#roundFailed(error));
   }
 
   /**
    * Resigns from lost shards after the lease has expired. Otherwise local readers would wait for records that are
    * appended elsewhere. Checks again after one TTL, to catch takeovers that were in progress.
    */
-  async #leaveOvertaken(): Promise<void> {
-    const { clock, leaveOvertaken } = this.#deps;
-    await leaveOvertaken();
+  async #resignOvertaken(): Promise<void> {
+    const { clock, resignOvertaken } = this.#deps;
+    await resignOvertaken();
     await pause(clock, this.#options.livenessMs, this.#ended.signal);
-    if (!this.#stopped) await leaveOvertaken();
+    if (!this.#stopped) await resignOvertaken();
   }
 
-  #tell(): Promise<void> {
-    this.#telling ??= this.#tellNews().finally(() => {
-      this.#telling = undefined;
+  #publish(): Promise<void> {
+    this.#publishing ??= this.#publishIfChanged().finally(() => {
+      this.#publishing = undefined;
     });
-    return this.#telling;
+    return this.#publishing;
   }
 
-  async #tellNews(): Promise<void> {
+  async #publishIfChanged(): Promise<void> {
     const { meta } = this.#deps;
     const { nodeId } = this.#options;
     if (this.#stopped) return;
@@ -279,22 +279,22 @@ export class NodeRounds {
     if (this.#stopped) return;
     const key = JOURNAL_KEYS.liveNode(nodeId);
     const self = this.#deps.self();
-    const news = self === undefined ? 'nothing' : inSteps(self);
-    if (news === this.#told) return;
-    this.#told = undefined; // unknown until the write is confirmed
+    const fingerprint = self === undefined ? 'nothing' : fingerprintOf(self);
+    if (fingerprint === this.#published) return;
+    this.#published = undefined; // unknown until the write is confirmed
     if (self) await meta.put(key, encodeRecord(self), { lease });
     else await meta.delete({ key });
-    if (this.#lease.id === lease) this.#told = news; // otherwise the key expired with its lease
+    if (this.#lease.id === lease) this.#published = fingerprint; // otherwise the key expired with its lease
   }
 
-  async #lookForTakeOvers(): Promise<void> {
+  async #pollTakeovers(): Promise<void> {
     const { meta, queue } = this.#deps;
     const prefix = JOURNAL_KEYS.takeOvers(this.#options.nodeId);
-    const { kvs } = await meta.range({ prefix }, AS_KNOWN_HERE);
+    const { kvs } = await meta.range({ prefix }, LOCAL_READ);
     for (const { key, value } of kvs) queue.add(key.slice(prefix.length), new Set([value.toString()]));
-    for (let at = 0; at < kvs.length; at += FORGOTTEN_AT_ONCE)
+    for (let at = 0; at < kvs.length; at += DELETE_CONCURRENCY)
       await Promise.all(
-        kvs.slice(at, at + FORGOTTEN_AT_ONCE).map(({ key, modRevision }) =>
+        kvs.slice(at, at + DELETE_CONCURRENCY).map(({ key, modRevision }) =>
           meta.transact({
             when: [{ key, target: 'modRevision', is: 'equal', than: modRevision }],
             then: [{ delete: { key } }],
@@ -311,7 +311,7 @@ export class NodeRounds {
     // read once: the lease may expire meanwhile, and a key without a lease would never expire
     const lease = this.#lease.id;
     if (lease === undefined) return false;
-    const found = await meta.get(key, AS_KNOWN_HERE);
+    const found = await meta.get(key, LOCAL_READ);
     if (found) return found.value.toString() === mine && found.lease === lease;
     const put = { key, value: Buffer.from(mine), lease };
     return (await meta.transact({ when: [{ key, target: 'version', is: 'equal', than: 0 }], then: [{ put }] }))
@@ -320,7 +320,7 @@ export class NodeRounds {
 }
 
 /** Returns a fingerprint of the record that ignores small changes in free space. */
-function inSteps(record: LiveRecord): string {
+function fingerprintOf(record: LiveRecord): string {
   const step = (key: string, value: unknown) =>
     key === 'freeBytes' ? Math.floor(Number(value) / FREE_STEP_BYTES) : value;
   return JSON.stringify(record, step);

@@ -39,7 +39,7 @@ export class NodeReplicaServer implements ReplicaService {
     const disk = this.#deps.disks.of(to);
     if (!disk) return { kind: 'unknown' };
     try {
-      return await this.#answer(disk, request);
+      return await this.#dispatch(disk, request);
     } catch (error) {
       return { kind: 'failed', reason: errorMessage(error) };
     }
@@ -67,7 +67,7 @@ export class NodeReplicaServer implements ReplicaService {
     };
   }
 
-  async #answer(disk: JournalDisk, request: ReplicaRequest): Promise<ReplicaAnswer> {
+  async #dispatch(disk: JournalDisk, request: ReplicaRequest): Promise<ReplicaAnswer> {
     const { store, reader, copier } = disk;
     switch (request.kind) {
       case 'fence':

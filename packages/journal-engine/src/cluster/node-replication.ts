@@ -21,8 +21,8 @@ import type { JournalRegistry, LoadedRegistry, RegisteredShard } from '../regist
 import { NodeDirectory } from '../registry/node-directory.js';
 import type { LocalReplica } from '../replica/local-replica.js';
 import { RemoteSegments } from '../replica/remote-segments.js';
-import { ReplicaAccess } from '../replica/replica-client.js';
-import { SegmentSpreader } from '../replica/segment-distributor.js';
+import { ReplicaClient } from '../replica/replica-client.js';
+import { SegmentDistributor } from '../replica/segment-distributor.js';
 import { Replicator } from '../replication/replicator.js';
 import type { RepairOutcome } from '../retention/segment-repair.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
@@ -32,14 +32,14 @@ import type { TieredSegments } from '../segment/tiered-segments.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardLogState } from '../shard/shard-log-state.js';
 import type { HomeDisk, ShardHandle, ShardMap } from '../shard/shard-map.js';
-import { CrashWatch } from './crash-detector.js';
-import { NodeRounds } from './node-heartbeat.js';
+import { CrashDetector } from './crash-detector.js';
+import { NodeHeartbeat } from './node-heartbeat.js';
 import { NodeReplicaServer } from './node-replica-server.js';
 import { Auditor } from './replication-auditor.js';
-import { FileRemoval } from './segment-file-cleanup.js';
-import { HandOver } from './shutdown-handover.js';
-import { TakeOverQueue } from './takeover-queue.js';
-import { newWriter } from './writer-selection.js';
+import { SegmentFileCleanup } from './segment-file-cleanup.js';
+import { Handover } from './shutdown-handover.js';
+import { TakeoverQueue } from './takeover-queue.js';
+import { selectWriter } from './writer-selection.js';
 
 export interface NodeReplicationDeps {
   readonly clock: Clock;
@@ -64,18 +64,18 @@ export class NodeReplication {
   readonly remote: RemoteSegments;
   readonly directory: NodeDirectory;
   readonly replicator: Replicator;
-  readonly queue: TakeOverQueue;
+  readonly queue: TakeoverQueue;
   readonly auditor: Auditor;
-  readonly removal: FileRemoval;
-  readonly spreader: SegmentSpreader;
+  readonly removal: SegmentFileCleanup;
+  readonly spreader: SegmentDistributor;
   readonly #options: ResolvedJournalOptions;
   readonly #deps: NodeReplicationDeps;
   readonly #server: NodeReplicaServer;
-  readonly #access: ReplicaAccess;
-  readonly #rounds: NodeRounds;
-  readonly #crashes: CrashWatch;
-  readonly #handOver: HandOver;
-  readonly #life: string;
+  readonly #access: ReplicaClient;
+  readonly #rounds: NodeHeartbeat;
+  readonly #crashes: CrashDetector;
+  readonly #handOver: Handover;
+  readonly #instanceId: string;
   /** Listeners that are called when this node stops writing a shard. */
   readonly left = new Set<(shard: ShardId) => void>();
   #attempts = 0;
@@ -90,17 +90,17 @@ export class NodeReplication {
     this.#deps = deps;
     const { clock, logger, prng, meta, registry, disks, indexes, transport, shards } = deps;
     const { requestTimeoutMs, nodeId: node } = options;
-    this.#life = `${disks.all[0]?.replica.incarnation}/${Math.floor(prng.next() * 2 ** 48).toString(36)}`;
-    this.#crashes = new CrashWatch({ node, meta, logger, transport });
-    const peerEnded = () => this.#crashes.look();
+    this.#instanceId = `${disks.all[0]?.replica.incarnation}/${Math.floor(prng.next() * 2 ** 48).toString(36)}`;
+    this.#crashes = new CrashDetector({ node, meta, logger, transport });
+    const peerEnded = () => this.#crashes.probe();
     this.#server = new NodeReplicaServer({ disks, registry, peerEnded });
-    this.#access = new ReplicaAccess({ node, clock, server: this.#server, transport, timeoutMs: requestTimeoutMs });
+    this.#access = new ReplicaClient({ node, clock, server: this.#server, transport, timeoutMs: requestTimeoutMs });
     const access = this.#access;
     this.remote = new RemoteSegments(access, registry, clock);
-    this.removal = new FileRemoval({ registry, disks, indexes, remote: this.remote, shards });
+    this.removal = new SegmentFileCleanup({ registry, disks, indexes, remote: this.remote, shards });
     this.directory = new NodeDirectory(meta);
     const { directory } = this;
-    this.spreader = new SegmentSpreader({ clock, access, copies: registry.copies, directory });
+    this.spreader = new SegmentDistributor({ clock, access, copies: registry.copies, directory });
     const deposed = ({ log, registration }: ShardHandle) => this.#writerEnded(log, registration.current.record);
     const shouldLeave = (disk: HomeDisk) => disks.shouldLeave(disk);
     this.replicator = new Replicator(options, {
@@ -113,19 +113,19 @@ export class NodeReplication {
       newToken: () => this.newToken(),
       isStopped: () => this.#stopped,
     };
-    this.queue = new TakeOverQueue({ clock, logger, prng, takeOver, taken: (shard) => this.#taken(shard) });
+    this.queue = new TakeoverQueue({ clock, logger, prng, takeOver, taken: (shard) => this.#taken(shard) });
     this.auditor = new Auditor(options, { clock, logger, meta, registry, directory, access });
     const { auditor, queue, removal } = this;
-    this.#rounds = new NodeRounds(options, {
+    this.#rounds = new NodeHeartbeat(options, {
       ...{ clock, logger, prng, meta, directory, auditor, queue, removal },
       self: () => disks.live,
       lookAfterOwn: () => this.lookAfterOwn(),
-      leaveOvertaken: async () => {
-        await this.#leaveGivenUpDisks();
-        this.#leaveOvertaken((await registry.load()).shards);
+      resignOvertaken: async () => {
+        await this.#failLostDisks();
+        this.#resignOvertaken((await registry.load()).shards);
       },
     });
-    this.#handOver = new HandOver({ node, clock, logger, shards, directory, registry, queue, rounds: this.#rounds });
+    this.#handOver = new Handover({ node, clock, logger, shards, directory, registry, queue, rounds: this.#rounds });
   }
 
   /** Starts a graceful shutdown. Resolves when peers have taken over or cannot take over. */
@@ -140,7 +140,7 @@ export class NodeReplication {
     const nodes = this.directory.known.map((view) =>
       isSameDisk(view.replica, disk.replica) ? { ...view, full: true as const, hangs: undefined } : view,
     );
-    return newWriter(registration.current.record, undefined, nodes) !== undefined;
+    return selectWriter(registration.current.record, undefined, nodes) !== undefined;
   }
 
   get isAuditor(): boolean {
@@ -148,7 +148,7 @@ export class NodeReplication {
   }
 
   newToken(): string {
-    return `${this.#life}/${this.#attempts++}`;
+    return `${this.#instanceId}/${this.#attempts++}`;
   }
 
   /** Starts serving peers and reclaims the shards that this node wrote before the restart. */
@@ -173,7 +173,7 @@ export class NodeReplication {
    * Resigns from the shards that another node has taken over. Without appends this node would never notice the fence,
    * and its readers would wait forever.
    */
-  #leaveOvertaken(registered: readonly RegisteredShard[]): void {
+  #resignOvertaken(registered: readonly RegisteredShard[]): void {
     for (const shard of registered) {
       const handle = this.#deps.shards.find(shard.record.name as ShardId); // validated when the shard was created
       if (handle && isOvertaken(handle.registration.current, shard)) this.replicator.resign(handle.log);
@@ -184,7 +184,7 @@ export class NodeReplication {
    * Fails the disks that an operator declared lost while this node was unreachable, because peers ignore writes to
    * them. The next startup fails with the same reason.
    */
-  async #leaveGivenUpDisks(): Promise<void> {
+  async #failLostDisks(): Promise<void> {
     for (const { directory, replica, state } of this.#deps.disks.all)
       await assertNotGivenUp(this.#deps.meta, directory, replica.incarnation).catch((error: unknown) => {
         if (!(error instanceof JournalError) || error.code !== 'DISK_GIVEN_UP') throw error;
@@ -197,7 +197,7 @@ export class NodeReplication {
    * that missed the notification would keep its replica open. A replica is closed at the second check, because at the
    * first the writer may still be waiting for the metadata response and a closed replica would depose it.
    */
-  #closeCopies({ segments }: LoadedRegistry): void {
+  #closeReplicas({ segments }: LoadedRegistry): void {
     const unclosed = new Set<LocalReplica>();
     for (const { store, replica } of this.#deps.disks.all)
       for (const copy of store.unfinished()) {
@@ -220,8 +220,8 @@ export class NodeReplication {
     const missed = new Set<string>();
     const elsewhere = new Set(this.queue.lost.keys());
     const loaded = await registry.load();
-    this.#closeCopies(loaded);
-    this.#leaveOvertaken(loaded.shards);
+    this.#closeReplicas(loaded);
+    this.#resignOvertaken(loaded.shards);
     for (const { record } of loaded.shards) {
       const { name, writer } = record;
       // validated when the shard was created
@@ -271,7 +271,7 @@ export class NodeReplication {
     const here = disks.listed(record) ?? disks.holding(segment.fileName);
     // still being written here; the metadata is slightly ahead
     if (!here || here.store.find(segment)?.writer) return 'spared';
-    if (await this.#isElsewhere(segment)) {
+    if (await this.#isIntactElsewhere(segment)) {
       const others = record.replicas.filter((replica) => !isSameDisk(replica, here.replica));
       // Replicas that are corrupt in different ranges can be combined into an intact file.
       const answer = await here.copier.fetch({ shardUid, record, sources: [...others, here.replica] });
@@ -286,7 +286,7 @@ export class NodeReplication {
    * Returns whether another disk has the records that are corrupt here. Without this check, a large file would
    * repeatedly be copied up to the corrupt range.
    */
-  async #isElsewhere(segment: Segment): Promise<boolean> {
+  async #isIntactElsewhere(segment: Segment): Promise<boolean> {
     try {
       for (const { from } of segment.corrupt) await this.remote.read(segment, { offset: from }, 1);
       return true;

@@ -1,21 +1,21 @@
 import { expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { NodeView } from '../model/placement.js';
-import { FullNodes } from './peer-disk-warnings.js';
+import { PeerDiskWarnings } from './peer-disk-warnings.js';
 
 it('the others say once that the disks of a node are full, and once that it takes records again', () => {
   const lines: string[] = [];
   const say = (fields: object | string, text?: string) => void lines.push(`${JSON.stringify(fields)} ${text}`);
-  const nodes = new FullNodes(1, { ...nullLogger, warn: say, info: say });
+  const nodes = new PeerDiskWarnings(1, { ...nullLogger, warn: say, info: say });
   const disk = (node: number, incarnation: string, full?: true): NodeView => ({
     ...{ replica: { node, incarnation }, standing: 'live', mode: 'serves', freeBytes: 0, open: 0, leads: 0, full },
   });
-  nodes.look([disk(1, 'a', true), disk(2, 'b', true), disk(2, 'c')]); // of itself it has said so
+  nodes.update([disk(1, 'a', true), disk(2, 'b', true), disk(2, 'c')]); // of itself it has said so
   expect(lines).toEqual([]);
-  for (let i = 0; i < 2; i++) nodes.look([disk(2, 'b', true), disk(2, 'c', true)]);
-  nodes.look([{ ...disk(2, 'b'), standing: 'gone' }]);
-  for (let i = 0; i < 2; i++) nodes.look([disk(2, 'b'), disk(2, 'c', true)]);
-  nodes.look([{ ...disk(2, 'b', true), hangs: 'now' }]);
+  for (let i = 0; i < 2; i++) nodes.update([disk(2, 'b', true), disk(2, 'c', true)]);
+  nodes.update([{ ...disk(2, 'b'), standing: 'gone' }]);
+  for (let i = 0; i < 2; i++) nodes.update([disk(2, 'b'), disk(2, 'c', true)]);
+  nodes.update([{ ...disk(2, 'b', true), hangs: 'now' }]);
   expect(lines).toEqual([
     expect.stringMatching(/^\{"node":2\} the disk of another node is full/),
     expect.stringMatching(/^\{"node":2\} another node whose disk was full or hung takes records again/),

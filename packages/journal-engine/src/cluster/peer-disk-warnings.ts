@@ -2,7 +2,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { NodeView } from '../model/placement.js';
 
 /** Logs when a peer stops accepting records because its disks are full or hung, and when it recovers. */
-export class FullNodes {
+export class PeerDiskWarnings {
   readonly #node: number;
   readonly #logger: Logger;
   readonly #full = new Set<number>();
@@ -12,7 +12,7 @@ export class FullNodes {
     this.#logger = logger;
   }
 
-  look(views: readonly NodeView[]): void {
+  update(views: readonly NodeView[]): void {
     const live = views.filter(({ replica, standing }) => standing === 'live' && replica.node !== this.#node);
     for (const node of new Set(live.map(({ replica }) => replica.node))) {
       const isFull = live.every(({ replica, full }) => replica.node !== node || full);

@@ -31,11 +31,11 @@ import type { ReplicaAnswer } from '../model/replica-transport.js';
 import type { JournalRegistry, LoadedRegistry } from '../registry/journal-registry.js';
 import { OPERATIONS_MAX } from '../registry/meta-operations.js';
 import type { NodeDirectory } from '../registry/node-directory.js';
-import type { ReplicaAccess } from '../replica/replica-client.js';
+import type { ReplicaClient } from '../replica/replica-client.js';
 import { segmentFileName } from '../segment/segment.js';
-import { FailedCopies, type WantedCopy } from './failed-repairs.js';
-import { evenOut, type WriterMove } from './writer-balance.js';
-import { newWriter, viewOf } from './writer-selection.js';
+import { FailedRepairs, type WantedCopy } from './failed-repairs.js';
+import { planBalance, type WriterMove } from './writer-balance.js';
+import { selectWriter, viewOf } from './writer-selection.js';
 
 export interface AuditorOptions {
   readonly nodeId: number;
@@ -51,11 +51,11 @@ export interface AuditorDeps {
   readonly meta: MetaClient;
   readonly registry: JournalRegistry;
   readonly directory: NodeDirectory;
-  readonly access: ReplicaAccess;
+  readonly access: ReplicaClient;
 }
 
 /** An under-replicated closed segment. */
-interface Lacking extends WantedCopy {
+interface UnderReplicated extends WantedCopy {
   readonly shardUid: number;
   readonly segment: SegmentRecord;
   /** The replicas that are still valid. */
@@ -69,12 +69,12 @@ export class Auditor {
   readonly #options: AuditorOptions;
   readonly #deps: AuditorDeps;
   readonly #goneSinceMs = new Map<string, number>();
-  readonly #failed: FailedCopies;
+  readonly #failed: FailedRepairs;
   #lastStandings = '';
   #auditedAtMs = Number.NEGATIVE_INFINITY;
   #nextRepairMs = 0;
   /** The under-replicated segments from the last round that have a target disk and have not been attempted yet. */
-  #lacking: Lacking[] = [];
+  #repairs: UnderReplicated[] = [];
   /** Whether to run the next round early because there may be more to copy. */
   #hasMore = false;
   /** When the state of the nodes last changed. */
@@ -86,14 +86,14 @@ export class Auditor {
   constructor(options: AuditorOptions, deps: AuditorDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#failed = new FailedCopies(deps);
+    this.#failed = new FailedRepairs(deps);
   }
 
   /** Runs one audit round. Throws metadata errors. */
   async runRound(): Promise<void> {
     const { clock, directory, registry } = this.#deps;
     const nodes = directory.known;
-    this.#noteGone(nodes);
+    this.#trackDownNodes(nodes);
     const standings = nodes
       .map(({ replica, standing, mode, full, isUnreached, missesOthers }) =>
         [replica.node, standing, mode, full, isUnreached, missesOthers].join(' '),
@@ -104,13 +104,13 @@ export class Auditor {
     if (hasChanged) this.#steadySinceMs = clock.now();
     else if (!due) return;
     const loaded = await registry.load();
-    this.underReplicated = this.#countShort(loaded, nodes);
+    this.underReplicated = this.#countUnderReplicated(loaded, nodes);
     const replaced = await this.#replaceWriters(loaded, nodes);
     if (replaced === 'not asked') return; // the next round retries, if this node is still the auditor
-    this.#lacking = this.#failed.due(await this.#findLacking(loaded, nodes));
-    const isRepaired = this.#lacking.every((lacking) => this.#failed.has(lacking));
+    this.#repairs = this.#failed.due(await this.#findUnderReplicated(loaded, nodes));
+    const isRepaired = this.#repairs.every((lacking) => this.#failed.has(lacking));
     const isSteady = clock.now() - this.#steadySinceMs >= this.#options.spreadAfterMs;
-    if (isSteady && replaced === 'all stay' && isRepaired) await this.#spreadWriters(loaded, nodes);
+    if (isSteady && replaced === 'all stay' && isRepaired) await this.#balanceWriters(loaded, nodes);
     this.#lastStandings = standings;
     this.#auditedAtMs = clock.now();
   }
@@ -133,15 +133,15 @@ export class Auditor {
     }
     const moves = loaded.shards.flatMap(({ record }): WriterMove[] => {
       if ((record.replication ?? 1) === 1 || pending.has(record.name)) return [];
-      const to = newWriter(record, loaded.segments.get(record.uid)?.at(-1), nodes);
+      const to = selectWriter(record, loaded.segments.get(record.uid)?.at(-1), nodes);
       return to === undefined ? [] : [{ record, to }];
     });
-    if ((await this.#askToTakeOver(moves, 'a shard gets another writer')) === 'refused') return 'not asked';
+    if ((await this.#requestTakeovers(moves, 'a shard gets another writer')) === 'refused') return 'not asked';
     return pending.size + moves.length > 0 ? 'some move' : 'all stay';
   }
 
   /** Requests the takeovers in bulk, because a client that publishes to the last shard waits for all of them. */
-  async #askToTakeOver(moves: readonly WriterMove[], said: string): Promise<'asked' | 'refused'> {
+  async #requestTakeovers(moves: readonly WriterMove[], message: string): Promise<'asked' | 'refused'> {
     const { meta, logger } = this.#deps;
     const self = Buffer.from(String(this.#options.nodeId));
     for (let at = 0; at < moves.length; at += OPERATIONS_MAX) {
@@ -155,21 +155,21 @@ export class Auditor {
         then: puts,
       });
       if (!succeeded) return 'refused';
-      for (const { record, to } of together) logger.info({ shard: record.name, node: to.node }, said);
+      for (const { record, to } of together) logger.info({ shard: record.name, node: to.node }, message);
     }
     return 'asked';
   }
 
   /** Moves shards to less loaded nodes, for example after a node has joined or restarted. */
-  async #spreadWriters(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<void> {
-    await this.#askToTakeOver(evenOut(loaded, nodes), 'a shard moves to a node that writes fewer');
+  async #balanceWriters(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<void> {
+    await this.#requestTakeovers(planBalance(loaded, nodes), 'a shard moves to a node that writes fewer');
   }
 
   /** Creates the replicas that the last round found missing, sequentially and throttled. Throws metadata errors. */
   async repair(): Promise<void> {
     this.#hasMore = false;
     const silent = new Set<number>();
-    for (const lacking of this.#lacking.splice(0)) {
+    for (const lacking of this.#repairs.splice(0)) {
       const { node } = lacking.target;
       if (silent.has(node)) continue; // carry on with the other nodes
       const isAhead = this.#nextRepairMs - this.#deps.clock.now() >= REPAIR_BURST_MS;
@@ -180,25 +180,25 @@ export class Auditor {
     }
   }
 
-  async #findLacking(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<Lacking[]> {
-    const roomy = nodes.filter(({ full }) => !full);
-    const found: Lacking[] = [];
+  async #findUnderReplicated(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<UnderReplicated[]> {
+    const withSpace = nodes.filter(({ full }) => !full);
+    const found: UnderReplicated[] = [];
     for (const { record: shard } of loaded.shards) {
       if ((shard.replication ?? 1) === 1) continue;
       const replication = this.#deps.directory.plannedFor(shard.replication ?? 1);
       for (const segment of loaded.segments.get(shard.uid) ?? []) {
-        if (segment.state !== 'closed' || isOnNoDisk(segment)) continue;
-        const kept = segment.replicas.filter((replica) => this.#counts(replica, nodes));
+        if (segment.state !== 'closed' || hasNoReplicas(segment)) continue;
+        const kept = segment.replicas.filter((replica) => this.#isValid(replica, nodes));
         if (kept.length >= replication) {
-          if (segment.replicas.length > replication) await this.#leaveDrained(shard, segment, kept);
+          if (segment.replicas.length > replication) await this.#dropDrainedReplicas(shard, segment, kept);
           continue;
         }
         if (segment.tier && segment.replicas.every((replica) => isReplaced(replica, nodes))) {
-          await this.#leaveToStore(shard, segment);
+          await this.#clearTieredReplicas(shard, segment);
           continue;
         }
-        const sources = segment.replicas.filter((replica) => isThere(replica, nodes));
-        const target = placeReplacement(segment.replicas, roomy) ?? placeReplacement(kept, roomy);
+        const sources = segment.replicas.filter((replica) => isLive(replica, nodes));
+        const target = placeReplacement(segment.replicas, withSpace) ?? placeReplacement(kept, withSpace);
         // Without a target or a source, skip the segment until a node is available.
         if (!target || sources.length === 0) continue;
         const { uid: shardUid, name } = shard;
@@ -213,7 +213,7 @@ export class Auditor {
    * Clears the replica set of a segment whose disks are all lost but which is in the object store. Readers then use the
    * object store.
    */
-  async #leaveToStore({ uid, name }: ShardRecord, segment: SegmentRecord): Promise<void> {
+  async #clearTieredReplicas({ uid, name }: ShardRecord, segment: SegmentRecord): Promise<void> {
     const found = await this.#deps.registry.findSegment(uid, segment.epoch);
     if (
       found &&
@@ -224,7 +224,7 @@ export class Auditor {
   }
 
   /** Removes replicas from draining nodes if the replica target has dropped since those replicas were created. */
-  async #leaveDrained({ uid }: ShardRecord, segment: SegmentRecord, kept: readonly Replica[]): Promise<void> {
+  async #dropDrainedReplicas({ uid }: ShardRecord, segment: SegmentRecord, kept: readonly Replica[]): Promise<void> {
     const { registry, directory } = this.#deps;
     if (countLive(kept, directory.known) < kept.length) return;
     const found = await registry.findSegment(uid, segment.epoch);
@@ -235,15 +235,15 @@ export class Auditor {
    * Requests a disk to copy a segment. Returns `later` if there was no response: the copy may be in progress, and the
    * next request joins it.
    */
-  async #copy(lacking: Lacking): Promise<'copied' | 'failed' | 'later'> {
+  async #copy(lacking: UnderReplicated): Promise<'copied' | 'failed' | 'later'> {
     const { access, registry, clock } = this.#deps;
     const { file, shardUid: uid, segment, kept, sources, target } = lacking;
     assert(!kept.some(({ node }) => node === target.node), 'a node has one copy of a segment');
-    const life = await registry.copies.lifeOf(target.node);
+    const life = await registry.copies.instanceOf(target.node);
     let answer: ReplicaAnswer | undefined;
     let isDamaged = true;
     for (const source of sources) {
-      answer = await access.ask(target, { kind: 'fetch', shardUid: uid, record: segment, source }, segment.bytes);
+      answer = await access.request(target, { kind: 'fetch', shardUid: uid, record: segment, source }, segment.bytes);
       if (!answer || answer.kind === 'done') break;
       isDamaged &&= answer.kind === 'corrupt';
     }
@@ -251,17 +251,17 @@ export class Auditor {
       Math.max(this.#nextRepairMs, clock.now()) + ((segment.bytes ?? 0) / this.#options.repairBytesPerSecond) * 1000;
     if (!answer) return 'later';
     if (answer.kind !== 'done') {
-      this.#failed.note(lacking, isDamaged ? 'damaged' : answer.kind);
+      this.#failed.record(lacking, isDamaged ? 'damaged' : answer.kind);
       return 'failed';
     }
     const found = (await registry.segmentsOf(uid)).find(({ record }) => record.epoch === segment.epoch);
-    if (!found || found.record.generation !== segment.generation || isOnNoDisk(found.record)) {
+    if (!found || found.record.generation !== segment.generation || hasNoReplicas(found.record)) {
       // The segment or its replicas were removed in the meantime. Their tombstones do not cover the new replica, so add
       // one.
-      await registry.bury([{ node: target.node, file }]);
+      await registry.addTombstones([{ node: target.node, file }]);
     } else if (
       isSameRecord(found.record, segment) &&
-      (await registry.copies.swap(uid, found, { replicas: withCopy(lacking), life }))
+      (await registry.copies.swap(uid, found, { replicas: withNewReplica(lacking), life }))
     ) {
       this.repaired++;
     }
@@ -271,26 +271,26 @@ export class Auditor {
   /**
    * Returns whether a replica is still valid: its disk is registered, and its node is live or within the grace period.
    */
-  #counts(replica: Replica, nodes: readonly NodeView[]): boolean {
+  #isValid(replica: Replica, nodes: readonly NodeView[]): boolean {
     const view = nodes.find((one) => isSameDisk(one.replica, replica));
     if (!view || view.mode === 'drains') return false;
     const since = this.#goneSinceMs.get(keyOf(replica));
     return since === undefined || this.#deps.clock.now() - since < this.#options.repairGraceMs;
   }
 
-  #countShort({ shards, segments }: LoadedRegistry, nodes: readonly NodeView[]): number {
+  #countUnderReplicated({ shards, segments }: LoadedRegistry, nodes: readonly NodeView[]): number {
     let count = 0;
     for (const { record } of shards) {
       const { replication = 1, uid } = record;
       if (replication === 1) continue;
       const planned = this.#deps.directory.plannedFor(replication);
       for (const segment of segments.get(uid) ?? [])
-        if (!isOnNoDisk(segment) && countReliable(segment.replicas, nodes) < planned) count++;
+        if (!hasNoReplicas(segment) && countReliable(segment.replicas, nodes) < planned) count++;
     }
     return count;
   }
 
-  #noteGone(nodes: readonly NodeView[]): void {
+  #trackDownNodes(nodes: readonly NodeView[]): void {
     for (const { replica, standing } of nodes) {
       const key = keyOf(replica);
       if (standing === 'live') this.#goneSinceMs.delete(key);
@@ -305,7 +305,7 @@ const REPAIR_BURST_MS = 1_000;
 /**
  * Returns the replica set with the target added. Invalid replicas stay in the set until there are enough valid ones.
  */
-function withCopy({ kept, sources, target, replication }: Lacking): readonly Replica[] {
+function withNewReplica({ kept, sources, target, replication }: UnderReplicated): readonly Replica[] {
   const counted = [...kept, target];
   assert(counted.length <= replication, 'a segment that has enough copies gets no more');
   const isSpare = ({ node }: Replica) => !counted.some((replica) => replica.node === node);
@@ -318,14 +318,14 @@ function isReplaced(replica: Replica, nodes: readonly NodeView[]): boolean {
   return disks.length > 0 && !disks.some((view) => isSameDisk(view.replica, replica));
 }
 
-function isThere(replica: Replica, nodes: readonly NodeView[]): boolean {
+function isLive(replica: Replica, nodes: readonly NodeView[]): boolean {
   return nodes.some((view) => view.standing === 'live' && isSameDisk(view.replica, replica));
 }
 
 /**
  * Returns whether the segment has no replicas, because it is only in the object store or its disks were declared lost.
  */
-function isOnNoDisk({ replicas }: SegmentRecord): boolean {
+function hasNoReplicas({ replicas }: SegmentRecord): boolean {
   return replicas.length === 0;
 }
 

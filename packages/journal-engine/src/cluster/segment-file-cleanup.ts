@@ -12,8 +12,8 @@
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
 import type { JournalRegistry } from '../registry/journal-registry.js';
-import { shardsIn } from '../registry/meta-operations.js';
-import { isOnlyStored, passedFiles, surplusFiles } from '../registry/obsolete-files.js';
+import { deletedShards } from '../registry/meta-operations.js';
+import { isOnlyTiered, obsoleteFiles, surplusFiles } from '../registry/obsolete-files.js';
 import type { RemoteSegments } from '../replica/remote-segments.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import {
@@ -25,7 +25,7 @@ import {
 } from '../segment/segment.js';
 import type { ShardMap } from '../shard/shard-map.js';
 
-export interface FileRemovalDeps {
+export interface SegmentFileCleanupDeps {
   readonly registry: JournalRegistry;
   readonly disks: JournalDisks;
   readonly indexes: SegmentIndexes;
@@ -33,10 +33,10 @@ export interface FileRemovalDeps {
   readonly shards: ShardMap;
 }
 
-export class FileRemoval {
-  readonly #deps: FileRemovalDeps;
+export class SegmentFileCleanup {
+  readonly #deps: SegmentFileCleanupDeps;
 
-  constructor(deps: FileRemovalDeps) {
+  constructor(deps: SegmentFileCleanupDeps) {
     this.#deps = deps;
   }
 
@@ -45,7 +45,7 @@ export class FileRemoval {
     const { registry, disks } = this.#deps;
     const settled: string[] = [];
     const tombstones = await registry.tombstones();
-    const deleted = shardsIn(tombstones);
+    const deleted = deletedShards(tombstones);
     const staying = await this.#removeShards(deleted);
     for (const name of tombstones) {
       const key = parseSegmentFileName(name);
@@ -72,17 +72,17 @@ export class FileRemoval {
     const loaded = await this.#deps.registry.load(); // loaded after the listing, so newer files are not touched
     const surplus = new Set<string>(); // one tombstone covers all disks of this node
     for (const [disk, names] of found) {
-      for (const key of passedFiles(names, loaded)) await this.#removePassed(key, disk);
+      for (const key of obsoleteFiles(names, loaded)) await this.#removeObsolete(key, disk);
       const { replica, copier } = disk;
       for (const key of surplusFiles(names, loaded, { replica, keeps: (file) => copier.keeps(file) }))
         surplus.add(segmentFileName(key));
       // Some replicas were confirmed but never listed. The next sweep deletes their files.
       const unlisted = surplusFiles(names, loaded, { replica, keeps: () => false });
-      await copier.takeBackAll(unlisted, () => this.#deps.registry.beginLife());
+      await copier.takeBackAll(unlisted, () => this.#deps.registry.startInstance());
     }
     for (const { disk, names } of copies)
-      for (const key of passedFiles(names, loaded)) if (!this.#readHere(key)) this.#forget(key, disk);
-    await this.#deps.registry.buryHere([...surplus]); // the tombstone keeps the replica invalid until it is deleted
+      for (const key of obsoleteFiles(names, loaded)) if (!this.#segmentInUse(key)) this.#forget(key, disk);
+    await this.#deps.registry.addOwnTombstones([...surplus]); // the tombstone keeps the replica invalid until it is deleted
   }
 
   get #working(): readonly JournalDisk[] {
@@ -103,7 +103,7 @@ export class FileRemoval {
         if (key && uids.has(key.shardUid)) segments.set(segmentFileName(key), key);
       }
       for (const key of segments.values())
-        if ((await this.#removePassed(key, disk)) === 'later') staying.add(key.shardUid);
+        if ((await this.#removeObsolete(key, disk)) === 'later') staying.add(key.shardUid);
     }
     return staying;
   }
@@ -113,24 +113,24 @@ export class FileRemoval {
     const found = await registry.findSegment(key.shardUid, key.epoch);
     if (found?.record.generation !== key.generation) {
       const outcomes: unknown[] = [];
-      for (const disk of this.#working) outcomes.push(await this.#removePassed(key, disk));
+      for (const disk of this.#working) outcomes.push(await this.#removeObsolete(key, disk));
       return outcomes.includes('later') ? 'later' : 'settled';
     }
     const listed = disks.listed(found.record); // the replica on this disk is valid after all
     for (const disk of this.#working) {
       // A disk that was offline may still have the file.
       if (disk === listed || !(disk.has(key) || (await disk.files.exists(segmentFileName(key))))) continue;
-      if (isOnlyStored(found.record)) disk.copier.takeBack(key);
+      if (isOnlyTiered(found.record)) disk.copier.takeBack(key);
       await disk.copier.remove(key, async () => {
-        await this.#readElsewhere(key);
+        await this.#switchToRemote(key);
         await this.#remove(key, disk);
       });
     }
     return 'settled'; // a remaining tombstone would keep a confirmed replica from becoming valid
   }
 
-  async #removePassed(key: SegmentName, disk: JournalDisk): Promise<'settled' | 'later'> {
-    if (this.#readHere(key)) return 'later'; // deleted after the shard releases it
+  async #removeObsolete(key: SegmentName, disk: JournalDisk): Promise<'settled' | 'later'> {
+    if (this.#segmentInUse(key)) return 'later'; // deleted after the shard releases it
     disk.copier.takeBack(key);
     return (await disk.copier.remove(key, () => this.#remove(key, disk))) ? 'settled' : 'later';
   }
@@ -149,15 +149,15 @@ export class FileRemoval {
   }
 
   /** Switches a local shard to remote replicas before its local replica of a closed segment is deleted. */
-  async #readElsewhere(key: SegmentName): Promise<void> {
-    const segment = this.#readHere(key);
+  async #switchToRemote(key: SegmentName): Promise<void> {
+    const segment = this.#segmentInUse(key);
     if (!segment) return;
     segment.noteElsewhere();
     this.#deps.indexes.forget(segment);
     await this.#deps.remote.refresh(segment);
   }
 
-  #readHere({ shardUid, epoch, generation }: SegmentName): Segment | undefined {
+  #segmentInUse({ shardUid, epoch, generation }: SegmentName): Segment | undefined {
     for (const { log } of this.#deps.shards.all())
       if (log.uid === shardUid) return log.segments.find((one) => one.epoch === epoch && one.generation === generation);
     return undefined;

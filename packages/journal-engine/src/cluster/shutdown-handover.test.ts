@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { HandOver, type HandOverDeps } from './shutdown-handover.js';
+import { Handover, type HandoverDeps } from './shutdown-handover.js';
 
 it('waits for nobody when the metadata has no majority, and says so', async () => {
   const clock = new ManualClock();
@@ -17,7 +17,7 @@ it('waits for nobody when the metadata has no majority, and says so', async () =
       },
     },
   };
-  const left = new HandOver(deps as unknown as HandOverDeps).run();
+  const left = new Handover(deps as unknown as HandoverDeps).run();
   await clock.advanceAndSettle(2_500);
   await left;
   expect([rounds, ...log]).toEqual([

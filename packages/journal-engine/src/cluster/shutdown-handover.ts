@@ -18,38 +18,38 @@ import { ackQuorum } from '../model/quorum.js';
 import type { JournalRegistry } from '../registry/journal-registry.js';
 import type { NodeDirectory } from '../registry/node-directory.js';
 import type { ShardMap } from '../shard/shard-map.js';
-import type { NodeRounds } from './node-heartbeat.js';
-import type { TakeOverQueue } from './takeover-queue.js';
+import type { NodeHeartbeat } from './node-heartbeat.js';
+import type { TakeoverQueue } from './takeover-queue.js';
 
 /** A thousand shards take seconds. The whole graceful shutdown has 20 s. */
-const HAND_OVER_MS = 8_000;
+const HANDOVER_MS = 8_000;
 /** Longer than a metadata election. */
-const ANSWER_MS = 2_500;
-const LOOK_MS = 100;
+const META_TIMEOUT_MS = 2_500;
+const POLL_MS = 100;
 
-export interface HandOverDeps {
+export interface HandoverDeps {
   readonly node: number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shards: ShardMap;
   readonly directory: NodeDirectory;
   readonly registry: JournalRegistry;
-  readonly queue: TakeOverQueue;
-  readonly rounds: NodeRounds;
+  readonly queue: TakeoverQueue;
+  readonly rounds: NodeHeartbeat;
 }
 
-export class HandOver {
-  readonly #deps: HandOverDeps;
+export class Handover {
+  readonly #deps: HandoverDeps;
   #running: Promise<void> | undefined;
 
-  constructor(deps: HandOverDeps) {
+  constructor(deps: HandoverDeps) {
     this.#deps = deps;
   }
 
   /** `removed` returns the nodes known to have been removed from the cluster. */
   async run(removed: () => readonly number[] = () => []): Promise<void> {
     this.#running ??= this.#run(removed);
-    await waitAtMost(this.#deps.clock, HAND_OVER_MS, this.#running);
+    await waitAtMost(this.#deps.clock, HANDOVER_MS, this.#running);
   }
 
   async #run(removed: () => readonly number[]): Promise<void> {
@@ -57,28 +57,28 @@ export class HandOver {
     const startedMs = clock.now();
     queue.stop();
     const answer = directory.load().catch(() => {}); // errors are logged below
-    if ((await waitAtMost(clock, ANSWER_MS, answer)) === 'late') {
+    if ((await waitAtMost(clock, META_TIMEOUT_MS, answer)) === 'late') {
       logger.warn('this node stops before others write its shards: the metadata does not answer');
       await rounds.stop();
       return;
     }
-    const isLate = () => clock.now() - startedMs >= HAND_OVER_MS;
+    const isLate = () => clock.now() - startedMs >= HANDOVER_MS;
     // shards being taken over must be handed over too
-    while (queue.running > 0 && !isLate()) await pause(clock, LOOK_MS);
+    while (queue.running > 0 && !isLate()) await pause(clock, POLL_MS);
     try {
-      const known = await this.#leaveOut(removed());
+      const known = await this.#markRemovedAway(removed());
       if (removed().includes(node) || isOneOfTwo(known, node)) await registry.setAway();
     } catch {} // the metadata service is queried again below
     await rounds.stop();
     try {
-      while (!isLate() && (await this.#isNeeded(removed()))) await pause(clock, LOOK_MS);
+      while (!isLate() && (await this.#isNeeded(removed()))) await pause(clock, POLL_MS);
     } catch (error) {
       logger.warn(`this node stops before others write its shards: ${errorMessage(error)}`);
     }
   }
 
   /** Marks removed nodes that are down as away, and returns all disks. Throws JournalError UNAVAILABLE. */
-  async #leaveOut(removed: readonly number[]): Promise<readonly NodeView[]> {
+  async #markRemovedAway(removed: readonly number[]): Promise<readonly NodeView[]> {
     const { directory, registry } = this.#deps;
     const known = await directory.load();
     const isExpected = ({ standing, isAway, replica }: NodeView) =>
@@ -94,7 +94,7 @@ export class HandOver {
    */
   async #isNeeded(removed: readonly number[]): Promise<boolean> {
     const { node, directory, shards, registry } = this.#deps;
-    const others = (await this.#leaveOut(removed)).filter(({ replica }) => replica.node !== node);
+    const others = (await this.#markRemovedAway(removed)).filter(({ replica }) => replica.node !== node);
     const copiesWithout = (replication = 1) => directory.copiesFor(replication, node);
     for (const { log, registration } of shards.all())
       if (log.isReplicated) return isReplaceable(copiesWithout(registration.current.record.replication), others);

@@ -8,20 +8,20 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type TakenShard, TakeOver, type TakeOverDeps } from '../recovery/takeover.js';
+import { type TakenShard, Takeover, type TakeoverDeps } from '../recovery/takeover.js';
 
-export interface TakeOverQueueDeps {
+export interface TakeoverQueueDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly prng: Prng;
-  readonly takeOver: Omit<TakeOverDeps, 'isInTheWay'>;
+  readonly takeOver: Omit<TakeoverDeps, 'isBlockingOthers'>;
   readonly taken: (shard: TakenShard) => Promise<void>;
 }
 
 /** Maximum concurrent attempts. A node may inherit a thousand shards at once. */
 const CONCURRENCY = 32;
 
-interface Wanted {
+interface QueuedTakeover {
   readonly name: string;
   /** The takeover proceeds only while the shard's writer has one of these tokens. */
   readonly from: Set<string> | undefined;
@@ -30,21 +30,21 @@ interface Wanted {
   reason: string | undefined;
 }
 
-export class TakeOverQueue {
-  readonly #deps: TakeOverQueueDeps;
-  readonly #waiting: Wanted[] = [];
+export class TakeoverQueue {
+  readonly #deps: TakeoverQueueDeps;
+  readonly #waiting: QueuedTakeover[] = [];
   readonly #known = new Set<string>();
   /**
    * Shards that were requested again during an attempt. That attempt may end for an unrelated reason, so they are
    * requeued afterwards.
    */
-  readonly #again = new Map<string, ReadonlySet<string> | undefined>();
+  readonly #requeued = new Map<string, ReadonlySet<string> | undefined>();
   #running = 0;
   #stopped = false;
   /** Shards whose last attempt could not find the committed records. They wait for a disk or an operator. */
   readonly lost = new Map<string, string>();
 
-  constructor(deps: TakeOverQueueDeps) {
+  constructor(deps: TakeoverQueueDeps) {
     this.#deps = deps;
   }
 
@@ -66,9 +66,9 @@ export class TakeOverQueue {
   add(name: string, from?: ReadonlySet<string>): void {
     if (this.#stopped) return;
     if (this.#known.has(name)) {
-      const before = this.#again.get(name);
-      const isFirst = !this.#again.has(name);
-      this.#again.set(name, isFirst ? from : before && from && new Set([...before, ...from]));
+      const before = this.#requeued.get(name);
+      const isFirst = !this.#requeued.has(name);
+      this.#requeued.set(name, isFirst ? from : before && from && new Set([...before, ...from]));
       return;
     }
     this.#known.add(name);
@@ -89,23 +89,23 @@ export class TakeOverQueue {
         else this.#known.delete(next.name);
         const isCounted = this.#stopped || this.#known.size === this.#waiting.length + this.#running;
         assert(isCounted, 'a shard is known while it waits for an attempt or has one, and no longer');
-        if (!this.#known.has(next.name)) this.#askedAgain(next.name);
+        if (!this.#known.has(next.name)) this.#requeueIfRequested(next.name);
         this.#next();
       });
     }
   }
 
-  #askedAgain(name: string): void {
-    const isAsked = this.#again.has(name);
-    const from = this.#again.get(name);
-    this.#again.delete(name);
+  #requeueIfRequested(name: string): void {
+    const isAsked = this.#requeued.has(name);
+    const from = this.#requeued.get(name);
+    this.#requeued.delete(name);
     if (isAsked) this.add(name, from);
   }
 
-  async #attempt(wanted: Wanted): Promise<'over' | 'again'> {
+  async #attempt(wanted: QueuedTakeover): Promise<'over' | 'again'> {
     const { name, from, backoff } = wanted;
     const { clock, logger, takeOver, taken } = this.#deps;
-    const attempt = new TakeOver(name, { ...takeOver, isInTheWay: () => this.#waiting.length > 0 });
+    const attempt = new Takeover(name, { ...takeOver, isBlockingOthers: () => this.#waiting.length > 0 });
     from?.add(attempt.token); // the epoch bump may succeed even if its response is lost
     try {
       const outcome = await attempt.run(from);

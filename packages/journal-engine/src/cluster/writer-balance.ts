@@ -13,7 +13,7 @@ export interface WriterMove {
 /** Maximum moves at a time. Appends to a moving shard are delayed. */
 const MOVES_MAX = 8;
 /** Shards move only if a node writes more than this factor times the lowest count, plus one. */
-const UNEVENNESS = 1.25;
+const IMBALANCE_MAX = 1.25;
 
 interface Load {
   readonly node: number;
@@ -26,12 +26,12 @@ interface Load {
  * Returns the next moves. A shard moves only to a node with a replica of its open segment, so little has to be copied
  * while writes are paused.
  */
-export function evenOut(loaded: LoadedRegistry, nodes: readonly NodeView[]): readonly WriterMove[] {
+export function planBalance(loaded: LoadedRegistry, nodes: readonly NodeView[]): readonly WriterMove[] {
   const serving = nodes.filter(
     ({ standing, mode, full, isUnreached }) => standing === 'live' && mode === 'serves' && !full && !isUnreached,
   );
   const loads = loadsOf(loaded, new Set(serving.map(({ replica }) => replica.node)));
-  const copyOn = ({ uid }: ShardRecord, node: number) =>
+  const replicaOn = ({ uid }: ShardRecord, node: number) =>
     (loaded.segments.get(uid)?.at(-1)?.replicas ?? []).find(
       (copy) => copy.node === node && serving.some(({ replica }) => isSameDisk(replica, copy)),
     );
@@ -48,9 +48,9 @@ export function evenOut(loaded: LoadedRegistry, nodes: readonly NodeView[]): rea
   function nextMove(): WriterMove | undefined {
     const most = loads.at(-1);
     for (const load of loads) {
-      if (!most || most.count <= load.count * UNEVENNESS + 1) return undefined;
+      if (!most || most.count <= load.count * IMBALANCE_MAX + 1) return undefined;
       for (const [at, record] of most.shards.entries()) {
-        const to = copyOn(record, load.node);
+        const to = replicaOn(record, load.node);
         if (!to) continue;
         most.shards.splice(at, 1);
         most.count--;

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { NodeView } from '../model/placement.js';
-import { newWriter } from './writer-selection.js';
+import { selectWriter } from './writer-selection.js';
 
 const diskOf = (node: number) => ({ node, incarnation: `disk-${node}` });
 const replicas = [1, 2, 3].map(diskOf);
@@ -27,7 +27,7 @@ function afterNode1(
       ...(state === 'misses' ? { missesOthers: true } : {}),
     }),
   );
-  return newWriter({ writer: { ...diskOf(1), token: 't' }, replication: 3 }, { replicas }, views)?.node;
+  return selectWriter({ writer: { ...diskOf(1), token: 't' }, replication: 3 }, { replicas }, views)?.node;
 }
 
 it('others write the shards of a node whose disk is full', () => {
@@ -47,7 +47,7 @@ it('others write what lies on a hanging disk of a node whose other disk works', 
   const nodes = [view(1, 'a', 'now'), view(1, 'b'), view(2, 'a'), view(3, 'a')];
   const writerAfter = (first: string) => {
     const record = { writer: { node: 1, token: 't' }, replication: 3 };
-    return newWriter(record, { replicas: [{ node: 1, incarnation: first }, ...replicas.slice(1)] }, nodes)?.node;
+    return selectWriter(record, { replicas: [{ node: 1, incarnation: first }, ...replicas.slice(1)] }, nodes)?.node;
   };
   expect([writerAfter('a'), writerAfter('b')]).toEqual([2, undefined]);
 });

@@ -5,36 +5,36 @@ import { countNodes, isSameDisk, type NodeView, placeReplacement, placeWriter } 
 import { ackQuorum } from '../model/quorum.js';
 
 /** Returns the next writer, or undefined if the current writer can stay or no other node is available. */
-export function newWriter(
+export function selectWriter(
   record: Pick<ShardRecord, 'writer' | 'replication'>,
   newest: Pick<SegmentRecord, 'replicas'> | undefined,
   nodes: readonly NodeView[],
 ): Replica | undefined {
   const writer = record.writer && viewOf(nodes, record.writer.node);
   const others = nodes.filter(({ replica }) => replica.node !== record.writer?.node);
-  const roomy = others.filter(hasSpace);
+  const peersWithSpace = others.filter(hasSpace);
   // A full disk accepts no replicas either. Without a quorum of disks with space, a move would make appends hang
   // instead of fail. Draining nodes count towards the quorum.
   const withSpace = countNodes(nodes.filter(hasSpace).map(({ replica }) => replica));
-  const canWrite = roomy.length > 0 && withSpace >= ackQuorum(record.replication ?? 1);
-  const isThere = writer?.standing === 'live';
+  const canWrite = peersWithSpace.length > 0 && withSpace >= ackQuorum(record.replication ?? 1);
+  const isLive = writer?.standing === 'live';
   // The first replica of a segment is on its writer.
   const home = nodes.find(({ replica }) => replica.node === record.writer?.node && isFirst(newest, replica));
   // A shard stays on a disk that has recovered from a hang. Otherwise shards would move back and forth if all disks had
   // hung.
   const mustLeave = canWrite && (home?.hangs === 'now' || (writer?.full && writer.hangs !== 'before'));
-  const fit = canWrite ? roomy : others; // a read-only writer is better than none
+  const fit = canWrite ? peersWithSpace : others; // a read-only writer is better than none
   const holders = newest?.replicas ?? [];
   const serving = fit.filter(({ mode }) => mode === 'serves');
   const reached = serving.filter(({ isUnreached }) => !isUnreached);
-  const isCut = canWrite && writer?.isUnreached && reached.length > 0;
-  if (isThere && writer.mode === 'serves' && !mustLeave && !isCut) return undefined;
+  const isPartitioned = canWrite && writer?.isUnreached && reached.length > 0;
+  if (isLive && writer.mode === 'serves' && !mustLeave && !isPartitioned) return undefined;
   // A node that cannot reach a peer is probably unreachable from that peer too, even if this has not been reported yet.
-  const linked = reached.filter(({ missesOthers }) => !missesOthers);
-  const staying = [linked, reached].find((some) => some.length > 0) ?? serving;
+  const connected = reached.filter(({ missesOthers }) => !missesOthers);
+  const staying = [connected, reached].find((some) => some.length > 0) ?? serving;
   // Prefer nodes that are not draining, or the shard would have to move again.
   const target = placeWriter(holders, staying) ?? placeReplacement([], staying) ?? placeWriter(holders, fit);
-  const isBetter = target && (!isThere || viewOf(nodes, target.node)?.mode === 'serves');
+  const isBetter = target && (!isLive || viewOf(nodes, target.node)?.mode === 'serves');
   return isBetter ? target : undefined;
 }
 

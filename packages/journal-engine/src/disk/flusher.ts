@@ -122,11 +122,11 @@ export class Flusher {
     const turn = this.#running.then(async () => {
       if (!this.#deps.state.failed) await act();
     });
-    this.#running = turn.catch((error: unknown) => this.#refused(error));
+    this.#running = turn.catch((error: unknown) => this.#onError(error));
     return this.#running;
   }
 
-  #refused(error: unknown): void {
+  #onError(error: unknown): void {
     const { state, clock } = this.#deps;
     const later = isForNow(error) || (error instanceof WalError && error.next === 'later');
     if (!later) {

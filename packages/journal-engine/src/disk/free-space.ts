@@ -11,7 +11,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 
 /** Appends resume only at this multiple of the reserve, so that the state does not flap. */
 const RESUME_FACTOR = 1.25;
@@ -33,7 +33,7 @@ export class FreeSpace {
   readonly #ballast: Ballast | undefined;
   #stopped = false;
   /** The most recent periodic check. */
-  #looking: Promise<void> = Promise.resolve();
+  #checking: Promise<void> = Promise.resolve();
   /** The free bytes at the last check. */
   freeBytes = Number.MAX_SAFE_INTEGER;
 
@@ -43,7 +43,7 @@ export class FreeSpace {
   ) {
     this.#options = options;
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
     const bytes = Math.min(BALLAST_BYTES_MAX, options.diskReserveBytes);
     this.#ballast = bytes > 0 ? new Ballast({ path: `${options.directory}/ballast`, bytes }, deps) : undefined;
   }
@@ -60,16 +60,16 @@ export class FreeSpace {
   }
 
   /** Starts the periodic checks. Calls `looked` after each one. */
-  async start(looked?: () => void): Promise<void> {
+  async start(onChecked?: () => void): Promise<void> {
     await this.check();
-    this.#arm(looked);
+    this.#arm(onChecked);
   }
 
   /** Resolves when the running check, which may write the ballast, has finished. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
-    await this.#looking;
+    await this.#checking;
   }
 
   async check(): Promise<void> {
@@ -93,26 +93,26 @@ export class FreeSpace {
     return `${directory} has ${left}. Free ${Math.ceil(lackingBytes / MiB)} MiB there`;
   }
 
-  #arm(looked: (() => void) | undefined): void {
+  #arm(onChecked: (() => void) | undefined): void {
     const { diskCheckIntervalMs, diskReserveBytes: reserveBytes } = this.#options;
     const { freeBytes } = this;
-    const isCalm = looked === undefined && this.#deps.state.status.kind === 'writable';
+    const isCalm = onChecked === undefined && this.#deps.state.status.kind === 'writable';
     const delayMs = isCalm ? nextSpaceLookMs({ freeBytes, reserveBytes }, diskCheckIntervalMs) : diskCheckIntervalMs;
     this.#timer = this.#deps.clock.setTimer(delayMs, () => {
-      this.#looking = this.#look(looked);
+      this.#checking = this.#periodicCheck(onChecked);
     });
   }
 
-  async #look(looked: (() => void) | undefined): Promise<void> {
+  async #periodicCheck(onChecked: (() => void) | undefined): Promise<void> {
     await this.check();
     if (this.#stopped) return;
-    looked?.();
-    await this.#holdBallast();
-    if (!this.#stopped) this.#arm(looked);
+    onChecked?.();
+    await this.#allocateBallast();
+    if (!this.#stopped) this.#arm(onChecked);
   }
 
   /** Allocates the ballast only if that does not make the disk read-only. */
-  async #holdBallast(): Promise<void> {
+  async #allocateBallast(): Promise<void> {
     const ballast = this.#ballast;
     if (!ballast) return;
     const neededBytes = this.#options.diskReserveBytes * RESUME_FACTOR + ballast.bytes;

@@ -2,12 +2,12 @@ import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { DiskState } from '../model/disk-state.js';
-import { HangWatch } from './hang-detector.js';
+import { HangDetector } from './hang-detector.js';
 
 function newWatch() {
   const clock = new ManualClock();
   const state = new DiskState('/a', nullLogger);
-  return { clock, state, watch: new HangWatch({ diskHangMs: 5_000 }, { clock, state }) };
+  return { clock, state, watch: new HangDetector({ diskHangMs: 5_000 }, { clock, state }) };
 }
 
 it('tells a disk that hangs from one that writes slowly without a pause', async () => {

@@ -12,7 +12,7 @@ import { isLate } from '../model/pause-detection.js';
 /** After a hang, peers avoid the disk for this many write timeouts, because it may hang again. */
 const STEADY_AFTER = 6;
 
-export class HangWatch implements WriteWatch {
+export class HangDetector implements WriteWatch {
   readonly #hangMs: number;
   readonly #clock: Clock;
   readonly #state: DiskState;
@@ -41,7 +41,7 @@ export class HangWatch implements WriteWatch {
     assert(this.#beganMs === undefined, 'the log writes one group at a time');
     this.#beganMs = this.#clock.now();
     this.#fromMs = this.#beganMs;
-    if (this.#timer === undefined) this.#lookIn(this.#hangMs);
+    if (this.#timer === undefined) this.#checkIn(this.#hangMs);
   }
 
   ended(): void {
@@ -54,12 +54,12 @@ export class HangWatch implements WriteWatch {
     this.#beganMs = undefined;
   }
 
-  #lookIn(ms: number): void {
+  #checkIn(ms: number): void {
     const dueMs = this.#clock.now() + ms;
-    this.#timer = this.#clock.setTimer(ms, () => this.#look(dueMs));
+    this.#timer = this.#clock.setTimer(ms, () => this.#check(dueMs));
   }
 
-  #look(dueMs: number): void {
+  #check(dueMs: number): void {
     this.#timer = undefined;
     const beganMs = this.#beganMs;
     if (beganMs === undefined) return; // the next write sets the timer
@@ -67,7 +67,7 @@ export class HangWatch implements WriteWatch {
     if (isLate(this.#clock, dueMs)) this.#fromMs = nowMs; // the process was paused, so restart the timeout
     const leftMs = this.#fromMs + this.#hangMs - nowMs;
     if (leftMs > 0) {
-      this.#lookIn(leftMs);
+      this.#checkIn(leftMs);
       return;
     }
     // After a short process pause, the write may have completed already. Let the event loop deliver the completion

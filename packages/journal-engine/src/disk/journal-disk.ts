@@ -11,7 +11,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { BatchMemory } from '../batch/batch-memory-pool.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { Replica } from '../model/meta-records.js';
-import type { DiskRoom } from '../model/placement.js';
+import type { DiskCapacity } from '../model/placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
 import { ReplicaReader } from '../replica/replica-reader.js';
 import { ReplicaStore, type ReplicaStoreOptions } from '../replica/replica-store.js';
@@ -43,7 +43,7 @@ export interface JournalDiskDeps {
   readonly damaged: (segment: Segment) => void;
 }
 
-export class JournalDisk implements HomeDisk, DiskRoom {
+export class JournalDisk implements HomeDisk, DiskCapacity {
   readonly cache: TailCache;
   readonly writer: BatchWriter<ShardLog>;
   readonly store: ReplicaStore;
@@ -124,8 +124,8 @@ export class JournalDisk implements HomeDisk, DiskRoom {
   }
 
   /** Starts monitoring free space. Calls `looked` after each check. */
-  async start(looked: (() => void) | undefined): Promise<void> {
-    await this.#opened.guard.start(looked);
+  async start(onChecked: (() => void) | undefined): Promise<void> {
+    await this.#opened.guard.start(onChecked);
   }
 
   /**
@@ -144,7 +144,7 @@ export class JournalDisk implements HomeDisk, DiskRoom {
       await this.#opened.guard.stop();
       this.flusher.stop();
       await wal.close().catch((error: unknown) => state.fail(error));
-      await this.#letGo();
+      await this.#release();
     }
   }
 
@@ -152,7 +152,7 @@ export class JournalDisk implements HomeDisk, DiskRoom {
    * Closes the files and releases the lock. Ignores errors from a failed disk, so that the other disks still shut down
    * cleanly.
    */
-  async #letGo(): Promise<void> {
+  async #release(): Promise<void> {
     const { files, lock, state } = this.#opened;
     try {
       await files.closeAll();

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { DiskStatus } from '../model/disk-state.js';
 import type { LiveRecord, Replica, SegmentRecord } from '../model/meta-records.js';
-import { isSameDisk, roomiest } from '../model/placement.js';
+import { isSameDisk, withMostSpace } from '../model/placement.js';
 import type { SegmentKey } from '../model/replica-transport.js';
 import type { LocalReplica } from '../replica/local-replica.js';
 import type { Segment } from '../segment/segment.js';
@@ -99,7 +99,7 @@ export class JournalDisks {
   /** The disk for the next segment. A full disk is chosen only if all are full. Undefined if all have failed. */
   get next(): JournalDisk | undefined {
     const writable = this.all.filter(isWritable);
-    return roomiest(writable.length > 0 ? writable : this.all.filter(({ state }) => !state.failed));
+    return withMostSpace(writable.length > 0 ? writable : this.all.filter(({ state }) => !state.failed));
   }
 
   /**

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { DirectoryFiles } from '../segment/segment-files.js';
-import { NodeFiles } from './multi-disk-files.js';
+import { MultiDiskFiles } from './multi-disk-files.js';
 
 it('removes what one disk refuses from the others, and says that it was refused', async () => {
   const removed: string[] = [];
@@ -8,7 +8,7 @@ it('removes what one disk refuses from the others, and says that it was refused'
     files: { holds: (name: string) => name === own, remove } as DirectoryFiles,
     state: { failed: false },
   });
-  const files = new NodeFiles([
+  const files = new MultiDiskFiles([
     diskWith('a.log', () => Promise.reject(new Error('EIO'))),
     diskWith('b.log', async (names) => void removed.push(...names)),
   ]);

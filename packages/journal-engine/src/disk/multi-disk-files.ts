@@ -14,7 +14,7 @@ export interface DiskWithFiles {
   readonly state: { readonly failed: boolean };
 }
 
-export class NodeFiles implements SegmentFiles {
+export class MultiDiskFiles implements SegmentFiles {
   readonly #disks: readonly DiskWithFiles[];
 
   constructor(disks: readonly DiskWithFiles[]) {

@@ -17,7 +17,7 @@ import { encodeFences } from '../wal-frames/fence-frame.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
 import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 import { FreeSpace } from './free-space.js';
-import { HangWatch } from './hang-detector.js';
+import { HangDetector } from './hang-detector.js';
 import type { JournalDirectory } from './journal-directory.js';
 import { recoverReplicas } from './recover-replicas.js';
 
@@ -29,7 +29,7 @@ export interface OpenDisk {
   readonly wal: Wal;
   readonly state: DiskState;
   readonly guard: FreeSpace;
-  readonly hangs: HangWatch;
+  readonly hangs: HangDetector;
   /** The batches replayed from the WAL, used to recover unreplicated shards. */
   readonly replayed: ReplayedBatches;
   readonly copies: readonly LocalReplica[];
@@ -64,14 +64,14 @@ export async function openDisk(
   const files = await DirectoryFiles.open(disk, segmentsDirectory, { openFilesMax, syncFailed });
   const replayed = new ReplayedBatches();
   const metrics = deps.metrics(directory);
-  const hangs = new HangWatch(options, { clock, state });
+  const hangs = new HangDetector(options, { clock, state });
   const walDeps = { disk, clock, logger, metrics, writes: hangs, onProgress };
   const wal = await Wal.open(walOptions(options, walDirectory), walDeps, replayed.take);
   const opened = { replica, directory, lock, files, wal, state, guard, hangs, replayed };
   try {
     return { ...opened, copies: await recoverReplicas({ ...options, files, replica, onProgress }, loaded, replayed) };
   } catch (error) {
-    await letGo(opened);
+    await closeQuietly(opened);
     throw error;
   }
 }
@@ -90,7 +90,7 @@ function walOptions(options: ResolvedJournalOptions, directory: string): WalOpti
 }
 
 /** Cleans up after a failed startup and ignores further errors. The caller releases the directory lock. */
-export async function letGo({ wal, files }: Pick<OpenDisk, 'wal' | 'files'>): Promise<void> {
+export async function closeQuietly({ wal, files }: Pick<OpenDisk, 'wal' | 'files'>): Promise<void> {
   await wal.close().catch(() => {});
   await files.closeAll().catch(() => {});
 }

@@ -9,7 +9,7 @@ import { JournalError } from '../model/errors.js';
 import type { ResolvedJournalOptions } from '../model/options.js';
 import type { LoadedRegistry } from '../registry/journal-registry.js';
 import { type JournalDirectory, openJournalDirectory } from './journal-directory.js';
-import { letGo, type OpenDisk, type OpenDiskDeps, openDisk } from './open-disk.js';
+import { closeQuietly, type OpenDisk, type OpenDiskDeps, openDisk } from './open-disk.js';
 import type { FailedDisk } from './registered-disks.js';
 
 export interface FoundDirectories {
@@ -19,13 +19,13 @@ export interface FoundDirectories {
 
 /** Locks the journal's directories and reads their identities. */
 export async function findDirectories(options: ResolvedJournalOptions, disk: Disk): Promise<FoundDirectories> {
-  const places = options.directories.map((directory) => ({ directory }));
+  const targets = options.directories.map((directory) => ({ directory }));
   const open = async ({ directory }: { readonly directory: string }) => {
     if (options.missingDirectories === 'refused' && !(await disk.exists(directory)))
       throw new JournalError('DISK_MISSING', `${directory} does not exist: mount its disk, or create it for a new one`);
     return await openJournalDirectory(disk, directory, options);
   };
-  const { opened: directories, failed } = await openEach(places, open, ({ lock }) => lock.release());
+  const { opened: directories, failed } = await openEach(targets, open, ({ lock }) => lock.release());
   const twin = directories.find(
     ({ incarnation }, at) => directories.findIndex((other) => other.incarnation === incarnation) < at,
   );
@@ -43,7 +43,11 @@ export async function openDisks(
   known: { readonly options: ResolvedJournalOptions; readonly loaded: LoadedRegistry },
   deps: OpenDiskDeps,
 ): Promise<{ readonly disks: readonly OpenDisk[]; readonly failed: readonly FailedDisk[] }> {
-  const { opened: disks, failed: broken } = await openEach(directories, (one) => openDisk(one, known, deps), letGo);
+  const { opened: disks, failed: broken } = await openEach(
+    directories,
+    (one) => openDisk(one, known, deps),
+    closeQuietly,
+  );
   for (const { directory, lock } of directories)
     if (!disks.some((disk) => disk.directory === directory)) await lock.release();
   return { disks, failed: [...failed, ...broken] };
@@ -53,32 +57,32 @@ export async function openDisks(
  * Opens each directory and collects the disk failures. Closes everything and throws if there is a configuration error
  * or nothing could be opened.
  */
-async function openEach<Place extends { readonly directory: string }, Opened>(
-  places: readonly Place[],
-  open: (place: Place) => Promise<Opened>,
+async function openEach<Target extends { readonly directory: string }, Opened>(
+  targets: readonly Target[],
+  open: (target: Target) => Promise<Opened>,
   close: (opened: Opened) => Promise<void>,
 ): Promise<{ readonly opened: readonly Opened[]; readonly failed: readonly FailedDisk[] }> {
-  const outcomes = await Promise.allSettled(places.map(open));
+  const outcomes = await Promise.allSettled(targets.map(open));
   const opened = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
   const failed = outcomes.flatMap((outcome, index): FailedDisk[] => {
-    const { directory } = at(places, index);
+    const { directory } = at(targets, index);
     return outcome.status === 'rejected' ? [{ directory, cause: outcome.reason }] : [];
   });
   // A configuration error aborts startup.
-  const refused = opened.length === 0 ? failed[0] : failed.find(({ cause }) => !isOfDisk(cause));
+  const refused = opened.length === 0 ? failed[0] : failed.find(({ cause }) => !isDiskFault(cause));
   if (!refused) return { opened, failed };
   for (const one of opened) await close(one);
   throw refused.cause;
 }
 
-const CODES_OF_DISKS: ReadonlySet<unknown> = new Set(['DISK_MISSING', 'CORRUPT', 'FAILED']);
+const DISK_FAULT_CODES: ReadonlySet<unknown> = new Set(['DISK_MISSING', 'CORRUPT', 'FAILED']);
 
 /**
  * Returns whether the error is a disk fault (a system error, corruption or a failed sync) rather than a configuration
  * error.
  */
-function isOfDisk(error: unknown): boolean {
+function isDiskFault(error: unknown): boolean {
   const { code, cause } = error as { code?: unknown; cause?: unknown }; // any thrown value
-  if (CODES_OF_DISKS.has(code) || /^E[A-Z]+$/.test(String(code))) return true;
-  return cause !== undefined && isOfDisk(cause);
+  if (DISK_FAULT_CODES.has(code) || /^E[A-Z]+$/.test(String(code))) return true;
+  return cause !== undefined && isDiskFault(cause);
 }

@@ -15,7 +15,7 @@ import { LocalReplica, type LocalReplicaOptions } from '../replica/local-replica
 import { closeReplica } from '../replica/replica-store.js';
 import { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
-import { holdsAll } from '../segment/verify-segment.js';
+import { verifySegment } from '../segment/verify-segment.js';
 import type { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 import { writeSidecar } from './flusher.js';
 import { recoverSegment } from './recover-segment.js';
@@ -40,7 +40,7 @@ export async function recoverReplicas(
     if ((record.replication ?? 1) === 1) continue;
     for (const segment of loaded.segments.get(record.uid) ?? []) {
       if (!segment.replicas.some((replica) => isSameDisk(replica, context.replica))) continue;
-      const copy = await recoverCopy(context, { shardUid: record.uid, record: segment, replayed, present });
+      const copy = await recoverReplica(context, { shardUid: record.uid, record: segment, replayed, present });
       if (copy) found.push(copy);
       context.onProgress?.(`opening the replicas on this disk, ${found.length} segments so far`);
     }
@@ -49,7 +49,7 @@ export async function recoverReplicas(
   return found;
 }
 
-async function recoverCopy(
+async function recoverReplica(
   context: ReplicaRecoveryContext,
   input: { shardUid: number; record: SegmentRecord; replayed: ReplayedBatches; present: ReadonlySet<string> },
 ): Promise<LocalReplica | undefined> {
@@ -62,7 +62,7 @@ async function recoverCopy(
   const floor = replayed.floorOf(segment);
   const fence = replayed.fenceOf(segment);
   const producers = new StoredProducers(context.producersMax);
-  if (isClosed && (batches.length === 0 || (await isWhole(context, segment, record)))) {
+  if (isClosed && (batches.length === 0 || (await isComplete(context, segment, record)))) {
     const copy = new LocalReplica(Segment.closed(shardUid, record), producers);
     if (!present.has(segment.fileName)) copy.segment.markCorrupt(base, copy.segment.endOffset);
     return copy;
@@ -84,8 +84,12 @@ export function batchesBelow(batches: readonly Buffer[], bytes: number): readonl
  * Returns whether the file is complete. A repaired replica bypassed the WAL, which may still contain an older prefix of
  * it.
  */
-async function isWhole({ files }: ReplicaRecoveryContext, segment: Segment, record: SegmentRecord): Promise<boolean> {
-  if (!(await files.exists(segment.fileName)) || !(await holdsAll(files, segment, record))) return false;
+async function isComplete(
+  { files }: ReplicaRecoveryContext,
+  segment: Segment,
+  record: SegmentRecord,
+): Promise<boolean> {
+  if (!(await files.exists(segment.fileName)) || !(await verifySegment(files, segment, record))) return false;
   // an empty write, so that the file is included in the next sync
   await files.write(segment.fileName, [], record.bytes ?? 0);
   return true;

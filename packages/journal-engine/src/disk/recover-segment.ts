@@ -87,7 +87,7 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
   const from = await adoptSidecar(files, segment, part);
   let damaged = false;
   // Compaction leaves offset gaps, so a gap alone indicates corruption only in generation 0.
-  const goOnAt = (bytes: number, endOffset: number) => {
+  const resumeAt = (bytes: number, endOffset: number) => {
     const from = segment.endOffset;
     if (endOffset > from && (damaged || segment.generation === 0)) segment.markCorrupt(from, endOffset);
     segment.goOnAt({ bytes, endOffset });
@@ -99,11 +99,11 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
       damaged = true;
       continue;
     }
-    goOnAt(step.position, step.header.baseOffset);
+    resumeAt(step.position, step.header.baseOffset);
     applyBatch(segment, producers, step.batch);
     onRead(step.batch.length);
   }
-  if (segment.endOffset < mustReach) goOnAt(mustHold, mustReach);
+  if (segment.endOffset < mustReach) resumeAt(mustHold, mustReach);
   const { corrupt, bytes, endOffset } = segment;
   if (corrupt.length > 0) segment.goOnAt({ bytes, endOffset, digest: part.floor?.digest ?? 0 });
 }

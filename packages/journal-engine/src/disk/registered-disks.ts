@@ -41,7 +41,7 @@ export function disksToRegister(found: DisksFound, loaded: LoadedRegistry): read
   const away = (loaded.node ? disksOf(loaded.node) : []).filter(isAway);
   const [broken] = failed;
   if (broken && (present.length === 0 || failed.length > away.length)) throw broken.cause;
-  const needed = onlyCopies(found.nodeId, loaded).find(isAway);
+  const needed = soleReplicas(found.nodeId, loaded).find(isAway);
   if (needed) throw missing(needed, { away, broken });
   return broken ? [...present, ...away] : present; // a missing disk may be the failed directory
 }
@@ -94,7 +94,7 @@ interface NeededDisk extends KnownDisk {
 }
 
 /** Returns this node's disks that hold the only replica of a segment that is not in the object store. */
-function onlyCopies(nodeId: number, { shards, segments }: LoadedRegistry): NeededDisk[] {
+function soleReplicas(nodeId: number, { shards, segments }: LoadedRegistry): NeededDisk[] {
   return shards
     .filter(({ record }) => (record.replication ?? 1) === 1)
     .flatMap(({ record }) =>

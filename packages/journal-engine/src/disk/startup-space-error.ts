@@ -9,16 +9,20 @@ import { JournalError } from '../model/errors.js';
 const SMALL_FILES_BYTES = MiB;
 
 /** Wraps an out-of-space error with the space that startup needs. Returns other errors unchanged. */
-export async function explainStart(error: unknown, directories: readonly string[], disk: Disk): Promise<unknown> {
-  if (!isForSpace(error)) return error;
+export async function explainStartupError(
+  error: unknown,
+  directories: readonly string[],
+  disk: Disk,
+): Promise<unknown> {
+  if (!isOutOfSpace(error)) return error;
   const lines = await Promise.all(directories.map((directory) => describe(directory, disk)));
   const message = `no space is left to open the journal: ${lines.join('; ')}. Free that much, then start again; nothing is lost`;
   return new JournalError('DISK_FULL', message, { cause: error });
 }
 
-function isForSpace(error: unknown): boolean {
+function isOutOfSpace(error: unknown): boolean {
   const { code, cause } = error as { code?: unknown; cause?: unknown }; // any thrown value
-  return isDiskFull(error) || code === 'DISK_FULL' || (cause !== undefined && isForSpace(cause));
+  return isDiskFull(error) || code === 'DISK_FULL' || (cause !== undefined && isOutOfSpace(cause));
 }
 
 async function describe(directory: string, disk: Disk): Promise<string> {

@@ -22,8 +22,8 @@ import {
   type SegmentRecord,
 } from '../model/meta-records.js';
 import { JournalRegistry, type RegisteredSegment, type RegisteredShard } from '../registry/journal-registry.js';
-import { OPERATIONS_MAX, translated } from '../registry/meta-operations.js';
-import { type GivenUpNodes, type ShardWithout, withoutNodes } from './node-loss-plan.js';
+import { OPERATIONS_MAX, withMetaErrors } from '../registry/meta-operations.js';
+import { type LostNodes, type NodeLossPlan, planNodeLoss } from './node-loss-plan.js';
 
 export interface GiveUpOptions {
   /** The ids of the lost nodes. Nodes that never ran the journal are ignored. */
@@ -45,20 +45,20 @@ export interface GiveUpReport {
 /** Maximum attempts for a shard that is modified concurrently. */
 const ATTEMPTS_MAX = 20;
 /** Segments per transaction. Each needs a compare, a put and possibly a lost range. */
-const SEGMENTS_AT_ONCE = Math.floor(OPERATIONS_MAX / 3);
+const SEGMENTS_PER_TRANSACTION = Math.floor(OPERATIONS_MAX / 3);
 
 /** A dry run of giveUpNodes(). */
 export async function lookAtGivingUp(meta: MetaClient, options: GiveUpOptions): Promise<GiveUpReport> {
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);
-  const home = homeAmong(known, nodes, survivor);
+  const home = survivingDisk(known, nodes, survivor);
   if (!home) return { shards: 0, lost: [], isDone: known.size === 0 };
-  const disks = await givenUpDisks(meta);
+  const disks = await lostDisks(meta);
   const { shards, segments } = await new JournalRegistry(meta, survivor).load();
   const changes = shards.flatMap(
     ({ record }) =>
-      withoutNodes(record, segments.get(record.uid) ?? [], { nodes, disks, home, token: '', nowMs }) ?? [],
+      planNodeLoss(record, segments.get(record.uid) ?? [], { nodes, disks, home, token: '', nowMs }) ?? [],
   );
   return { shards: changes.length, lost: changes.flatMap(({ lost }) => lost), isDone: true };
 }
@@ -71,16 +71,16 @@ export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Pro
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);
-  await noteGivenUp(meta, known, options); // first, so that a disk that reappears is recognized
-  const home = homeAmong(known, nodes, survivor);
+  await recordLostDisks(meta, known, options); // first, so that a disk that reappears is recognized
+  const home = survivingDisk(known, nodes, survivor);
   let shards = 0;
   if (home) {
     const registry = new JournalRegistry(meta, survivor);
     const token = `recovered/${randomUUID()}`;
-    const disks = await givenUpDisks(meta);
+    const disks = await lostDisks(meta);
     const { shards: all } = await registry.load();
     for (const { record } of all)
-      if (await leaveNodes({ meta, registry }, record.name, { nodes, disks, home, token, nowMs })) shards++;
+      if (await removeNodesFromShard({ meta, registry }, record.name, { nodes, disks, home, token, nowMs })) shards++;
     await forgetNodes(meta, options.nodes);
   }
   return { shards, lost: await lostRanges(meta), isDone: home !== undefined || known.size === 0 };
@@ -91,24 +91,24 @@ export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Pro
  * count.
  */
 export async function isRecovered(meta: MetaClient): Promise<boolean> {
-  return (await translated(() => meta.get(JOURNAL_KEYS.recovered))) !== undefined;
+  return (await withMetaErrors(() => meta.get(JOURNAL_KEYS.recovered))) !== undefined;
 }
 
 /** Deletes the list of lost ranges after an operator has acknowledged it. */
 export async function forgetLostRanges(meta: MetaClient): Promise<void> {
-  await translated(() => meta.delete({ prefix: JOURNAL_KEYS.lost }));
+  await withMetaErrors(() => meta.delete({ prefix: JOURNAL_KEYS.lost }));
 }
 
 /** Returns the offset ranges that were lost with disks, ordered by shard. */
 export async function lostRanges(meta: MetaClient): Promise<readonly LostRange[]> {
-  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.lost }));
+  const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.lost }));
   return kvs.map(({ key, value }) => decodeLost(key, value));
 }
 
 /** Throws DISK_GIVEN_UP if the disk was declared lost. Its data is then either redundant or unknown to the cluster. */
 export async function assertNotGivenUp(meta: MetaClient, directory: string, incarnation: string): Promise<void> {
   const key = JOURNAL_KEYS.givenUp + incarnation;
-  const found = await translated(() => meta.get(key));
+  const found = await withMetaErrors(() => meta.get(key));
   if (!found) return;
   const { node, atMs } = decodeGivenUp(key, found.value);
   const since = new Date(atMs).toISOString();
@@ -118,17 +118,17 @@ export async function assertNotGivenUp(meta: MetaClient, directory: string, inca
   );
 }
 
-async function givenUpDisks(meta: MetaClient): Promise<ReadonlySet<string>> {
-  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.givenUp }));
+async function lostDisks(meta: MetaClient): Promise<ReadonlySet<string>> {
+  const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.givenUp }));
   return new Set(kvs.map(({ key }) => key.slice(JOURNAL_KEYS.givenUp.length)));
 }
 
 async function nodesOf(meta: MetaClient): Promise<ReadonlyMap<number, JournalNodeRecord>> {
-  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
+  const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
   return new Map(kvs.map(({ key, value }) => [Number(key.slice(JOURNAL_KEYS.nodes.length)), decodeNode(key, value)]));
 }
 
-async function noteGivenUp(
+async function recordLostDisks(
   meta: MetaClient,
   known: ReadonlyMap<number, JournalNodeRecord>,
   { nodes, nowMs: atMs }: GiveUpOptions,
@@ -144,11 +144,11 @@ async function noteGivenUp(
       put(JOURNAL_KEYS.givenUp + incarnation, encodeRecord({ node, directory, atMs })),
     ),
   ];
-  await translated(() => meta.transact({ when: [], then }));
+  await withMetaErrors(() => meta.transact({ when: [], then }));
 }
 
 /** Returns a disk of the survivor, or else of any remaining node. */
-function homeAmong(
+function survivingDisk(
   known: ReadonlyMap<number, JournalNodeRecord>,
   gone: ReadonlySet<number>,
   survivor: number,
@@ -159,28 +159,28 @@ function homeAmong(
 }
 
 /** A shard's current records and the planned change. */
-interface Leaving {
+interface PlannedChange {
   readonly shard: RegisteredShard;
   readonly segments: readonly RegisteredSegment[];
-  readonly change: ShardWithout;
+  readonly change: NodeLossPlan;
 }
 
 /** Removes the lost nodes from a shard. Returns false if the shard needed no change. */
-async function leaveNodes(
+async function removeNodesFromShard(
   { meta, registry }: { readonly meta: MetaClient; readonly registry: JournalRegistry },
   name: string,
-  given: GivenUpNodes,
+  given: LostNodes,
 ): Promise<boolean> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const shard = await registry.findShard(name);
     if (!shard) return false;
     const segments = await registry.segmentsOf(shard.record.uid);
     const records = segments.map(({ record }) => record);
-    const change = withoutNodes(shard.record, records, given);
+    const change = planNodeLoss(shard.record, records, given);
     if (!change) return false;
     assert(change.shard.epoch >= shard.record.epoch, 'the epoch of a shard never falls');
-    const leaving = { shard, segments, change };
-    if ((await changeClosed(meta, leaving)) && (await changeOpen(meta, leaving, given.token))) return true;
+    const planned = { shard, segments, change };
+    if ((await changeClosed(meta, planned)) && (await changeOpen(meta, planned, given.token))) return true;
   }
   throw new JournalError('UNAVAILABLE', `shard ${name} changes all the time; try again`);
 }
@@ -188,11 +188,11 @@ async function leaveNodes(
 /**
  * Updates the closed segments in chunks. The shard record changes only in changeOpen(). Returns false on a conflict.
  */
-async function changeClosed(meta: MetaClient, { shard, segments, change }: Leaving): Promise<boolean> {
+async function changeClosed(meta: MetaClient, { shard, segments, change }: PlannedChange): Promise<boolean> {
   const { uid } = shard.record;
   const closed = change.put.filter(({ state }) => state === 'closed');
-  for (let at = 0; at < closed.length; at += SEGMENTS_AT_ONCE) {
-    const part = closed.slice(at, at + SEGMENTS_AT_ONCE);
+  for (let at = 0; at < closed.length; at += SEGMENTS_PER_TRANSACTION) {
+    const part = closed.slice(at, at + SEGMENTS_PER_TRANSACTION);
     const then = part.flatMap((record): Operation[] => {
       const range = change.lost.find(({ to }) => to === record.end);
       const lost = range && { key: JOURNAL_KEYS.lostRange(uid, range.from), value: encodeRecord(range) };
@@ -204,7 +204,11 @@ async function changeClosed(meta: MetaClient, { shard, segments, change }: Leavi
 }
 
 /** Updates the shard record, its writer and its open segment. Returns false on a conflict. */
-async function changeOpen(meta: MetaClient, { shard, segments, change }: Leaving, token: string): Promise<boolean> {
+async function changeOpen(
+  meta: MetaClient,
+  { shard, segments, change }: PlannedChange,
+  token: string,
+): Promise<boolean> {
   const { name, uid } = shard.record;
   const { writer } = change.shard;
   const open = change.put.filter(({ state }) => state !== 'closed');
@@ -247,7 +251,7 @@ async function transact(
     ...touched.map(({ record, revision }) => unchanged(JOURNAL_KEYS.segment(uid, record.epoch), revision)),
   ];
   assert(then.length <= OPERATIONS_MAX, 'a transaction has no more operations than etcd takes', then.length);
-  return (await translated(() => meta.transact({ when, then }))).succeeded;
+  return (await withMetaErrors(() => meta.transact({ when, then }))).succeeded;
 }
 
 async function forgetNodes(meta: MetaClient, nodes: readonly number[]): Promise<void> {
@@ -258,6 +262,6 @@ async function forgetNodes(meta: MetaClient, nodes: readonly number[]): Promise<
       { delete: { prefix: JOURNAL_KEYS.tombstones(node) } },
       { delete: { key: JOURNAL_KEYS.node(node) } },
     ];
-    await translated(() => meta.transact({ when: [], then }));
+    await withMetaErrors(() => meta.transact({ when: [], then }));
   }
 }

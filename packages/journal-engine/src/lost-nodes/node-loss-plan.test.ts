@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { SegmentRecord, ShardRecord } from '../model/meta-records.js';
-import { OFFSETS_OF_SEGMENT_MAX, withoutNodes } from './node-loss-plan.js';
+import { OFFSETS_OF_SEGMENT_MAX, planNodeLoss } from './node-loss-plan.js';
 
 const disk = (node: number) => ({ node, incarnation: `disk-${node}` });
 const shard: ShardRecord = {
@@ -23,8 +23,8 @@ const open = (base: number, ...nodes: number[]): SegmentRecord => ({
 describe('a shard without nodes that are given up', () => {
   it('stays as it is where enough are left, but for a writer that is gone', () => {
     const segments = [closed(3, [0, 10], 2, 3), open(10, 1, 2, 3)];
-    expect(withoutNodes({ ...shard, writer: { node: 1, token: 'old' } }, segments, given(3))).toBeUndefined();
-    expect(withoutNodes(shard, segments, given(3))).toEqual({
+    expect(planNodeLoss({ ...shard, writer: { node: 1, token: 'old' } }, segments, given(3))).toBeUndefined();
+    expect(planNodeLoss(shard, segments, given(3))).toEqual({
       shard: { ...shard, writer: { node: 1, token: 'new' } },
       put: [],
       lost: [],
@@ -32,21 +32,21 @@ describe('a shard without nodes that are given up', () => {
   });
 
   it('asks everyone that is left where too few are left to know its end', () => {
-    const result = withoutNodes(shard, [open(10, 3, 2, 1, 4, 5)], given(3, 4, 5));
+    const result = planNodeLoss(shard, [open(10, 3, 2, 1, 4, 5)], given(3, 4, 5));
     expect(result?.put).toEqual([{ ...open(10, 2, 1), votes: 'all' }]);
     expect(result?.shard.epoch).toBe(shard.epoch + 1); // the hole behind it needs a number
   });
 
   it('counts no disk that was given up at another time, and nobody who need not vote any more', () => {
     const twice = { ...given(2), disks: new Set(['disk-3']) };
-    expect(withoutNodes(shard, [open(10, 1, 2, 3)], twice)?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
+    expect(planNodeLoss(shard, [open(10, 1, 2, 3)], twice)?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
     const all = { ...open(10, 1, 2), votes: 'all' } as const;
-    expect(withoutNodes(shard, [all], given(2))?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
+    expect(planNodeLoss(shard, [all], given(2))?.put).toEqual([{ ...open(10, 1), votes: 'all' }]);
   });
 
   it('has gaps where nobody is left, and goes on behind them', () => {
     const end = 10 + OFFSETS_OF_SEGMENT_MAX;
-    const result = withoutNodes(shard, [closed(3, [0, 10], 2, 3), open(10, 3, 2)], given(2, 3));
+    const result = planNodeLoss(shard, [closed(3, [0, 10], 2, 3), open(10, 3, 2)], given(2, 3));
     expect(result?.lost).toEqual([
       { shard: 's', from: 5, to: 10, end: 'known', atMs: 9 },
       { shard: 's', from: 10, to: end, end: 'unknown', atMs: 9 },
@@ -61,7 +61,7 @@ describe('a shard without nodes that are given up', () => {
 
   it('leaves what the object store has to it', () => {
     const tiered = { ...closed(3, [0, 10], 2, 3), tier: { objects: 'o', partBytes: 1 } };
-    const result = withoutNodes(shard, [tiered, open(10, 1, 2, 3)], given(2, 3));
+    const result = planNodeLoss(shard, [tiered, open(10, 1, 2, 3)], given(2, 3));
     expect(result).toMatchObject({ put: [{ epoch: 3, tier: tiered.tier, replicas: [] }, { votes: 'all' }], lost: [] });
   });
 });

@@ -13,7 +13,7 @@ import { fenceQuorum } from '../model/quorum.js';
 /** Exceeds the offset span of any segment: a record takes at least four bytes, and a segment at most 4 GiB. */
 export const OFFSETS_OF_SEGMENT_MAX = 2 ** 32;
 
-export interface GivenUpNodes {
+export interface LostNodes {
   readonly nodes: ReadonlySet<number>;
   /** The incarnations of all disks ever declared lost. Records may still refer to earlier ones. */
   readonly disks: ReadonlySet<string>;
@@ -24,7 +24,7 @@ export interface GivenUpNodes {
   readonly nowMs: number;
 }
 
-export interface ShardWithout {
+export interface NodeLossPlan {
   readonly shard: ShardRecord;
   /** The changed and new segment records. */
   readonly put: readonly SegmentRecord[];
@@ -32,11 +32,11 @@ export interface ShardWithout {
 }
 
 /** Returns the change, or undefined if none is needed. `segments` lists all segments of the shard in epoch order. */
-export function withoutNodes(
+export function planNodeLoss(
   shard: ShardRecord,
   segments: readonly SegmentRecord[],
-  { nodes, disks, home, token, nowMs }: GivenUpNodes,
-): ShardWithout | undefined {
+  { nodes, disks, home, token, nowMs }: LostNodes,
+): NodeLossPlan | undefined {
   assert(!nodes.has(home.node), 'what has no disk left goes on on a node that stays');
   const put: SegmentRecord[] = [];
   const lost: LostRange[] = [];
@@ -48,24 +48,24 @@ export function withoutNodes(
   let isWriterGone = shard.writer !== undefined && nodes.has(shard.writer.node);
   for (const segment of segments) {
     const { state, replicas, votes } = segment;
-    const living = replicas.filter(({ node, incarnation }) => !nodes.has(node) && !disks.has(incarnation));
-    const isHole = living.length === 0 && replicas.length > 0 && !segment.tier;
+    const surviving = replicas.filter(({ node, incarnation }) => !nodes.has(node) && !disks.has(incarnation));
+    const isHole = surviving.length === 0 && replicas.length > 0 && !segment.tier;
     const base = state === 'prepared' ? end : segment.base;
     end = segment.end ?? (isHole ? base + OFFSETS_OF_SEGMENT_MAX : base);
     isOpenLeft = state !== 'closed' && !isHole;
-    holders = living;
+    holders = surviving;
     if (isHole) {
       put.push(holeOf(segment, { base, end }));
       const from = Math.max(base, shard.logStart);
       const known = state === 'closed' ? 'known' : 'unknown';
       if (from < end) lost.push({ shard: shard.name, from, to: end, end: known, atMs: nowMs });
-    } else if (living.length === 0 && replicas.length > 0) {
+    } else if (surviving.length === 0 && replicas.length > 0) {
       put.push({ ...segment, replicas: [] }); // the object store has the segment
     } else if (
       state !== 'closed' &&
-      living.length < (votes === 'all' ? replicas.length : fenceQuorum(replicas.length))
+      surviving.length < (votes === 'all' ? replicas.length : fenceQuorum(replicas.length))
     ) {
-      put.push({ ...segment, replicas: living, votes: 'all' });
+      put.push({ ...segment, replicas: surviving, votes: 'all' });
       isWriterGone = true; // the writer would wait forever for the lost disks
       isEndKnown = false;
     }

@@ -78,7 +78,7 @@ export class OldJournal {
     );
     const written = this.#replayed.segments().map((segment) => ({ ...segment, generation: 0 }));
     const names = new Map([...named, ...written].map((name) => [segmentFileName(name), name]));
-    const found = await Promise.all([...names.values()].map((name) => this.#look(name)));
+    const found = await Promise.all([...names.values()].map((name) => this.#inspect(name)));
     return found.flatMap((segment) => segment ?? []);
   }
 
@@ -106,7 +106,7 @@ export class OldJournal {
     await this.#files.closeAll();
   }
 
-  async #look(name: SegmentName): Promise<OldSegment | undefined> {
+  async #inspect(name: SegmentName): Promise<OldSegment | undefined> {
     const last = this.#written(name).at(-1);
     const written = last ? (readHeader(last)?.position ?? 0) + last.length : 0;
     const bytes = Math.max(written, await this.#sizeOf(name));

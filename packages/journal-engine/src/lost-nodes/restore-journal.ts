@@ -24,7 +24,7 @@ import {
   type ShardRecord,
 } from '../model/meta-records.js';
 import { JournalRegistry } from '../registry/journal-registry.js';
-import { OPERATIONS_MAX, translated } from '../registry/meta-operations.js';
+import { OPERATIONS_MAX, withMetaErrors } from '../registry/meta-operations.js';
 import { closedRecordAt } from '../segment/closed-segment-record.js';
 import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-files.js';
@@ -71,10 +71,10 @@ export async function restoreJournal(
     for (const from of options.from) sources.push(await OldJournal.open(from, deps));
     const found = (await Promise.all(sources.map((source) => source.segments()))).flat();
     const { shards, segments } = await new JournalRegistry(meta, node).load();
-    await forgetMachines(meta);
-    await noteMachine(meta, { node, directory, incarnation });
+    await clearNodeRecords(meta);
+    await registerDisk(meta, { node, directory, incarnation });
     if (options.replicationFactor > 1)
-      await translated(() => meta.put(JOURNAL_KEYS.recovered, encodeRecord({ atMs: clock.wallTime() })));
+      await withMetaErrors(() => meta.put(JOURNAL_KEYS.recovered, encodeRecord({ atMs: clock.wallTime() })));
     const restorer = new ShardRestorer(files, {
       home: { node, incarnation },
       replication: options.replicationFactor,
@@ -96,21 +96,21 @@ export async function restoreJournal(
   }
 }
 
-async function forgetMachines(meta: MetaClient): Promise<void> {
+async function clearNodeRecords(meta: MetaClient): Promise<void> {
   const { nodes, live, auditor, givenUp, lost, segments, recovered } = JOURNAL_KEYS;
   const prefixes = [nodes, live, givenUp, lost, segments, 'journal/take-overs/', 'journal/tombstones/'];
   const then: Operation[] = [auditor, recovered].map((key) => ({ delete: { key } }));
   then.push(...prefixes.map((prefix) => ({ delete: { prefix } })));
-  await translated(() => meta.transact({ when: [], then }));
+  await withMetaErrors(() => meta.transact({ when: [], then }));
 }
 
 /** Registers the new disk, so that the node recognizes its files at startup. */
-async function noteMachine(
+async function registerDisk(
   meta: MetaClient,
   { node, directory, incarnation }: Replica & { readonly directory: string },
 ): Promise<void> {
   const record = { incarnation, disks: [{ incarnation, directory }] };
-  await translated(() => meta.put(JOURNAL_KEYS.node(node), encodeRecord(record)));
+  await withMetaErrors(() => meta.put(JOURNAL_KEYS.node(node), encodeRecord(record)));
 }
 
 interface RestoredShard {
@@ -126,7 +126,7 @@ async function putInOrder(meta: MetaClient, { shard, segments }: RestoredShard):
     { put: { key: JOURNAL_KEYS.shard(shard.name), value: encodeRecord(shard) } },
   ];
   for (let at = 0; at < operations.length; at += OPERATIONS_MAX)
-    await translated(() => meta.transact({ when: [], then: operations.slice(at, at + OPERATIONS_MAX) }));
+    await withMetaErrors(() => meta.transact({ when: [], then: operations.slice(at, at + OPERATIONS_MAX) }));
 }
 
 interface CopiedSegment {
@@ -180,7 +180,7 @@ class ShardRestorer {
     chain: readonly ChainSegment[],
   ): Promise<RestoredShard> {
     const segments: SegmentRecord[] = [];
-    const noteLost = (from: number, to: number) => {
+    const recordLost = (from: number, to: number) => {
       for (const range of withoutHoles({ from, to }, known))
         this.lost.push({ shard: name, ...range, end: 'known', atMs: this.#atMs });
     };
@@ -189,7 +189,7 @@ class ShardRestorer {
       const { record: copied, gaps } = await this.#copy(part);
       if (!copied || (copied.end ?? 0) <= old.logStart) continue; // already trimmed by retention
       if (end !== undefined && copied.base > end) {
-        noteLost(end, copied.base);
+        recordLost(end, copied.base);
         const before = segments.at(-1);
         if (before && copied.epoch > before.epoch + 1)
           segments.push(holeOf({ ...copied, epoch: before.epoch + 1, generation: 0 }, { base: end, end: copied.base }));
@@ -201,7 +201,7 @@ class ShardRestorer {
     }
     const foundEnd = end ?? old.logStart;
     const knownEnd = Math.max(foundEnd, ...known.map((segment) => segment.end ?? segment.base));
-    noteLost(foundEnd, knownEnd);
+    recordLost(foundEnd, knownEnd);
     const base = knownEnd + OFFSETS_OF_SEGMENT_MAX;
     const holeEpoch = Math.max(old.epoch, ...chain.map(({ segment }) => segment.name.epoch)) + 1;
     const epoch = holeEpoch + 1;

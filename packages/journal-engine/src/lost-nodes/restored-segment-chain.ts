@@ -24,7 +24,7 @@ export function restoredChain(found: readonly OldSegment[]): readonly ChainSegme
   for (const same of copies.values()) same.sort((a, b) => b.bytes - a.bytes);
   const sorted = [...copies.values()]
     .flatMap((same) => (same[0] ? { ...same[0], base: Math.min(...same.map(({ base }) => base)) } : []))
-    .filter(isWholeAmong(found))
+    .filter(isCompleteAmong(found))
     .sort((a, b) => a.base - b.base || b.name.generation - a.name.generation || a.name.epoch - b.name.epoch);
   const chain: OldSegment[] = [];
   // A compacted segment supersedes all segments up to its epoch.
@@ -42,7 +42,7 @@ export function restoredChain(found: readonly OldSegment[]): readonly ChainSegme
 
 const keyOf = ({ name: { epoch, generation } }: OldSegment) => `${epoch}/${generation}`;
 
-function isWholeAmong(found: readonly OldSegment[]) {
+function isCompleteAmong(found: readonly OldSegment[]) {
   return ({ name: { epoch, generation }, base }: OldSegment): boolean => {
     if (generation === 0) return true;
     const copies = found.filter(({ name }) => name.epoch === epoch && name.generation === generation);

@@ -194,7 +194,7 @@ export interface RecoveryRecord {
  * The location of a closed segment in the object store (segment/tier-object-keys.ts). Recorded only after the objects have
  * been read back and verified.
  */
-export interface TierPlace {
+export interface TierLocation {
   /** The key prefix of the objects. */
   readonly objects: string;
   /** The size of each object in bytes. The last object holds the remainder. */
@@ -224,7 +224,7 @@ export interface SegmentRecord {
   readonly firstTimestampMs?: number;
   readonly lastTimestampMs?: number;
   /** Closed segments only. */
-  readonly tier?: TierPlace;
+  readonly tier?: TierLocation;
   /** The highest generation that a compaction has started. Defaults to `generation`. */
   readonly begun?: number;
   /** The append time of the oldest tombstone that compaction left in the segment, if any. */
@@ -232,12 +232,12 @@ export interface SegmentRecord {
 }
 
 /** A metadata record with the revision that a transaction compares. */
-export interface Registered<Kept> {
-  readonly record: Kept;
+export interface Registered<Value> {
+  readonly record: Value;
   readonly revision: number;
 }
 
-type KeptRecord =
+type MetaRecord =
   | JournalNodeRecord
   | LiveRecord
   | ShardRecord
@@ -246,12 +246,12 @@ type KeptRecord =
   | LostRange
   | RecoveryRecord;
 
-export function encodeRecord(record: KeptRecord): Buffer {
+export function encodeRecord(record: MetaRecord): Buffer {
   return Buffer.from(JSON.stringify(record));
 }
 
 /** Compares two records by their JSON. Both must have been built or decoded with the same field order. */
-export function isSameRecord<Kept extends ShardRecord | SegmentRecord>(a: Kept, b: Kept): boolean {
+export function isSameRecord<Value extends ShardRecord | SegmentRecord>(a: Value, b: Value): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { evenOut } from '../cluster/writer-balance.js';
+import { planBalance } from '../cluster/writer-balance.js';
 import type { LoadedRegistry } from '../registry/journal-registry.js';
 import { countReliable, type NodeView, placeReplacement, placeSegment, placeWriter } from './placement.js';
 
@@ -77,7 +77,7 @@ describe('placement', () => {
       return { node: undefined, shards, segments: new Map(by.map((_, uid) => [uid, [open]])), tombstones: [] };
     };
     const targets = (loaded: LoadedRegistry, nodes: readonly NodeView[]) =>
-      evenOut(loaded, nodes).map(({ to }) => to.node);
+      planBalance(loaded, nodes).map(({ to }) => to.node);
     const nodes = [node(1), node(2), node(3)];
     expect(targets(written([1, 1, 1, 1, 1, 1, 2, 2, 2], [1, 2, 3]), nodes)).toEqual([3, 3, 3]);
     expect(targets(written([1, 1, 2, 2, 3], [1, 2, 3]), nodes)).toEqual([]);

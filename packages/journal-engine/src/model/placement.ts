@@ -12,14 +12,14 @@ import type { NodeMode, Replica } from './meta-records.js';
 import { ackQuorum } from './quorum.js';
 
 /** The free space and load of a disk. */
-export interface DiskRoom {
+export interface DiskCapacity {
   readonly freeBytes: number;
   /** The number of open segments on the disk. */
   readonly open: number;
 }
 
 /** The known state of a disk and its node. */
-export interface NodeView extends DiskRoom {
+export interface NodeView extends DiskCapacity {
   readonly replica: Replica;
   readonly standing: 'live' | 'gone';
   readonly mode: NodeMode;
@@ -75,9 +75,9 @@ export function countReliable(replicas: readonly Replica[], nodes: readonly Node
 
 /** Counts the replicas on live disks. */
 export function countLive(replicas: readonly Replica[], nodes: readonly NodeView[]): number {
-  const isThere = (replica: Replica) =>
+  const isLive = (replica: Replica) =>
     nodes.some((view) => view.standing === 'live' && isSameDisk(view.replica, replica));
-  return replicas.filter(isThere).length;
+  return replicas.filter(isLive).length;
 }
 
 /** Counts the replicas whose disks are still registered, whether live or not. */
@@ -159,14 +159,14 @@ export function isSameDisk(a: Replica, b: Replica): boolean {
 }
 
 /** Returns the share of the free space that one more segment would get, in bytes. */
-export function roomFor({ freeBytes, open }: DiskRoom): number {
+export function spacePerSegment({ freeBytes, open }: DiskCapacity): number {
   return freeBytes / (open + 1);
 }
 
 /** Returns the disk with the most space per open segment. */
-export function roomiest<Disk extends DiskRoom>(disks: readonly Disk[]): Disk | undefined {
+export function withMostSpace<Disk extends DiskCapacity>(disks: readonly Disk[]): Disk | undefined {
   return disks.reduce<Disk | undefined>(
-    (best, disk) => (best && roomFor(best) >= roomFor(disk) ? best : disk),
+    (best, disk) => (best && spacePerSegment(best) >= spacePerSegment(disk) ? best : disk),
     undefined,
   );
 }
@@ -176,7 +176,7 @@ function onePerNode(disks: readonly NodeView[]): NodeView[] {
   return nodes.flatMap((node) => {
     const own = disks.filter(({ replica }) => replica.node === node);
     const best = Math.min(...own.map(rank));
-    return roomiest(own.filter((disk) => rank(disk) === best)) ?? [];
+    return withMostSpace(own.filter((disk) => rank(disk) === best)) ?? [];
   });
 }
 

@@ -110,7 +110,7 @@ export type ReplicaRequest =
   | ({
       readonly kind: 'read';
       readonly generation: number;
-      readonly from: ReadPlace;
+      readonly from: ReadStart;
       /** Maximum response size in bytes. At least one batch is returned, whatever its size. */
       readonly maxBytes: number;
     } & SegmentKey)
@@ -127,7 +127,7 @@ export type ReplicaRequest =
   /** Reads a closed segment completely and verifies it against the record. */
   | { readonly kind: 'verify'; readonly shardUid: number; readonly record: SegmentRecord };
 
-export type ReadPlace =
+export type ReadStart =
   /** Starts at the batch at this byte position. */
   | { readonly position: number }
   /** Starts at the batch that contains this offset, or at the next batch. */

@@ -3,4 +3,4 @@
 import type { LimitedLogOptions } from '@robustmq/stdx/limited-log';
 
 /** A persistent error is logged when it first occurs, and then as a count every ten minutes. */
-export const RETRIED_WORK = { level: 'warn', linesMax: 3, windowMs: 600_000 } as const satisfies LimitedLogOptions;
+export const RETRY_LOG_LIMITS = { level: 'warn', linesMax: 3, windowMs: 600_000 } as const satisfies LimitedLogOptions;

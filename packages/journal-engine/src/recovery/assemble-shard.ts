@@ -5,9 +5,9 @@ import { parseShardId } from '@robustmq/storage-adapter';
 import { StoredProducers } from '../batch/producer-table.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
 import type { SegmentRecord } from '../model/meta-records.js';
-import { wholeSegment } from '../replica/read-whole-segment.js';
+import { readWholeSegment } from '../replica/read-whole-segment.js';
 import type { RemoteSegments } from '../replica/remote-segments.js';
-import { decodeSidecar, describesAll } from '../segment/index-sidecar.js';
+import { decodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
 import { Segment, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
 import type { TieredSegments } from '../segment/tiered-segments.js';
@@ -76,10 +76,10 @@ async function loadProducers(segment: Segment, producers: StoredProducers, deps:
   if (segment.isLocal) {
     const bytes = await deps.files.load(sidecarFileName(segment.fileName));
     const sidecar = bytes && decodeSidecar(bytes, segment, deps.indexIntervalBytes);
-    if (sidecar && describesAll(sidecar, segment)) return producers.restore(sidecar.producers);
+    if (sidecar && matchesSegment(sidecar, segment)) return producers.restore(sidecar.producers);
   }
   try {
-    for await (const { header, batch } of wholeSegment(segment, deps)) {
+    for await (const { header, batch } of readWholeSegment(segment, deps)) {
       producers.take(header, batch);
       if (segment.generation > 0) return; // the opening batch of a compacted segment has the final table
     }

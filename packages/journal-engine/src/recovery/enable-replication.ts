@@ -16,7 +16,7 @@ import type { JournalRegistry, LoadedRegistry, ShardChange } from '../registry/j
 import { NodeDirectory } from '../registry/node-directory.js';
 import type { RecoveredShard } from './recover-shards.js';
 
-export interface Sharing {
+export interface EnableReplicationDeps {
   readonly meta: MetaClient;
   readonly registry: JournalRegistry;
   readonly logger: Logger;
@@ -37,8 +37,8 @@ export interface StartedShards {
  * node can continue. Does nothing if too few peers are live, because a replicated shard needs a quorum to accept
  * appends.
  */
-export async function shareShards(found: StartedShards, sharing: Sharing): Promise<StartedShards> {
-  const { meta, registry, logger, options } = sharing;
+export async function enableReplication(found: StartedShards, deps: EnableReplicationDeps): Promise<StartedShards> {
+  const { meta, registry, logger, options } = deps;
   const shared = found.alone.filter(({ state: { config, segments } }) => {
     const last = segments.at(-2); // the segment before the open one
     return config.durability?.kind !== 'relaxed' && (last === undefined || last.corrupt.length === 0);
@@ -60,7 +60,7 @@ export async function shareShards(found: StartedShards, sharing: Sharing): Promi
 
 function changeOf(
   { registered: from, disk: { replica } }: RecoveredShard,
-  { replicationFactor: replication }: Sharing['options'],
+  { replicationFactor: replication }: EnableReplicationDeps['options'],
 ): ShardChange {
   // The epoch is unique to this startup.
   const writer = { node: replica.node, token: `${replica.incarnation}/shared/${from.record.epoch}` };

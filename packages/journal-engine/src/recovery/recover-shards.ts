@@ -22,14 +22,14 @@ import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/placement.js';
 import type { JournalRegistry, LoadedRegistry, RegisteredShard, ShardChange } from '../registry/journal-registry.js';
-import { shardsIn } from '../registry/meta-operations.js';
-import { passedFiles } from '../registry/obsolete-files.js';
+import { deletedShards } from '../registry/meta-operations.js';
+import { obsoleteFiles } from '../registry/obsolete-files.js';
 import { closedRecord } from '../segment/closed-segment-record.js';
-import { decodeSidecar, describesAll } from '../segment/index-sidecar.js';
+import { decodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
 import { filesOfSegment, parseSegmentFileName, Segment, segmentFileName, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
 import type { ShardLogState } from '../shard/shard-log-state.js';
-import { nextDisks } from './disk-assignment.js';
+import { assignDisks } from './disk-assignment.js';
 
 /** Shards recovered concurrently: enough to keep a disk busy without exhausting the thread pool. */
 const CONCURRENCY = 8;
@@ -87,14 +87,14 @@ export async function recoverShards(context: RecoveryContext, loaded: LoadedRegi
     return chain;
   });
   await context.files.syncAll(); // before the ends are recorded in the metadata
-  const homes = nextDisks(
+  const homes = assignDisks(
     context.disks,
     chains.map(({ disk }) => disk),
   );
   const changes = chains.map((chain, index) => changeOf(chain, at(homes, index).replica));
   const registered = await context.registry.changeAll(changes);
   await removeDropped(context, chains);
-  reportStrangers(context, loaded, present);
+  reportUnknownFiles(context, loaded, present);
   return chains.map((chain, index) => ({
     ...stateOf(chain, at(registered, index)),
     disk: at(homes, index),
@@ -137,8 +137,8 @@ async function recoverChain(
       record.state === 'prepared' ? end : record.base,
     );
     const home = diskOf(context, record);
-    if (!home && isGivenUp(context, record)) {
-      segment = giveUp(context, chain, { base: segment.baseOffset, record });
+    if (!home && isLost(context, record)) {
+      segment = replaceWithHole(context, chain, { base: segment.baseOffset, record });
     } else if (record.state === 'closed') {
       segment = await recoverClosed(context, segment, { record, home, present });
       chain.closed.push(segment);
@@ -157,12 +157,12 @@ function diskOf({ disks }: RecoveryContext, { replicas }: SegmentRecord): OpenDi
 }
 
 /** Returns whether all replicas of the segment were declared lost, now or at an earlier startup. */
-function isGivenUp({ lostDisks }: RecoveryContext, { replicas, tier }: SegmentRecord): boolean {
+function isLost({ lostDisks }: RecoveryContext, { replicas, tier }: SegmentRecord): boolean {
   return tier === undefined && replicas.every(({ incarnation }) => lostDisks.includes(incarnation));
 }
 
 /** Replaces a segment with a hole: a closed segment with no data and no replicas, whose offsets are not reused. */
-function giveUp(
+function replaceWithHole(
   { logger, indexIntervalBytes }: RecoveryContext,
   chain: Chain,
   { base, record }: { base: number; record: SegmentRecord },
@@ -236,7 +236,7 @@ async function loadProducers(context: RecoveryContext, chain: Chain): Promise<vo
   if (!last?.isLocal || last.corrupt.length > 0) return;
   const bytes = await context.files.load(sidecarFileName(last.fileName));
   const sidecar = bytes && decodeSidecar(bytes, last, context.indexIntervalBytes);
-  if (sidecar && describesAll(sidecar, last)) {
+  if (sidecar && matchesSegment(sidecar, last)) {
     chain.producers.restore(sidecar.producers);
     return;
   }
@@ -290,7 +290,7 @@ function stateOf(
 async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry): Promise<void> {
   const { disks, registry, isComplete } = context;
   const { tombstones } = loaded;
-  const deleted = shardsIn(tombstones);
+  const deleted = deletedShards(tombstones);
   for (const { files, replica } of disks) {
     const others = disks.filter((disk) => disk.files !== files);
     const isElsewhere = (name: string) =>
@@ -304,7 +304,7 @@ async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry
     const candidates = [...tombstones.flatMap(filesOfSegment), ...ofDeleted, ...doubles];
     const gone = candidates.filter((name) => !isListed(replica, loaded, name));
     // Left over from an interrupted compaction, or from a segment removed without a tombstone.
-    const passed = passedFiles(present, loaded).map(segmentFileName);
+    const passed = obsoleteFiles(present, loaded).map(segmentFileName);
     const drafts = present.filter((name) => name.endsWith('.tmp')); // nothing writes them at startup
     await files.remove([...passed.flatMap(filesOfSegment), ...gone, ...drafts]);
   }
@@ -327,15 +327,15 @@ async function removeDropped({ files }: RecoveryContext, chains: readonly Chain[
   await files.remove(empty.flatMap(({ fileName }) => filesOfSegment(fileName)));
 }
 
-function reportStrangers({ logger }: RecoveryContext, loaded: LoadedRegistry, present: ReadonlySet<string>): void {
+function reportUnknownFiles({ logger }: RecoveryContext, loaded: LoadedRegistry, present: ReadonlySet<string>): void {
   const known = new Set(loaded.shards.map(({ record }) => record.uid));
-  const strangers = [...present].filter((name) => {
+  const unknown = [...present].filter((name) => {
     const parsed = parseSegmentFileName(name);
     return parsed && !known.has(parsed.shardUid) && !loaded.tombstones.includes(name);
   });
-  if (strangers.length > 0)
+  if (unknown.length > 0)
     logger.warn(
-      { files: strangers.slice(0, 10), count: strangers.length },
+      { files: unknown.slice(0, 10), count: unknown.length },
       'segment files are kept whose shard the metadata does not know: it was deleted while this node was away, or the metadata is older. Remove them when no messages are missing',
     );
 }

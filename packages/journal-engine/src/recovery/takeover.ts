@@ -29,7 +29,7 @@ import { ackQuorum } from '../model/quorum.js';
 import type { ReplicaAnswer, Vote } from '../model/replica-transport.js';
 import type { JournalRegistry, RegisteredShard } from '../registry/journal-registry.js';
 import type { NodeDirectory } from '../registry/node-directory.js';
-import type { ReplicaAccess } from '../replica/replica-client.js';
+import type { ReplicaClient } from '../replica/replica-client.js';
 import { closedRecordAt } from '../segment/closed-segment-record.js';
 import { type ClosingRules, decideEnd, disksToClose, type RecoveryDecision, type Votes } from './recovery-decision.js';
 
@@ -37,12 +37,12 @@ const COPY_BYTES = 1024 * 1024;
 /** After this many retries, an attempt yields to other shards, because it may be blocked for a long time. */
 const PAUSES_MAX = 5;
 
-export interface TakeOverDeps {
+export interface TakeoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: JournalRegistry;
   readonly directory: NodeDirectory;
-  readonly access: ReplicaAccess;
+  readonly access: ReplicaClient;
   /** Returns this node's disk for the next segment, or undefined if all disks have failed. */
   readonly ownDisk: () => Replica | undefined;
   readonly retryMs: number;
@@ -50,7 +50,7 @@ export interface TakeOverDeps {
   readonly newToken: () => string;
   readonly isStopped: () => boolean;
   /** Returns whether other shards are queued behind this attempt. */
-  readonly isInTheWay: () => boolean;
+  readonly isBlockingOthers: () => boolean;
 }
 
 /** A shard that this node may now write. Its last segment is open and empty. */
@@ -61,7 +61,7 @@ export interface TakenShard {
   readonly open: SegmentRecord;
 }
 
-export type TakeOverOutcome =
+export type TakeoverOutcome =
   | { readonly kind: 'taken'; readonly shard: TakenShard }
   /** The shard is deleted, unreplicated or owned by another node. */
   | { readonly kind: 'not ours' }
@@ -78,15 +78,15 @@ interface Closing {
 }
 
 type Closed = { readonly kind: 'closed'; readonly closing: Closing; readonly record: SegmentRecord };
-type Ended = Closed | Exclude<TakeOverOutcome, { kind: 'taken' }>;
+type Ended = Closed | Exclude<TakeoverOutcome, { kind: 'taken' }>;
 
-export class TakeOver {
-  readonly #deps: TakeOverDeps;
+export class Takeover {
+  readonly #deps: TakeoverDeps;
   readonly #name: string;
   readonly #writer: ShardWriter;
   #pauses = 0;
 
-  constructor(name: string, deps: TakeOverDeps) {
+  constructor(name: string, deps: TakeoverDeps) {
     this.#deps = deps;
     this.#name = name;
     this.#writer = { node: deps.access.node, token: deps.newToken() };
@@ -101,7 +101,7 @@ export class TakeOver {
    * Runs the takeover. With `from`, proceeds only if the current writer has one of these tokens. Throws JournalError
    * UNAVAILABLE (retry) or FENCED (the shard changed; check again).
    */
-  async run(from?: ReadonlySet<string>): Promise<TakeOverOutcome> {
+  async run(from?: ReadonlySet<string>): Promise<TakeoverOutcome> {
     const { registry } = this.#deps;
     const found = await registry.findShard(this.#name);
     if (!found || (found.record.replication ?? 1) === 1) return { kind: 'not ours' };
@@ -122,7 +122,7 @@ export class TakeOver {
    * Rereads the shard from the metadata, because nodes may have been declared lost while this attempt waited. Returns
    * undefined if the shard has another writer.
    */
-  async #look(): Promise<Closing | undefined> {
+  async #reload(): Promise<Closing | undefined> {
     const { registry } = this.#deps;
     const bumped = await registry.findShard(this.#name);
     if (bumped?.record.writer?.token !== this.#writer.token) return undefined;
@@ -162,7 +162,7 @@ export class TakeOver {
     let votes: (Vote | undefined)[] = [];
     for (;;) {
       if (this.#deps.isStopped()) return { kind: 'not ours' };
-      const closing = await this.#repeated(() => this.#look());
+      const closing = await this.#retry(() => this.#reload());
       if (!closing) return { kind: 'not ours' };
       const { bumped, last, present } = closing;
       if (!isDeepStrictEqual(last.replicas, set)) votes = last.replicas.map(() => undefined);
@@ -209,7 +209,7 @@ export class TakeOver {
         resolve();
       };
       const ask = async (replica: Replica, at: number) => {
-        const answer = votes[at] ? undefined : await access.ask(replica, request);
+        const answer = votes[at] ? undefined : await access.request(replica, request);
         if (isOver) return; // the vote is requested again if needed
         answers.push(answer);
         if (answer?.kind === 'vote') votes[at] = answer;
@@ -230,11 +230,11 @@ export class TakeOver {
     decision: Extract<RecoveryDecision, { kind: 'end' }>,
   ): Promise<readonly Replica[] | undefined> {
     const source = at(last.replicas, decision.source);
-    const whole: Replica[] = [source];
+    const complete: Replica[] = [source];
     for (const voter of decision.targets) {
       const target = at(last.replicas, voter);
       // a failed disk and its replacement on the same node
-      if (whole.some(({ node }) => node === target.node)) continue;
+      if (complete.some(({ node }) => node === target.node)) continue;
       const from = votes[voter]?.bytes ?? 0;
       const range = {
         shardUid: bumped.record.uid,
@@ -243,9 +243,9 @@ export class TakeOver {
         from,
         to: decision.vote.bytes,
       };
-      if (await this.#copyTail(source, target, range)) whole.push(target);
+      if (await this.#copyTail(source, target, range)) complete.push(target);
     }
-    return whole.length > decision.copies ? whole : undefined;
+    return complete.length > decision.copies ? complete : undefined;
   }
 
   async #copyTail(
@@ -258,10 +258,10 @@ export class TakeOver {
     for (let position = range.from; position < to; ) {
       const from = { position };
       const read = { kind: 'read', shardUid, epoch, generation: 0, from, maxBytes: COPY_BYTES } as const;
-      const answer = await access.ask(source, read, to - position); // the range may be a single batch
+      const answer = await access.request(source, read, to - position); // the range may be a single batch
       const batches = answer?.kind === 'batches' ? splitBatches(answer.batches) : undefined;
       if (!batches || answer?.kind !== 'batches' || answer.position !== position) return false;
-      const copied = await access.ask(
+      const copied = await access.request(
         target,
         { kind: 'copy', shardUid, epoch, writerEpoch, batches },
         answer.batches.length,
@@ -281,12 +281,12 @@ export class TakeOver {
     const isEmpty = end === closed.base;
     const ended = isEmpty ? [] : [closed];
     const holeEpoch = closed.epoch + 1;
-    // withoutNodes() reserves an epoch for the hole. Earlier versions did not.
+    // planNodeLoss() reserves an epoch for the hole. Earlier versions did not.
     if (last.votes === 'all' && holeEpoch < record.epoch)
       ended.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: end, end: end + OFFSETS_OF_SEGMENT_MAX }));
     const base = ended.at(-1)?.end ?? end;
     const open: SegmentRecord = { epoch: record.epoch, state: 'open', base, generation: 0, replicas };
-    const registered = await this.#repeated(() =>
+    const registered = await this.#retry(() =>
       registry.change({
         from: bumped,
         to: record,
@@ -295,13 +295,13 @@ export class TakeOver {
         tombstones: [],
       }),
     );
-    if (!isEmpty) access.tell(closed.replicas, { kind: 'close', shardUid: record.uid, record: closed });
+    if (!isEmpty) access.notify(closed.replicas, { kind: 'close', shardUid: record.uid, record: closed });
     const kept = segments.filter(({ epoch }) => epoch !== closed.epoch);
     return { registered, open, segments: [...kept, ...ended, open] };
   }
 
   async #place(count: number): Promise<readonly Replica[]> {
-    return await this.#repeated(async () => {
+    return await this.#retry(async () => {
       const replicas = await this.#deps.directory.place(this.#ownDisk(), count);
       if (replicas) return replicas;
       throw tooFewNodes(this.#name, count);
@@ -321,13 +321,13 @@ export class TakeOver {
   /**
    * Retries a step while the metadata service or too many nodes are unavailable. The votes and the epoch stay valid.
    */
-  async #repeated<T>(act: () => Promise<T>): Promise<T> {
+  async #retry<T>(act: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
         return await act();
       } catch (error) {
-        const isAway = error instanceof JournalError && error.code === 'UNAVAILABLE';
-        if (!isAway || this.#deps.isStopped()) throw error;
+        const isUnavailable = error instanceof JournalError && error.code === 'UNAVAILABLE';
+        if (!isUnavailable || this.#deps.isStopped()) throw error;
       }
       await this.#pause();
     }
@@ -336,7 +336,7 @@ export class TakeOver {
   /** Waits before a retry. Throws JournalError UNAVAILABLE to yield to other shards. */
   async #pause(): Promise<void> {
     await pause(this.#deps.clock, this.#deps.retryMs);
-    if (++this.#pauses < PAUSES_MAX || !this.#deps.isInTheWay()) return;
+    if (++this.#pauses < PAUSES_MAX || !this.#deps.isBlockingOthers()) return;
     throw new JournalError('UNAVAILABLE', `shard ${this.#name} waits for disks or nodes; others are taken over first`);
   }
 }

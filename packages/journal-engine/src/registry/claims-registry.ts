@@ -50,8 +50,8 @@ export async function raiseClaim(meta: MetaClient, claim: Claim, by: Claim | und
 /** Returns whether the claim or a higher one is already in effect. */
 export function isClaimed(claimed: ClaimedEpochs, claim: Claim): boolean {
   const { writer, epoch } = claim;
-  const standing = writer === undefined ? claimed.claimedEpoch : claimed.claims?.[writer];
-  return standing === epoch || claimRefusal(claimed, claim) !== undefined;
+  const current = writer === undefined ? claimed.claimedEpoch : claimed.claims?.[writer];
+  return current === epoch || claimRefusal(claimed, claim) !== undefined;
 }
 
 /** Fences group offsets against lower epochs. Throws CLAIM_FENCED or MetaError. */
@@ -69,11 +69,11 @@ export async function fenceOffsets(offsets: MetaClient, claim: Claim): Promise<v
   await raiseFence(offsets, { key: JOURNAL_KEYS.claimedEpoch, epoch });
   const { kvs } = await offsets.range({ prefix: JOURNAL_KEYS.newestOffsetsOf('') });
   for (const { key, value } of kvs)
-    if (Number(value.toString()) < epoch) await raiseFence(offsets, { key, epoch }).catch(unlessOvertaken);
+    if (Number(value.toString()) < epoch) await raiseFence(offsets, { key, epoch }).catch(ignoreFenced);
 }
 
 /** Rethrows an error unless another writer has already raised the fence further, which has the same effect. */
-export function unlessOvertaken(error: unknown): void {
+export function ignoreFenced(error: unknown): void {
   const isOvertaken = error instanceof MetaError && error.code === 'FENCED';
   if (!isOvertaken && !(error instanceof StorageError && error.code === 'CLAIM_FENCED')) throw error;
 }

@@ -6,7 +6,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 
 /** Maximum cached groups. Groups without a generation are not cached. */
-const REMEMBERED_MAX = 10_000;
+const CACHED_MAX = 10_000;
 
 interface Known {
   readonly generation: number;
@@ -24,27 +24,27 @@ export class GroupGenerations {
   }
 
   /** Returns a condition that holds while the group's generation is unchanged. */
-  isStill(group: string): Compare {
+  isUnchanged(group: string): Compare {
     const { revision } = this.#known.get(group) ?? NONE;
     return { key: JOURNAL_KEYS.generationOf(group), target: 'modRevision', is: 'equal', than: revision };
   }
 
-  look(group: string): Operation {
+  readOperation(group: string): Operation {
     return { get: { key: JOURNAL_KEYS.generationOf(group) } };
   }
 
   /** Caches the result of the read operation for the group's generation. */
-  heard(group: string, result: OperationResult | undefined): void {
+  applyResult(group: string, result: OperationResult | undefined): void {
     const kv = result && 'get' in result ? result.get.kvs[0] : undefined;
-    this.remember(group, kv && { generation: Number(kv.value.toString()), revision: kv.modRevision });
+    this.cache(group, kv && { generation: Number(kv.value.toString()), revision: kv.modRevision });
   }
 
-  remember(group: string, known: Known | undefined): void {
+  cache(group: string, known: Known | undefined): void {
     this.#known.delete(group);
     if (!known) return;
     assert(known.generation >= 0, 'generations are counted from 0');
     this.#known.set(group, known);
     const [longest] = this.#known.keys();
-    if (this.#known.size > REMEMBERED_MAX && longest !== undefined) this.#known.delete(longest);
+    if (this.#known.size > CACHED_MAX && longest !== undefined) this.#known.delete(longest);
   }
 }

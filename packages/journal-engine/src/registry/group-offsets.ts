@@ -37,7 +37,7 @@ import {
 } from '@robustmq/storage-adapter';
 import { JOURNAL_KEYS, offsetPrefixesOf } from '../model/meta-records.js';
 import { GroupGenerations } from './group-generations.js';
-import { metaRefusal } from './meta-errors.js';
+import { toStorageError } from './meta-errors.js';
 
 /** Maximum operations per transaction, excluding the marker key. etcd's default limit is 128 per list. */
 const OPERATIONS_MAX = 120;
@@ -81,7 +81,7 @@ interface Change {
 }
 
 /** The marker key that every transaction compares and rewrites. */
-interface NewestChange {
+interface MarkerKey {
   readonly key: string;
   readonly value: Buffer;
 }
@@ -105,7 +105,7 @@ export class GroupOffsets {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
   readonly #intervalMs: number;
-  readonly #newestChange: NewestChange;
+  readonly #marker: MarkerKey;
   readonly #generations = new GroupGenerations();
   /** The pending stages, all non-empty. New operations go into the last one. */
   #pending: Stage[] = [];
@@ -121,16 +121,16 @@ export class GroupOffsets {
     meta: MetaClient,
     clock: Clock,
     intervalMs: number,
-    newest: NewestChange = { key: JOURNAL_KEYS.newestOffsets, value: NOTHING },
+    newest: MarkerKey = { key: JOURNAL_KEYS.newestOffsets, value: NOTHING },
   ) {
-    this.#newestChange = newest;
+    this.#marker = newest;
     this.#meta = meta;
     this.#clock = clock;
     this.#intervalMs = intervalMs;
   }
 
   async commit(group: string, offsets: readonly GroupOffset[], generation = 0): Promise<void> {
-    this.#assertRoom(offsets.length);
+    this.#assertCapacity(offsets.length);
     const commit = this.#pendingOf(group, generation);
     const before = commit.offsets.size;
     for (const { shard, offset } of offsets) commit.offsets.set(shard, offset);
@@ -164,7 +164,7 @@ export class GroupOffsets {
         for (const kv of kvs) found.push(offsetIn(kv, prefix));
       }
     } catch (error) {
-      throw metaRefusal(error);
+      throw toStorageError(error);
     }
     return found;
   }
@@ -184,7 +184,7 @@ export class GroupOffsets {
         prefixes.filter((prefix) => !isHash(prefix)),
       );
     } catch (error) {
-      throw metaRefusal(error);
+      throw toStorageError(error);
     }
     return groups.map((group) => found.get(group) ?? []);
   }
@@ -192,7 +192,7 @@ export class GroupOffsets {
   /** Reads the keys from the first to the last of the sorted prefixes, page by page. */
   async #readInto(byPrefix: ReadonlyMap<string, GroupOffset[]>, prefixes: readonly string[]): Promise<void> {
     const last = prefixes.at(-1) ?? '';
-    const prefix = commonBeginning(prefixes[0] ?? '', last);
+    const prefix = commonPrefix(prefixes[0] ?? '', last);
     for (let after = prefixes[0]; after !== undefined; ) {
       const { kvs }: RangeResult = await this.#meta.range({ prefix }, { after, limit: PAGE_KEYS });
       for (const kv of kvs) {
@@ -205,7 +205,7 @@ export class GroupOffsets {
   }
 
   async deleteGroup(group: string): Promise<void> {
-    this.#assertRoom(1);
+    this.#assertCapacity(1);
     const { deletions } = this.#lastStage();
     const waiters = deletions.get(group) ?? [];
     if (waiters.length === 0) this.#pendingChanges++;
@@ -220,7 +220,7 @@ export class GroupOffsets {
     await new Promise<void>((resolve) => this.#idle.push(resolve));
   }
 
-  #assertRoom(changes: number): void {
+  #assertCapacity(changes: number): void {
     if (this.#pendingChanges + changes > PENDING_MAX)
       throw new StorageError('OVERLOADED', `${this.#pendingChanges} changes of consumer groups wait for meta`);
   }
@@ -280,11 +280,11 @@ export class GroupOffsets {
       ...[...deletions.values()].flat(),
     ];
     try {
-      for (const parts of partsOf([...commits.values()])) await this.#putApart(parts);
+      for (const parts of partsOf([...commits.values()])) await this.#putOrSplit(parts);
       await this.#delete([...deletions.keys()]); // later commits for these groups are in the next stage
       for (const { resolve } of waiters()) resolve();
     } catch (error) {
-      const refused = metaRefusal(error);
+      const refused = toStorageError(error);
       for (const { reject } of waiters()) reject(refused);
     }
   }
@@ -292,22 +292,22 @@ export class GroupOffsets {
   /** Deletes the groups' offsets and generations. */
   async #delete(groups: readonly string[]): Promise<void> {
     for (const then of deletionsOf(groups)) await this.#change(() => ({ when: [], then, look: [] }));
-    for (const group of groups) this.#generations.remember(group, undefined);
+    for (const group of groups) this.#generations.cache(group, undefined);
   }
 
   /**
    * Writes the commits in one transaction. If it is invalid, writes each commit separately, so that only the invalid
    * ones are rejected.
    */
-  async #putApart(parts: readonly CommitPart[]): Promise<void> {
+  async #putOrSplit(parts: readonly CommitPart[]): Promise<void> {
     try {
       await this.#put(parts);
     } catch (error) {
-      const refused = metaRefusal(error);
+      const refused = toStorageError(error);
       if (refused.code !== 'INVALID_ARGUMENT') throw refused;
       const [first, ...others] = parts;
       if (first && others.length === 0) refuse(first.commit, refused);
-      else for (const part of parts) await this.#putApart([part]);
+      else for (const part of parts) await this.#putOrSplit([part]);
     }
   }
 
@@ -315,21 +315,21 @@ export class GroupOffsets {
   async #put(parts: readonly CommitPart[]): Promise<void> {
     const generations = this.#generations;
     let open = parts;
-    const heard = (results: readonly OperationResult[]) => {
-      for (const [at, { commit }] of open.entries()) generations.heard(commit.group, results[at]);
+    const onConflict = (results: readonly OperationResult[]) => {
+      for (const [at, { commit }] of open.entries()) generations.applyResult(commit.group, results[at]);
     };
     const revision = await this.#change(() => {
       open = open.filter(({ commit }) => this.#isLatest(commit));
       const raised = open.filter(({ commit }) => commit.generation > generations.newestOf(commit.group));
       return {
-        when: open.map(({ commit }) => generations.isStill(commit.group)),
+        when: open.map(({ commit }) => generations.isUnchanged(commit.group)),
         then: [...open.flatMap(({ puts }) => puts), ...raised.map(({ commit }) => raise(commit))],
-        look: open.map(({ commit }) => generations.look(commit.group)),
+        look: open.map(({ commit }) => generations.readOperation(commit.group)),
       };
-    }, heard);
+    }, onConflict);
     for (const { commit } of open)
       if (commit.generation > generations.newestOf(commit.group))
-        generations.remember(commit.group, { generation: commit.generation, revision });
+        generations.cache(commit.group, { generation: commit.generation, revision });
   }
 
   /** Returns whether the commit's generation is current. Otherwise rejects the commit. */
@@ -346,9 +346,9 @@ export class GroupOffsets {
    */
   async #change(
     propose: () => Change,
-    heard: (looked: readonly OperationResult[]) => void = () => {},
+    onConflict: (results: readonly OperationResult[]) => void = () => {},
   ): Promise<number> {
-    const { key, value } = this.#newestChange;
+    const { key, value } = this.#marker;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const { when, then, look } = propose();
       assert(then.length <= OPERATIONS_MAX, 'a transaction has no more operations than etcd takes', then.length);
@@ -360,7 +360,7 @@ export class GroupOffsets {
       });
       this.#newest = succeeded ? revision : modRevisionOf(results[0]);
       if (succeeded) return revision;
-      heard(results.slice(1));
+      onConflict(results.slice(1));
     }
     throw new StorageError('UNAVAILABLE', `others changed group offsets ${TRIES_MAX} times meanwhile; retry`);
   }
@@ -371,7 +371,7 @@ function offsetIn({ key, value }: KeyValue, prefix: string): GroupOffset {
   return { shard: parseShardId(key.slice(prefix.length)), offset: parseOffset(Number(value.toString())) };
 }
 
-function commonBeginning(one: string, other: string): string {
+function commonPrefix(one: string, other: string): string {
   let length = 0;
   while (length < one.length && one[length] === other[length]) length++;
   return one.slice(0, length);

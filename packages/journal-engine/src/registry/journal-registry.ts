@@ -27,8 +27,15 @@ import {
   type ShardRecord,
 } from '../model/meta-records.js';
 import { readClaims } from './claims-registry.js';
-import { buried, copiesOf, nameForAll, OPERATIONS_MAX, type Tombstone, translated } from './meta-operations.js';
-import { SegmentCopies } from './replica-sets.js';
+import {
+  OPERATIONS_MAX,
+  putTombstone,
+  shardTombstoneName,
+  type Tombstone,
+  tombstonesOf,
+  withMetaErrors,
+} from './meta-operations.js';
+import { ReplicaSets } from './replica-sets.js';
 
 const PAGE_KEYS = 1_000;
 /** Uids that a node reserves at a time. A restart wastes the rest, but 2^32 uids last for 67 million restarts. */
@@ -65,20 +72,20 @@ export interface LoadedRegistry {
 
 export class JournalRegistry {
   /** The replica sets of closed segments. */
-  readonly copies: SegmentCopies;
+  readonly copies: ReplicaSets;
   readonly #meta: MetaClient;
   readonly #nodeId: number;
   readonly #uids: number[] = [];
   #reserving: Promise<void> | undefined;
 
   constructor(meta: MetaClient, nodeId: number) {
-    this.copies = new SegmentCopies(meta);
+    this.copies = new ReplicaSets(meta);
     this.#meta = meta;
     this.#nodeId = nodeId;
   }
 
   async load(onProgress?: (text: string) => void): Promise<LoadedRegistry> {
-    return await translated(async () => {
+    return await withMetaErrors(async () => {
       const nodeKey = JOURNAL_KEYS.node(this.#nodeId);
       const node = await this.#meta.get(nodeKey);
       const shards = await this.#page(JOURNAL_KEYS.shards, onProgress);
@@ -94,8 +101,8 @@ export class JournalRegistry {
   }
 
   /** Returns the highest replication factor of any shard, or 1 if there are no shards. */
-  async mostCopies(): Promise<number> {
-    const shards = await translated(() => this.#page(JOURNAL_KEYS.shards));
+  async highestReplicationFactor(): Promise<number> {
+    const shards = await withMetaErrors(() => this.#page(JOURNAL_KEYS.shards));
     return shards.reduce((most, { key, value }) => Math.max(most, decodeShard(key, value).replication ?? 1), 1);
   }
 
@@ -103,9 +110,9 @@ export class JournalRegistry {
    * Rewrites the node record, which invalidates this node's earlier replica confirmations (replica-sets.ts). Call it
    * before load(). A concurrent change to the record has the same effect.
    */
-  async beginLife(): Promise<void> {
+  async startInstance(): Promise<void> {
     const key = JOURNAL_KEYS.node(this.#nodeId);
-    await translated(async () => {
+    await withMetaErrors(async () => {
       const node = await this.#meta.get(key);
       if (!node) return;
       await this.#meta.transact({
@@ -116,7 +123,7 @@ export class JournalRegistry {
   }
 
   async registerNode(record: JournalNodeRecord): Promise<void> {
-    await translated(() => this.#meta.put(JOURNAL_KEYS.node(this.#nodeId), encodeRecord(record)));
+    await withMetaErrors(() => this.#meta.put(JOURNAL_KEYS.node(this.#nodeId), encodeRecord(record)));
   }
 
   /**
@@ -125,7 +132,7 @@ export class JournalRegistry {
    */
   async setMode(mode: NodeMode): Promise<'set' | 'unknown'> {
     const key = JOURNAL_KEYS.node(this.#nodeId);
-    return await translated(async () => {
+    return await withMetaErrors(async () => {
       const node = await this.#meta.get(key);
       if (!node) return 'unknown';
       const { succeeded } = await this.#meta.transact({
@@ -142,7 +149,7 @@ export class JournalRegistry {
    */
   async setAway(node = this.#nodeId): Promise<void> {
     const key = JOURNAL_KEYS.node(node);
-    await translated(async () => {
+    await withMetaErrors(async () => {
       const found = await this.#meta.get(key);
       if (!found || decodeNode(key, found.value).isAway) return;
       const { succeeded } = await this.#meta.transact({
@@ -162,7 +169,7 @@ export class JournalRegistry {
     firstSegment: SegmentRecord,
     by?: Claim,
   ): Promise<RegisteredShard | undefined> {
-    return await translated(async () => {
+    return await withMetaErrors(async () => {
       const uid = await this.#nextUid();
       const key = JOURNAL_KEYS.shard(record.name);
       for (;;) {
@@ -216,7 +223,7 @@ export class JournalRegistry {
   }
 
   async findShard(name: string): Promise<RegisteredShard | undefined> {
-    return await translated(async () => {
+    return await withMetaErrors(async () => {
       const found = await this.#meta.get(JOURNAL_KEYS.shard(name));
       return found && { record: decodeShard(found.key, found.value), revision: found.modRevision };
     });
@@ -224,14 +231,14 @@ export class JournalRegistry {
 
   /** Returns a shard's segments in epoch order, with their revisions. */
   async segmentsOf(uid: number): Promise<readonly RegisteredSegment[]> {
-    return await translated(async () => {
+    return await withMetaErrors(async () => {
       const kvs = await this.#page(JOURNAL_KEYS.segmentsOf(uid));
       return kvs.map(({ key, value, modRevision }) => ({ record: decodeSegment(key, value), revision: modRevision }));
     });
   }
 
   async findSegment(uid: number, epoch: number): Promise<RegisteredSegment | undefined> {
-    return await translated(async () => {
+    return await withMetaErrors(async () => {
       const found = await this.#meta.get(JOURNAL_KEYS.segment(uid, epoch));
       return found && { record: decodeSegment(found.key, found.value), revision: found.modRevision };
     });
@@ -251,24 +258,25 @@ export class JournalRegistry {
       { key: shardKey, target: 'modRevision', is: 'equal', than: shard.revision },
       { key, target: 'modRevision', is: 'equal', than: from.revision },
     ];
-    const then = [{ put: { key, value: encodeRecord(to) } }, ...tombstones.map(buried)];
-    return await translated(async () => (await this.#meta.transact({ when, then })).succeeded);
+    const then = [{ put: { key, value: encodeRecord(to) } }, ...tombstones.map(putTombstone)];
+    return await withMetaErrors(async () => (await this.#meta.transact({ when, then })).succeeded);
   }
 
   /** Deletes a shard and its segments. Throws FENCED if the shard has changed in the meantime. */
   async deleteShard(shard: RegisteredShard): Promise<void> {
     const { name, uid, replication = 1 } = shard.record;
     const key = JOURNAL_KEYS.shard(name);
-    await translated(async () => {
+    await withMetaErrors(async () => {
       // Write the tombstones first, so that a crash leaves a shard rather than orphaned files. Address all nodes,
       // because a node that was down when a segment was closed has an unlisted replica.
       const replicas = await this.#nodes();
       const segments = await this.segmentsOf(uid);
-      await this.bury(segments.flatMap(({ record }) => copiesOf(uid, { ...record, replicas })));
+      await this.addTombstones(segments.flatMap(({ record }) => tombstonesOf(uid, { ...record, replicas })));
       // A node that sees those tombstones while the shard still exists keeps its listed replicas, and a node that was
       // down may hold segments that are already gone. So add a whole-shard tombstone for each node. The node of an
       // unreplicated shard deletes the files itself.
-      const all = replication === 1 ? [] : replicas.map(({ node }) => buried({ node, file: nameForAll(uid) }));
+      const all =
+        replication === 1 ? [] : replicas.map(({ node }) => putTombstone({ node, file: shardTombstoneName(uid) }));
       const then = [{ delete: { key } }, { delete: { prefix: JOURNAL_KEYS.segmentsOf(uid) } }, ...all];
       const { succeeded } = await this.#meta.transact({
         when: [{ key, target: 'modRevision', is: 'equal', than: shard.revision }],
@@ -297,7 +305,7 @@ export class JournalRegistry {
     let group: ShardChange[] = [];
     let operations = 0;
     for (const change of changes) {
-      assertPossible(change);
+      assertValidChange(change);
       const needed = operationsOf(change).length;
       if (operations + needed > OPERATIONS_MAX && group.length > 0) {
         done.push(...(await this.#commit(group)));
@@ -325,22 +333,22 @@ export class JournalRegistry {
   /** Returns the files that this node must still delete. */
   async tombstones(): Promise<readonly string[]> {
     const prefix = JOURNAL_KEYS.tombstones(this.#nodeId);
-    return await translated(async () => (await this.#page(prefix)).map(({ key }) => key.slice(prefix.length)));
+    return await withMetaErrors(async () => (await this.#page(prefix)).map(({ key }) => key.slice(prefix.length)));
   }
 
   /** Adds tombstones for files on any node. */
-  async bury(tombstones: readonly Tombstone[]): Promise<void> {
-    await this.#inChunks(tombstones.map(buried));
+  async addTombstones(tombstones: readonly Tombstone[]): Promise<void> {
+    await this.#inChunks(tombstones.map(putTombstone));
   }
 
   /** Adds tombstones for files on this node. */
-  async buryHere(files: readonly string[]): Promise<void> {
-    await this.bury(files.map((file) => ({ node: this.#nodeId, file })));
+  async addOwnTombstones(files: readonly string[]): Promise<void> {
+    await this.addTombstones(files.map((file) => ({ node: this.#nodeId, file })));
   }
 
   async #inChunks(operations: readonly Operation[]): Promise<void> {
     for (let at = 0; at < operations.length; at += OPERATIONS_MAX)
-      await translated(() => this.#meta.transact({ when: [], then: operations.slice(at, at + OPERATIONS_MAX) }));
+      await withMetaErrors(() => this.#meta.transact({ when: [], then: operations.slice(at, at + OPERATIONS_MAX) }));
   }
 
   async #commit(changes: readonly ShardChange[]): Promise<RegisteredShard[]> {
@@ -351,7 +359,7 @@ export class JournalRegistry {
       than: from.revision,
     }));
     const then = changes.flatMap((change) => this.#operations(change));
-    return await translated(async () => {
+    return await withMetaErrors(async () => {
       const { succeeded, revision } = await this.#meta.transact({ when, then });
       if (succeeded) return changes.map(({ to }) => ({ record: to, revision }));
       const found: RegisteredShard[] = [];
@@ -380,8 +388,8 @@ export class JournalRegistry {
       ...put.map((segment) => ({
         put: { key: JOURNAL_KEYS.segment(to.uid, segment.epoch), value: encodeRecord(segment) },
       })),
-      ...tombstones.map((file) => buried({ node: this.#nodeId, file })),
-      ...tombstonesElsewhere.map(buried),
+      ...tombstones.map((file) => putTombstone({ node: this.#nodeId, file })),
+      ...tombstonesElsewhere.map(putTombstone),
     ];
   }
 
@@ -401,7 +409,7 @@ export class JournalRegistry {
 }
 
 /** Asserts the invariants of a shard change. */
-function assertPossible({ from: { record }, to, put, drop }: ShardChange): void {
+function assertValidChange({ from: { record }, to, put, drop }: ShardChange): void {
   const isKept = ({ epoch }: SegmentRecord) => put.some((kept) => kept.epoch === epoch);
   assert(!drop.some(isKept), 'no segment is written and removed in one change');
   assert(

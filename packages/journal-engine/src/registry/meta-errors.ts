@@ -3,7 +3,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 
 /** Converts a metadata error to a StorageError: CLAIM_FENCED, INVALID_ARGUMENT or UNAVAILABLE. */
-export function metaRefusal(cause: unknown): StorageError {
+export function toStorageError(cause: unknown): StorageError {
   if (cause instanceof StorageError) return cause;
   if (cause instanceof MetaError && cause.code === 'FENCED')
     return new StorageError('CLAIM_FENCED', `another process has claimed the journal: ${cause.message}`, { cause });

@@ -11,7 +11,7 @@ import {
 } from '../model/meta-records.js';
 import { fenceQuorum } from '../model/quorum.js';
 import { JournalRegistry } from './journal-registry.js';
-import { translated } from './meta-operations.js';
+import { withMetaErrors } from './meta-operations.js';
 
 export interface JournalNodeHoldings {
   readonly node: number;
@@ -34,8 +34,8 @@ export interface JournalNodeHoldings {
 
 /** Returns the journal nodes sorted by id. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
 export async function listJournalNodes(meta: MetaClient): Promise<readonly JournalNodeHoldings[]> {
-  const { kvs } = await translated(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
-  const live = await translated(() => meta.range({ prefix: JOURNAL_KEYS.live }));
+  const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
+  const live = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.live }));
   const alive = new Map(
     live.kvs.map(({ key, value }) => [Number(key.slice(JOURNAL_KEYS.live.length)), decodeLive(key, value)]),
   );
@@ -54,7 +54,7 @@ export async function listJournalNodes(meta: MetaClient): Promise<readonly Journ
     const own = alive.get(node);
     const works = ({ incarnation }: { readonly incarnation: string }) =>
       !own || (own.disks ?? [own]).some((disk) => disk.incarnation === incarnation);
-    const tombstones = await translated(() => meta.range({ prefix: JOURNAL_KEYS.tombstones(node) }, { limit: 1 }));
+    const tombstones = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.tombstones(node) }, { limit: 1 }));
     return {
       node,
       mode: record.mode ?? 'serves',
@@ -91,7 +91,7 @@ function isSpareIn(
  * Returns the highest replication factor of any shard, or 1 if there are no shards. Throws JournalError UNAVAILABLE.
  */
 export async function mostCopiesOfShards(meta: MetaClient): Promise<number> {
-  return await new JournalRegistry(meta, 0).mostCopies();
+  return await new JournalRegistry(meta, 0).highestReplicationFactor();
 }
 
 /**
@@ -107,7 +107,7 @@ export async function setJournalNodeMode(meta: MetaClient, node: number, mode: N
  * UNAVAILABLE.
  */
 export async function leaveJournalNodeOut(meta: MetaClient, node: number): Promise<'left out' | 'is live'> {
-  if (await translated(() => meta.get(JOURNAL_KEYS.liveNode(node)))) return 'is live';
+  if (await withMetaErrors(() => meta.get(JOURNAL_KEYS.liveNode(node)))) return 'is live';
   await new JournalRegistry(meta, node).setAway();
   return 'left out';
 }
@@ -125,7 +125,7 @@ export async function forgetJournalNode(
   if (found.standing === 'live') return 'is live';
   if (found.segments + found.shards > 0) return 'has something';
   const key = JOURNAL_KEYS.liveNode(node);
-  const { succeeded } = await translated(() =>
+  const { succeeded } = await withMetaErrors(() =>
     meta.transact({
       when: [{ key, target: 'version', is: 'equal', than: 0 }],
       then: [

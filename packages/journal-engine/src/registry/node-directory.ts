@@ -35,7 +35,7 @@ export class NodeDirectory {
    * The segments placed on each disk since its node last reported its open count. A node creates all its shards at
    * once, faster than it reports.
    */
-  readonly #begun = new Map<string, { readonly told: number; readonly segments: number }>();
+  readonly #begun = new Map<string, { readonly reported: number; readonly segments: number }>();
 
   constructor(meta: MetaClient) {
     this.#meta = meta;
@@ -52,7 +52,7 @@ export class NodeDirectory {
     const placement = placeSegment(writer, disks, this.copiesFor(count));
     for (const view of this.#known) {
       if (!placement?.some((replica) => isSameDisk(replica, view.replica))) continue;
-      this.#begun.set(view.replica.incarnation, { told: view.open, segments: this.#begunOn(view) + 1 });
+      this.#begun.set(view.replica.incarnation, { reported: view.open, segments: this.#begunOn(view) + 1 });
     }
     return placement;
   }
@@ -85,7 +85,7 @@ export class NodeDirectory {
 
   #begunOn({ replica, open }: NodeView): number {
     const begun = this.#begun.get(replica.incarnation);
-    return begun?.told === open ? begun.segments : 0;
+    return begun?.reported === open ? begun.segments : 0;
   }
 
   /** Reloads the view. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
@@ -131,8 +131,8 @@ function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | und
     const { freeBytes = 0, open = 0, full, hangs } = disk ?? {};
     const standing = disk ? 'live' : 'gone';
     const isAway = record.isAway && live === undefined ? record.isAway : undefined;
-    const told = { freeBytes, open, leads, full, hangs };
-    return { replica: { node, incarnation }, standing, mode, leftAlone, isAway, ...told };
+    const reported = { freeBytes, open, leads, full, hangs };
+    return { replica: { node, incarnation }, standing, mode, leftAlone, isAway, ...reported };
   });
 }
 

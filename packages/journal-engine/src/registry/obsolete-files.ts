@@ -8,8 +8,8 @@ import type { LoadedRegistry } from './journal-registry.js';
 /**
  * Returns the files of segments that the metadata can never list again, because they were trimmed, merged or rewritten.
  */
-export function passedFiles(names: readonly string[], loaded: LoadedRegistry): SegmentName[] {
-  return filesWhere(names, loaded, isPassed);
+export function obsoleteFiles(names: readonly string[], loaded: LoadedRegistry): SegmentName[] {
+  return filesWhere(names, loaded, isObsolete);
 }
 
 /**
@@ -24,7 +24,7 @@ export function surplusFiles(
   return filesWhere(names, loaded, (file, { replication = 1 }, segments) => {
     const record = segments.find(({ epoch, generation }) => epoch === file.epoch && generation === file.generation);
     if (record?.state !== 'closed') return false;
-    if (isOnlyStored(record)) return true;
+    if (isOnlyTiered(record)) return true;
     const isListed = record.replicas.some((replica) => isSameDisk(replica, disk));
     return record.replicas.length >= replication && !isListed && !keeps(file);
   });
@@ -34,7 +34,7 @@ export function surplusFiles(
  * Returns whether the segment is only in the object store. No disk is ever listed for it again, even one that has
  * confirmed a replica.
  */
-export function isOnlyStored({ tier, replicas }: SegmentRecord): boolean {
+export function isOnlyTiered({ tier, replicas }: SegmentRecord): boolean {
   return tier !== undefined && replicas.length === 0;
 }
 
@@ -55,7 +55,11 @@ function filesWhere(
  * Returns whether the segment was replaced or removed. Returns false for a file that is newer than the metadata, which
  * has not assigned its epoch or generation yet.
  */
-function isPassed({ epoch, generation }: SegmentName, shard: ShardRecord, segments: readonly SegmentRecord[]): boolean {
+function isObsolete(
+  { epoch, generation }: SegmentName,
+  shard: ShardRecord,
+  segments: readonly SegmentRecord[],
+): boolean {
   if (epoch > shard.epoch) return false;
   const record = segments.find((segment) => segment.epoch === epoch);
   return !record || generation < record.generation;

@@ -19,10 +19,10 @@ import {
 } from '../model/meta-records.js';
 import { isSameDisk } from '../model/placement.js';
 import { segmentFileName } from '../segment/segment.js';
-import { buried, copiesOf, translated } from './meta-operations.js';
+import { putTombstone, tombstonesOf, withMetaErrors } from './meta-operations.js';
 
 /** One instance of a node, identified by the revision of its node record. */
-export interface NodeLife {
+export interface NodeInstance {
   readonly node: number;
   readonly revision: number;
 }
@@ -34,18 +34,18 @@ export interface SegmentMerge {
   readonly gone: readonly Registered<SegmentRecord>[];
   readonly merged: SegmentRecord;
   /** The instances of the nodes that hold the merged segment. */
-  readonly lives: readonly NodeLife[];
+  readonly lives: readonly NodeInstance[];
 }
 
-export class SegmentCopies {
+export class ReplicaSets {
   readonly #meta: MetaClient;
 
   constructor(meta: MetaClient) {
     this.#meta = meta;
   }
 
-  async lifeOf(node: number): Promise<NodeLife> {
-    const found = await translated(() => this.#meta.get(JOURNAL_KEYS.node(node)));
+  async instanceOf(node: number): Promise<NodeInstance> {
+    const found = await withMetaErrors(() => this.#meta.get(JOURNAL_KEYS.node(node)));
     return { node, revision: found?.modRevision ?? 0 };
   }
 
@@ -57,7 +57,7 @@ export class SegmentCopies {
   async swap(
     uid: number,
     from: Registered<SegmentRecord>,
-    { replicas, life }: { readonly replicas: readonly Replica[]; readonly life?: NodeLife },
+    { replicas, life }: { readonly replicas: readonly Replica[]; readonly life?: NodeInstance },
   ): Promise<boolean> {
     const { record, revision } = from;
     assert(replicas.length > 0 || record.tier, 'a segment leaves its last disk when the object store has it');
@@ -80,7 +80,7 @@ export class SegmentCopies {
       { put: { key, value: encodeRecord({ ...record, replicas }) } },
       ...gone.map((node) => ({ put: { key: tombstone(node), value: Buffer.alloc(0) } })),
     ];
-    return await translated(async () => (await this.#meta.transact({ when, then })).succeeded);
+    return await withMetaErrors(async () => (await this.#meta.transact({ when, then })).succeeded);
   }
 
   /**
@@ -95,7 +95,7 @@ export class SegmentCopies {
       value: encodeRecord({ ...from.record, begun: begun + 1 }),
     };
     const when = unchanged(shard, [from]);
-    const { succeeded } = await translated(() => this.#meta.transact({ when, then: [{ put }] }));
+    const { succeeded } = await withMetaErrors(() => this.#meta.transact({ when, then: [{ put }] }));
     return succeeded ? begun + 1 : undefined;
   }
 
@@ -118,9 +118,9 @@ export class SegmentCopies {
     const then: Operation[] = [
       ...gone.slice(0, -1).map(({ record }) => ({ delete: { key: JOURNAL_KEYS.segment(uid, record.epoch) } })),
       { put: { key: JOURNAL_KEYS.segment(uid, merged.epoch), value: encodeRecord(merged) } },
-      ...gone.flatMap(({ record }) => copiesOf(uid, record)).map(buried),
+      ...gone.flatMap(({ record }) => tombstonesOf(uid, record)).map(putTombstone),
     ];
-    return await translated(async () => (await this.#meta.transact({ when, then })).succeeded);
+    return await withMetaErrors(async () => (await this.#meta.transact({ when, then })).succeeded);
   }
 }
 
@@ -135,7 +135,7 @@ function unchanged(shard: Registered<ShardRecord>, segments: readonly Registered
   ];
 }
 
-const isAlive = ({ node, revision }: NodeLife): Compare => ({
+const isAlive = ({ node, revision }: NodeInstance): Compare => ({
   key: JOURNAL_KEYS.node(node),
   target: 'modRevision',
   is: 'equal',

@@ -17,7 +17,7 @@ export class ShardRegistration {
   readonly #registry: JournalRegistry;
   #current: RegisteredShard;
   /** The distinct records that changes with an unknown outcome may have written. */
-  #unanswered: ShardRecord[] = [];
+  #unconfirmed: ShardRecord[] = [];
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(registry: JournalRegistry, registered: RegisteredShard) {
@@ -54,12 +54,12 @@ export class ShardRegistration {
     try {
       this.#current = await this.#registry.change({ from, ...change });
       assert(this.#current.revision >= from.revision, 'the revision of a shard never falls');
-      this.#unanswered = [];
+      this.#unconfirmed = [];
       return true;
     } catch (error) {
       if (!(error instanceof JournalError)) throw error;
-      if (error.code === 'UNAVAILABLE' && !this.#unanswered.some((record) => isSameRecord(record, change.to)))
-        this.#unanswered.push(change.to);
+      if (error.code === 'UNAVAILABLE' && !this.#unconfirmed.some((record) => isSameRecord(record, change.to)))
+        this.#unconfirmed.push(change.to);
       if (error.code !== 'FENCED' || !(await this.#findOwn(from))) throw error;
       return false;
     }
@@ -68,10 +68,10 @@ export class ShardRegistration {
   /** Returns whether the metadata holds a change of this node whose response was lost, and adopts that record. */
   async #findOwn({ record, revision }: RegisteredShard): Promise<boolean> {
     const found = await this.#registry.findShard(record.name);
-    const own = this.#unanswered.findIndex((unanswered) => found && isSameRecord(unanswered, found.record));
+    const own = this.#unconfirmed.findIndex((unanswered) => found && isSameRecord(unanswered, found.record));
     if (!found || own < 0 || found.revision === revision) return false;
     this.#current = found;
-    this.#unanswered = []; // the others are based on an older revision and can no longer apply
+    this.#unconfirmed = []; // the others are based on an older revision and can no longer apply
     return true;
   }
 }

@@ -62,7 +62,7 @@ export async function surveyDisk(
   { disk }: { readonly disk: Disk },
 ): Promise<SurveyedDisk> {
   const { directory, nodeId: node } = options;
-  const { incarnation, isDamaged } = await whichDisk(loaded, options, disk);
+  const { incarnation, isDamaged } = await identifyDisk(loaded, options, disk);
   const replica = { node, incarnation };
   const log = await SalvagedLog.read(disk, `${directory}/wal`);
   const files: DamagedFile[] = [...log.damaged];
@@ -110,7 +110,7 @@ export async function surveyDisk(
   };
 }
 
-async function whichDisk(
+async function identifyDisk(
   { node }: LoadedRegistry,
   options: SurveyOptions,
   disk: Disk,
@@ -118,13 +118,13 @@ async function whichDisk(
   const { directory, others } = options;
   const known = node ? disksOf(node) : [];
   let refusal: unknown;
-  const said = await readIdentity(disk, directory, options).catch((error: unknown) => {
+  const stored = await readIdentity(disk, directory, options).catch((error: unknown) => {
     if (!(error instanceof JournalError) || error.code === 'FORMAT_UNSUPPORTED') throw error;
     refusal = error;
     return undefined;
   });
-  if (said !== undefined && (known.length === 0 || known.some(({ incarnation }) => incarnation === said)))
-    return { incarnation: said, isDamaged: false };
+  if (stored !== undefined && (known.length === 0 || known.some(({ incarnation }) => incarnation === stored)))
+    return { incarnation: stored, isDamaged: false };
   const away = known.filter(({ incarnation }) => !others.includes(incarnation));
   const own = away.find((one) => one.directory === directory) ?? (away.length === 1 ? away[0] : undefined);
   if (own) return { incarnation: own.incarnation, isDamaged: true };
@@ -181,7 +181,7 @@ async function readSegment(
     loses(known.endOffset, 'exact');
   }
   let reached = { endOffset: Math.max(endOffset, known.endOffset), bytes: Math.max(position, known.bytes) };
-  const unplaced = state === 'closed' ? 0 : log.unplacedBehind(name);
+  const unplaced = state === 'closed' ? 0 : log.unattributedAfter(name);
   if (unplaced > 0) {
     endOffset = reached.endOffset;
     loses(endOffset + unplaced, 'most');

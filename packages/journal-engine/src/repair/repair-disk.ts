@@ -75,14 +75,14 @@ async function surveyAll(
   { disk }: JournalRepairDeps,
 ): Promise<readonly SurveyedDisk[]> {
   const surveyed: SurveyedDisk[] = [];
-  const said = new Map<string, string>();
+  const identities = new Map<string, string>();
   for (const directory of directories) {
     const incarnation = await readIdentity(disk, directory, identity).catch(() => undefined);
-    if (incarnation !== undefined) said.set(directory, incarnation);
+    if (incarnation !== undefined) identities.set(directory, incarnation);
   }
   for (const directory of directories) {
     if ((await disk.list(directory)).length === 0) continue;
-    const others = [...said].filter(([other]) => other !== directory).map(([, incarnation]) => incarnation);
+    const others = [...identities].filter(([other]) => other !== directory).map(([, incarnation]) => incarnation);
     surveyed.push(await surveyDisk(loaded, { ...identity, directory, others }, { disk }));
   }
   return surveyed;

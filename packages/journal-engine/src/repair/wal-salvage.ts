@@ -30,7 +30,7 @@ export interface SegmentEnd {
 }
 
 type DamagedFrames = SalvageStep & { readonly kind: 'damage' };
-type SegmentPlace = { readonly shardUid: number; readonly epoch: number };
+type SegmentId = { readonly shardUid: number; readonly epoch: number };
 
 const START: SegmentEnd = { endOffset: 0, bytes: 0 };
 
@@ -38,8 +38,8 @@ export class SalvagedLog {
   readonly replayed = new ReplayedBatches();
   readonly damaged: DamagedFile[] = [];
   /** The maximum number of records in batches whose segment is unknown. */
-  #unplaced = 0;
-  readonly #ends = new Map<string, SegmentPlace & SegmentEnd & { readonly unplacedBefore: number }>();
+  #unattributed = 0;
+  readonly #ends = new Map<string, SegmentId & SegmentEnd & { readonly unplacedBefore: number }>();
 
   /** Reads a WAL directory without modifying it. Throws WalError FORMAT_VERSION or JournalError FORMAT_UNSUPPORTED. */
   static async read(disk: Disk, directory: string): Promise<SalvagedLog> {
@@ -57,15 +57,15 @@ export class SalvagedLog {
   }
 
   /** Returns the end of the segment's last batch in the WAL, even if that batch is corrupt. */
-  endOf(segment: SegmentPlace): SegmentEnd {
+  endOf(segment: SegmentId): SegmentEnd {
     const floor = this.replayed.floorOf(segment) ?? START;
     const end = this.#ends.get(keyOf(segment)) ?? START;
     return { endOffset: Math.max(floor.endOffset, end.endOffset), bytes: Math.max(floor.bytes, end.bytes) };
   }
 
   /** Returns the maximum number of records that may have followed the segment's last readable batch. */
-  unplacedBehind(segment: SegmentPlace): number {
-    return this.#unplaced - (this.#ends.get(keyOf(segment))?.unplacedBefore ?? 0);
+  unattributedAfter(segment: SegmentId): number {
+    return this.#unattributed - (this.#ends.get(keyOf(segment))?.unplacedBefore ?? 0);
   }
 
   #take(frame: Parameters<ReplayedBatches['take']>[0]): void {
@@ -76,7 +76,7 @@ export class SalvagedLog {
 
   #reaches({ shardUid, epoch, baseOffset, offsetSpan, position, bodyBytes }: BatchHeader): void {
     const bytes = position + BATCH_HEADER_BYTES + bodyBytes;
-    const end = { shardUid, epoch, endOffset: baseOffset + offsetSpan, bytes, unplacedBefore: this.#unplaced };
+    const end = { shardUid, epoch, endOffset: baseOffset + offsetSpan, bytes, unplacedBefore: this.#unattributed };
     this.#ends.set(keyOf(end), end);
   }
 
@@ -105,7 +105,7 @@ export class SalvagedLog {
 
   /** Accounts for unreadable bytes that held an unknown number of records. */
   #missed(bytes: number): void {
-    this.#unplaced += Math.floor(bytes / RECORD_HEADER_BYTES);
+    this.#unattributed += Math.floor(bytes / RECORD_HEADER_BYTES);
   }
 
   #salvageFrame(payload: Buffer, kind: number): void {
@@ -118,9 +118,9 @@ export class SalvagedLog {
     } else if (kind === WAL_KIND.batch || payload.readUInt32BE(0) === BATCH_MAGIC) {
       const recordsMax = Math.floor((payload.length - BATCH_HEADER_BYTES) / RECORD_HEADER_BYTES);
       const span = payload.readUInt32BE(48) === payload.readUInt32BE(52) ? payload.readUInt32BE(52) : recordsMax;
-      const segment = this.#mostLike(payload);
+      const segment = this.#bestMatch(payload);
       const offsetSpan = Math.min(span, recordsMax);
-      if (!segment) this.#unplaced += offsetSpan;
+      if (!segment) this.#unattributed += offsetSpan;
       else
         this.#ends.set(keyOf(segment), {
           ...segment,
@@ -134,12 +134,12 @@ export class SalvagedLog {
    * Guesses the segment of a corrupt header. At least two header fields must match, and no other segment may match as
    * well.
    */
-  #mostLike(header: Buffer) {
-    const said = [header.readUInt32BE(16), header.readUInt32BE(20), readU64(header, 24), readU64(header, 40)];
+  #bestMatch(header: Buffer) {
+    const fields = [header.readUInt32BE(16), header.readUInt32BE(20), readU64(header, 24), readU64(header, 40)];
     const scored = [...this.#ends.values()]
       .map((end) => {
         const { shardUid, epoch, endOffset, bytes } = end;
-        return { end, score: [shardUid, epoch, endOffset, bytes].filter((value, i) => value === said[i]).length };
+        return { end, score: [shardUid, epoch, endOffset, bytes].filter((value, i) => value === fields[i]).length };
       })
       .sort((a, b) => b.score - a.score);
     const [best, second] = scored;
@@ -166,4 +166,4 @@ function payloadLength(bytes: Buffer, at: number): number | undefined {
   return generation > 0 && isFollowed ? length : undefined;
 }
 
-const keyOf = ({ shardUid, epoch }: SegmentPlace) => `${shardUid}/${epoch}`;
+const keyOf = ({ shardUid, epoch }: SegmentId) => `${shardUid}/${epoch}`;

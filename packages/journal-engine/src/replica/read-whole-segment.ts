@@ -26,7 +26,7 @@ export interface PlacedBatch {
  * Yields every batch, then verifies the segment's size and digest. Throws JournalError CORRUPT or StorageError
  * UNAVAILABLE if no reachable disk has the intact data.
  */
-export async function* wholeSegment(segment: Segment, deps: WholeSegmentDeps): AsyncGenerator<PlacedBatch> {
+export async function* readWholeSegment(segment: Segment, deps: WholeSegmentDeps): AsyncGenerator<PlacedBatch> {
   let [position, digest] = [0, 0];
   for await (const placed of placedBatches(segment, deps)) {
     if (placed.header.position !== position) break;

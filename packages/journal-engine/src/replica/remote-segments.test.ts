@@ -9,7 +9,7 @@ import { noPeers, type ReplicaTransport } from '../model/replica-transport.js';
 import { JournalRegistry } from '../registry/journal-registry.js';
 import { Segment } from '../segment/segment.js';
 import { RemoteSegments } from './remote-segments.js';
-import { ReplicaAccess } from './replica-client.js';
+import { ReplicaClient } from './replica-client.js';
 
 const MiB = 2 ** 20;
 /** How long the link needs for the record. */
@@ -34,7 +34,7 @@ function segmentOn(nodes: readonly number[], linkMs: number) {
     },
   };
   const server = { handle: () => Promise.reject(new Error('not here')), accept: () => noSink };
-  const access = new ReplicaAccess({ node: 1, clock, server, transport, timeoutMs: 3_000 });
+  const access = new ReplicaClient({ node: 1, clock, server, transport, timeoutMs: 3_000 });
   const registry = new JournalRegistry(createMemoryMeta({ clock }).connect(), 1);
   const replicas = nodes.map((node) => ({ node, incarnation: 'a' }));
   const record = { epoch: 1, state: 'closed', base: 0, end: 1, bytes: 32 * MiB, generation: 0, replicas } as const;

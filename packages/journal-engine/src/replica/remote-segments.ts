@@ -7,10 +7,10 @@ import { readHeader } from '../batch/batch-format.js';
 import { splitBatches } from '../batch/split-batches.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica } from '../model/meta-records.js';
-import type { ReadPlace, ReplicaAnswer } from '../model/replica-transport.js';
+import type { ReadStart, ReplicaAnswer } from '../model/replica-transport.js';
 import type { JournalRegistry } from '../registry/journal-registry.js';
 import type { Segment } from '../segment/segment.js';
-import type { ReplicaAccess } from './replica-client.js';
+import type { ReplicaClient } from './replica-client.js';
 
 type Refusal = 'damaged' | 'absent';
 
@@ -18,14 +18,14 @@ type Refusal = 'damaged' | 'absent';
  * The fraction of the timeout after which a hedged request goes to the next holder. Long enough that most batches are
  * transferred only once.
  */
-const SILENCE = 0.1;
+const HEDGE_FRACTION = 0.1;
 
 export class RemoteSegments {
-  readonly #access: ReplicaAccess;
+  readonly #access: ReplicaClient;
   readonly #registry: JournalRegistry;
   readonly #clock: Clock;
 
-  constructor(access: ReplicaAccess, registry: JournalRegistry, clock: Clock) {
+  constructor(access: ReplicaClient, registry: JournalRegistry, clock: Clock) {
     this.#access = access;
     this.#registry = registry;
     this.#clock = clock;
@@ -35,12 +35,12 @@ export class RemoteSegments {
    * Returns at least one verified batch, or none at the end of the segment. Throws StorageError FAILED if the data is
    * corrupt on every holder, or UNAVAILABLE if a holder may still have it.
    */
-  async read(segment: Segment, from: ReadPlace, maxBytes: number): Promise<readonly Buffer[]> {
-    const batches = await this.#ask(segment, from, maxBytes);
+  async read(segment: Segment, from: ReadStart, maxBytes: number): Promise<readonly Buffer[]> {
+    const batches = await this.#query(segment, from, maxBytes);
     if (typeof batches === 'object') return batches;
     await this.refresh(segment); // the replicas may have moved
     // Retry with a longer timeout, because the next batch may be as large as the segment.
-    const again = await this.#ask(segment, from, maxBytes, segment.bytes);
+    const again = await this.#query(segment, from, maxBytes, segment.bytes);
     if (typeof again === 'object') return again;
     throw again === 'damaged' ? lost(segment, from) : unavailable(segment);
   }
@@ -66,30 +66,30 @@ export class RemoteSegments {
    * Queries the holders in order, moving on after a rejection or a short delay. The first successful response wins,
    * even from a slow holder. `bytes` is the expected response size, which extends the timeout.
    */
-  async #ask(segment: Segment, from: ReadPlace, maxBytes: number, bytes = 0): Promise<readonly Buffer[] | Refusal> {
+  async #query(segment: Segment, from: ReadStart, maxBytes: number, bytes = 0): Promise<readonly Buffer[] | Refusal> {
     const { holders, shardUid, epoch, generation } = segment;
     const request = { kind: 'read', shardUid, epoch, generation, from, maxBytes } as const;
-    const silenceMs = this.#access.timeoutMs(bytes) * SILENCE;
+    const hedgeMs = this.#access.timeoutMs(bytes) * HEDGE_FRACTION;
     const refusals: Refusal[] = [];
     let asked = 0;
-    let silence: Timer | undefined;
+    let hedgeTimer: Timer | undefined;
     return await new Promise((resolve, reject) => {
-      const askNobodyElse = () => {
+      const stopHedging = () => {
         asked = holders.length;
-        silence?.cancel();
+        hedgeTimer?.cancel();
       };
       const end = (outcome: readonly Buffer[] | Refusal) => {
-        askNobodyElse();
+        stopHedging();
         resolve(outcome);
       };
       const next = () => {
-        silence?.cancel();
+        hedgeTimer?.cancel();
         const holder = holders[asked];
         if (!holder) return;
         asked++;
-        silence = this.#clock.setTimer(silenceMs, next);
+        hedgeTimer = this.#clock.setTimer(hedgeMs, next);
         this.#access
-          .ask(holder, request, bytes)
+          .request(holder, request, bytes)
           .then((answer) => {
             const outcome = outcomeOf(answer, segment);
             if (typeof outcome === 'object') {
@@ -102,7 +102,7 @@ export class RemoteSegments {
             else end(refusals.every((refusal) => refusal === 'damaged') ? 'damaged' : 'absent');
           })
           .catch((error: unknown) => {
-            askNobodyElse();
+            stopHedging();
             reject(error);
           });
       };
@@ -130,7 +130,7 @@ function unavailable({ fileName }: Segment): StorageError {
   );
 }
 
-function lost({ fileName }: Segment, from: ReadPlace): StorageError {
+function lost({ fileName }: Segment, from: ReadStart): StorageError {
   const place = 'offset' in from ? `offset ${from.offset} in ${fileName}` : fileName;
   const message = `${place} is damaged on every disk that holds it; restore the file on one of them`;
   const goOnAt = 'offset' in from ? from.offset + 1 : undefined; // later records may be intact on some replica

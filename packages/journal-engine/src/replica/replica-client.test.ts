@@ -1,15 +1,15 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { noPeers } from '../model/replica-transport.js';
-import { ReplicaAccess } from './replica-client.js';
+import { ReplicaClient } from './replica-client.js';
 
 it('waits for a disk of its own node no longer than for others', async () => {
   const clock = new ManualClock();
   const server = { handle: () => new Promise<never>(() => {}), accept: () => ({ receive: () => {}, ended: () => {} }) };
-  const access = new ReplicaAccess({ node: 1, clock, server, transport: noPeers, timeoutMs: 3_000 });
+  const access = new ReplicaClient({ node: 1, clock, server, transport: noPeers, timeoutMs: 3_000 });
   const request = { kind: 'fence', shardUid: 1, epoch: 1, writerEpoch: 2, baseOffset: 0 } as const;
   let answer: unknown = 'none yet';
-  void access.ask({ node: 1, incarnation: 'a' }, request).then((given) => {
+  void access.request({ node: 1, incarnation: 'a' }, request).then((given) => {
     answer = given;
   });
   await clock.advanceAndSettle(2_900);

@@ -6,7 +6,7 @@ import type { Replica } from '../model/meta-records.js';
 import type { ReplicaAnswer, ReplicaRequest, ReplicaService, ReplicaTransport } from '../model/replica-transport.js';
 import { timeoutFor } from '../model/request-timeout.js';
 
-export interface ReplicaAccessDeps {
+export interface ReplicaClientDeps {
   readonly node: number;
   readonly clock: Clock;
   readonly server: ReplicaService;
@@ -14,10 +14,10 @@ export interface ReplicaAccessDeps {
   readonly timeoutMs: number;
 }
 
-export class ReplicaAccess {
-  readonly #deps: ReplicaAccessDeps;
+export class ReplicaClient {
+  readonly #deps: ReplicaClientDeps;
 
-  constructor(deps: ReplicaAccessDeps) {
+  constructor(deps: ReplicaClientDeps) {
     this.#deps = deps;
   }
 
@@ -35,7 +35,7 @@ export class ReplicaAccess {
    * Sends a request to a disk. Returns undefined if there was no response, in which case the outcome is unknown.
    * `bytes` is the maximum size of the batches sent or returned.
    */
-  async ask(to: Replica, request: ReplicaRequest, bytes = 0): Promise<ReplicaAnswer | undefined> {
+  async request(to: Replica, request: ReplicaRequest, bytes = 0): Promise<ReplicaAnswer | undefined> {
     const { node, clock, server, transport } = this.#deps;
     const timeoutMs = this.timeoutMs(bytes);
     if (to.node === node) {
@@ -51,7 +51,7 @@ export class ReplicaAccess {
   }
 
   /** Sends a request without waiting for the responses. */
-  tell(to: readonly Replica[], request: ReplicaRequest): void {
-    for (const replica of to) void this.ask(replica, request);
+  notify(to: readonly Replica[], request: ReplicaRequest): void {
+    for (const replica of to) void this.request(replica, request);
   }
 }

@@ -14,7 +14,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Wal, WalError } from '@robustmq/wal';
-import { bodyIsIntact, readHeader, summedParts } from '../batch/batch-format.js';
+import { bodyIsIntact, readHeader, walParts } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/producer-table.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { SegmentRecord } from '../model/meta-records.js';
@@ -228,7 +228,7 @@ export class ReplicaStore {
     if (this.#pendingBytes > 0 && this.#pendingBytes + batch.length > this.#options.replicaBytesMax) return 'busy';
     if (this.#deps.state.refusal()) return 'busy';
     try {
-      const { parts, lastCrc } = summedParts(batch);
+      const { parts, lastCrc } = walParts(batch);
       const onDurable = (error?: WalError) => {
         this.#pendingBytes -= batch.length;
         assert(this.#pendingBytes >= 0, 'what is accepted and not durable is counted');

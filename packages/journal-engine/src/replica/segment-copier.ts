@@ -24,10 +24,10 @@ import { isSameDisk } from '../model/placement.js';
 import type { ReplicaAnswer, ReplicaRequest, ReplicaTransport } from '../model/replica-transport.js';
 import { timeoutFor } from '../model/request-timeout.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
-import { draftName, type Segment, type SegmentName, segmentFileName } from '../segment/segment.js';
+import { type Segment, type SegmentName, segmentFileName, tempFileName } from '../segment/segment.js';
 import type { DirectoryFiles } from '../segment/segment-files.js';
 import type { SegmentBytes } from '../segment/segment-scan.js';
-import { holdsAll } from '../segment/verify-segment.js';
+import { verifySegment } from '../segment/verify-segment.js';
 import { LocalReplica, type LocalReplicaOptions } from './local-replica.js';
 import type { ReplicaReader } from './replica-reader.js';
 import { closeReplica, type ReplicaStore } from './replica-store.js';
@@ -61,7 +61,7 @@ export class SegmentCopier {
    * The files that this node has confirmed as complete to a node that may list them in the metadata. Each confirmation
    * has its own symbol.
    */
-  readonly #vouched = new Map<string, symbol>();
+  readonly #confirmed = new Map<string, symbol>();
   readonly #removing = new Set<string>();
   copiedBytes = 0;
 
@@ -86,7 +86,7 @@ export class SegmentCopier {
 
   /** Revokes the confirmation of a replica that no node can list in the metadata any more. */
   takeBack(name: SegmentName): void {
-    this.#vouched.delete(segmentFileName(name));
+    this.#confirmed.delete(segmentFileName(name));
   }
 
   /**
@@ -95,16 +95,17 @@ export class SegmentCopier {
    */
   async takeBackAll(names: readonly SegmentName[], revoke: () => Promise<void>): Promise<void> {
     const files = new Set(names.map(segmentFileName));
-    const said = [...this.#vouched].filter(([file]) => files.has(file));
-    if (said.length === 0) return;
+    const confirmations = [...this.#confirmed].filter(([file]) => files.has(file));
+    if (confirmations.length === 0) return;
     await revoke();
-    for (const [file, word] of said) if (this.#vouched.get(file) === word) this.#vouched.delete(file);
+    for (const [file, confirmation] of confirmations)
+      if (this.#confirmed.get(file) === confirmation) this.#confirmed.delete(file);
   }
 
   /** Returns whether a replica is being copied or has a valid confirmation. */
   keeps(name: SegmentName): boolean {
     const key = segmentFileName(name);
-    return this.#running.has(key) || this.#vouched.has(key);
+    return this.#running.has(key) || this.#confirmed.has(key);
   }
 
   /**
@@ -130,27 +131,27 @@ export class SegmentCopier {
     const { segment } = replica;
     if (segment.bytes < (record.bytes ?? 0)) return { kind: 'not-yet', bytes: segment.bytes };
     if (segment.writtenBytes < (record.bytes ?? 0)) await this.#deps.flush();
-    return (await holdsAll(this.#deps.files, segment, record)) ? { kind: 'done' } : { kind: 'corrupt' };
+    return (await verifySegment(this.#deps.files, segment, record)) ? { kind: 'done' } : { kind: 'corrupt' };
   }
 
   async #fetch({ shardUid, record, sources }: Fetch): Promise<ReplicaAnswer> {
     const { store, files, flush } = this.#deps;
     const known = store.find({ ...record, shardUid });
     await flush();
-    const isHeld = known?.isClosed && !known.isCorrupt && (await holdsAll(files, known.segment, record));
+    const isHeld = known?.isClosed && !known.isCorrupt && (await verifySegment(files, known.segment, record));
     if (!isHeld) {
       const copy = LocalReplica.empty({ ...record, shardUid }, record.base, this.#deps);
       try {
         await this.#copy(copy, record, sources);
       } catch (error) {
-        await files.remove([draftName(copy.segment.fileName)]).catch(() => {}); // otherwise deleted at the next startup
+        await files.remove([tempFileName(copy.segment.fileName)]).catch(() => {}); // otherwise deleted at the next startup
         if (error instanceof JournalError && error.code === 'CORRUPT') return { kind: 'corrupt' };
         return { kind: 'failed', reason: errorMessage(error) };
       }
       assert(copy.segment.bytes === record.bytes, 'a copy that is whole has all bytes of its segment');
       this.#replace(known, copy, record);
     }
-    this.#vouched.set(segmentFileName({ ...record, shardUid }), Symbol('word'));
+    this.#confirmed.set(segmentFileName({ ...record, shardUid }), Symbol('word'));
     return { kind: 'done' };
   }
 
@@ -160,7 +161,7 @@ export class SegmentCopier {
    */
   async #copy({ segment, producers }: LocalReplica, record: SegmentRecord, sources: readonly Replica[]): Promise<void> {
     const { files, state } = this.#deps;
-    const draft = draftName(segment.fileName);
+    const draft = tempFileName(segment.fileName);
     await files.truncate(draft, 0);
     const asked = [...sources];
     while (segment.bytes < (record.bytes ?? 0)) {
@@ -176,7 +177,7 @@ export class SegmentCopier {
     }
     const drafted: SegmentBytes = { read: (_name, into, position) => files.read(draft, into, position) };
     await files.syncAll();
-    if (!(await holdsAll(drafted, segment, record)))
+    if (!(await verifySegment(drafted, segment, record)))
       throw new JournalError('CORRUPT', `what was copied of ${segment.fileName} is damaged`);
     await files.move(draft, segment.fileName);
     await files.syncAll();

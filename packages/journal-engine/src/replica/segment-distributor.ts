@@ -8,13 +8,13 @@ import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk, placeSegment } from '../model/placement.js';
 import { ackQuorum } from '../model/quorum.js';
 import type { NodeDirectory } from '../registry/node-directory.js';
-import type { NodeLife, SegmentCopies } from '../registry/replica-sets.js';
-import type { ReplicaAccess } from './replica-client.js';
+import type { NodeInstance, ReplicaSets } from '../registry/replica-sets.js';
+import type { ReplicaClient } from './replica-client.js';
 
 /** A disk with a complete replica, as confirmed by the given instance of its node. */
 export interface Holder {
   readonly replica: Replica;
-  readonly life: NodeLife;
+  readonly life: NodeInstance;
 }
 
 interface ClosedSegment {
@@ -22,21 +22,21 @@ interface ClosedSegment {
   readonly record: SegmentRecord;
 }
 
-export interface SegmentSpreaderDeps {
+export interface SegmentDistributorDeps {
   readonly clock: Clock;
-  readonly access: ReplicaAccess;
-  readonly copies: SegmentCopies;
+  readonly access: ReplicaClient;
+  readonly copies: ReplicaSets;
   readonly directory: NodeDirectory;
 }
 
 /** Maximum requests for one copy. A copy can outlast a request, and the next request joins it. */
-const ASKS_MAX = 200;
+const REQUESTS_MAX = 200;
 const PAUSE_MS = 100;
 
-export class SegmentSpreader {
-  readonly #deps: SegmentSpreaderDeps;
+export class SegmentDistributor {
+  readonly #deps: SegmentDistributorDeps;
 
-  constructor(deps: SegmentSpreaderDeps) {
+  constructor(deps: SegmentDistributorDeps) {
     this.#deps = deps;
   }
 
@@ -47,7 +47,7 @@ export class SegmentSpreader {
   async spread(source: Replica, segment: ClosedSegment, replication: number): Promise<readonly Holder[]> {
     const { copies, directory } = this.#deps;
     assert(segment.record.state === 'closed', 'others copy what does not change any more');
-    const own = { replica: source, life: await copies.lifeOf(source.node) };
+    const own = { replica: source, life: await copies.instanceOf(source.node) };
     const count = directory.copiesFor(replication);
     assert(count > 0, 'a segment lies on a disk');
     if (count === 1) return [own];
@@ -62,9 +62,9 @@ export class SegmentSpreader {
 
   async #copyTo(replica: Replica, wanted: ClosedSegment & { readonly source: Replica }): Promise<Holder | undefined> {
     const { access, clock, copies } = this.#deps;
-    const life = await copies.lifeOf(replica.node);
-    for (let asked = 0; asked < ASKS_MAX && this.#isLive(replica); asked++) {
-      const answer = await access.ask(replica, { kind: 'fetch', ...wanted }, wanted.record.bytes);
+    const life = await copies.instanceOf(replica.node);
+    for (let asked = 0; asked < REQUESTS_MAX && this.#isLive(replica); asked++) {
+      const answer = await access.request(replica, { kind: 'fetch', ...wanted }, wanted.record.bytes);
       if (answer) return answer.kind === 'done' ? { replica, life } : undefined;
       await pause(clock, PAUSE_MS);
     }

@@ -20,7 +20,7 @@ const BUSY_PAUSE_MAX_MS = 1_000;
 /**
  * Maximum messages in flight, in addition to the largest batch. 16 MiB is more than a disk writes between two syncs.
  */
-const MESSAGES_UNDER_WAY_MAX = 16;
+const MESSAGES_IN_FLIGHT_MAX = 16;
 
 export interface FollowerOwner {
   readonly key: SegmentKey;
@@ -43,8 +43,8 @@ export class Follower implements PushedSegment {
   /** The position of the last resend on this stream. */
   #resentFrom: number | undefined;
   /** The segment's unacknowledged bytes, including unsent ones. */
-  #owedBytes = 0;
-  #owesSinceMs: number | undefined;
+  #unackedBytes = 0;
+  #unackedSinceMs: number | undefined;
   #droppedSinceMs: number | undefined;
   #pause: Timer | undefined;
   #busyPauseMs = BUSY_PAUSE_MS;
@@ -60,19 +60,19 @@ export class Follower implements PushedSegment {
     return this.#owner.key;
   }
 
-  get isServed(): boolean {
+  get isActive(): boolean {
     return this.#droppedSinceMs === undefined;
   }
 
-  get peerOwedBytes(): number {
+  get peerUnackedBytes(): number {
     return this.#push.owedBytes;
   }
 
   get state(): FollowerState {
     return {
       node: this.replica.node,
-      owesSinceMs: this.#owesSinceMs,
-      owedBytes: this.#push.owedBytes,
+      unackedSinceMs: this.#unackedSinceMs,
+      unackedBytes: this.#push.owedBytes,
       largestBytes: this.#push.largestBytes,
       droppedSinceMs: this.#droppedSinceMs,
     };
@@ -80,15 +80,15 @@ export class Follower implements PushedSegment {
 
   /** Sends a new batch of the segment. */
   add({ buffer }: StoredBatch): void {
-    if (!this.isServed) return;
-    this.#owe(buffer.length);
-    this.#owesSinceMs ??= this.#owner.clock.now();
+    if (!this.isActive) return;
+    this.#addUnacked(buffer.length);
+    this.#unackedSinceMs ??= this.#owner.clock.now();
     this.#send();
   }
 
   /** Sends the committed size in an empty frame. */
   sendCommitted(): void {
-    if (this.isServed) this.#sendFrame([]);
+    if (this.isActive) this.#sendFrame([]);
   }
 
   answered(answer: PushAnswer): void {
@@ -117,7 +117,7 @@ export class Follower implements PushedSegment {
 
   /** Restarts the follower's timeout after this process was paused, because the follower may have been paused too. */
   noteStandstill(): void {
-    if (this.#owesSinceMs !== undefined) this.#owesSinceMs = this.#owner.clock.now();
+    if (this.#unackedSinceMs !== undefined) this.#unackedSinceMs = this.#owner.clock.now();
   }
 
   /** Stops replicating to the follower. Its earlier acknowledgements still count. */
@@ -128,29 +128,29 @@ export class Follower implements PushedSegment {
 
   end(): void {
     this.#pause?.cancel();
-    this.#owe(-this.#owedBytes);
+    this.#addUnacked(-this.#unackedBytes);
     this.#sentTo = this.ackedBytes;
     this.#push.remove(this);
   }
 
   #acked(bytes: number): void {
     if (bytes <= this.ackedBytes || bytes > this.#owner.sentBytes) return;
-    this.#owe(-Math.min(this.#owedBytes, bytes - this.ackedBytes));
+    this.#addUnacked(-Math.min(this.#unackedBytes, bytes - this.ackedBytes));
     this.ackedBytes = bytes;
     this.#busyPauseMs = BUSY_PAUSE_MS;
     this.#sentTo = Math.max(this.#sentTo, bytes);
     assert(this.#sentTo <= this.#owner.sentBytes, 'no follower has what was not sent');
-    this.#owesSinceMs = bytes < this.#owner.sentBytes ? this.#owner.clock.now() : undefined;
+    this.#unackedSinceMs = bytes < this.#owner.sentBytes ? this.#owner.clock.now() : undefined;
     this.#send();
     this.#owner.acknowledged();
   }
 
   /** Sends unsent batches, up to the in-flight limit. */
   #send(): void {
-    if (!this.isServed || this.#pause || this.#sentTo === this.#owner.sentBytes) return;
+    if (!this.isActive || this.#pause || this.#sentTo === this.#owner.sentBytes) return;
     assert(this.#sentTo >= this.ackedBytes, 'what a follower has was sent to it');
     const { messageBytes, largestBytes } = this.#push;
-    const sentToMax = this.ackedBytes + largestBytes + MESSAGES_UNDER_WAY_MAX * messageBytes;
+    const sentToMax = this.ackedBytes + largestBytes + MESSAGES_IN_FLIGHT_MAX * messageBytes;
     let batches: Buffer[] = [];
     let bytes = 0;
     for (const { position, buffer } of this.#owner.batchesFrom(this.#sentTo)) {
@@ -170,13 +170,13 @@ export class Follower implements PushedSegment {
   /** Schedules a resend. `end` is the replica's accepted end. */
   #resendLater(reason: RefusalReason, end: number): void {
     if (this.#pause) return;
-    const place = () => Math.max(this.ackedBytes, Math.min(end, this.#sentTo));
+    const position = () => Math.max(this.ackedBytes, Math.min(end, this.#sentTo));
     // A rejection of a message sent before the last resend requests the same position again.
-    const mayWait = reason === 'busy' || place() === this.#resentFrom;
+    const mayWait = reason === 'busy' || position() === this.#resentFrom;
     this.#pause = this.#owner.clock.setTimer(mayWait ? this.#busyPauseMs : 0, () => {
       this.#pause = undefined;
       if (mayWait) this.#busyPauseMs = Math.min(2 * this.#busyPauseMs, BUSY_PAUSE_MAX_MS);
-      this.#resentFrom = place();
+      this.#resentFrom = position();
       this.#resendFrom(this.#resentFrom);
     });
   }
@@ -187,8 +187,8 @@ export class Follower implements PushedSegment {
     this.#send();
   }
 
-  #owe(bytes: number): void {
-    this.#owedBytes += bytes;
+  #addUnacked(bytes: number): void {
+    this.#unackedBytes += bytes;
     this.#push.owe(bytes);
   }
 

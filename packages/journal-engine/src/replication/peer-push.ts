@@ -42,7 +42,7 @@ export class PeerPush {
   #gathered: PushFrame[] = [];
   #pause: Timer | undefined;
   #closed = false;
-  #owedBytes = 0;
+  #unackedBytes = 0;
   #largestBytes = 0;
 
   constructor(to: Replica, deps: PeerPushDeps) {
@@ -57,7 +57,7 @@ export class PeerPush {
 
   /** The unacknowledged bytes of all segments. */
   get owedBytes(): number {
-    return this.#owedBytes;
+    return this.#unackedBytes;
   }
 
   /** The size of the largest batch since the peer was last caught up. */
@@ -67,9 +67,9 @@ export class PeerPush {
 
   /** Adjusts the unacknowledged bytes: positive for a new batch, negative for acknowledged or abandoned bytes. */
   owe(bytes: number): void {
-    this.#owedBytes += bytes;
-    assert(this.#owedBytes >= 0, 'what a follower owes is counted');
-    this.#largestBytes = this.#owedBytes > 0 ? Math.max(this.#largestBytes, bytes) : 0;
+    this.#unackedBytes += bytes;
+    assert(this.#unackedBytes >= 0, 'what a follower owes is counted');
+    this.#largestBytes = this.#unackedBytes > 0 ? Math.max(this.#largestBytes, bytes) : 0;
   }
 
   get isIdle(): boolean {
@@ -83,7 +83,7 @@ export class PeerPush {
 
   remove(segment: PushedSegment): void {
     if (this.#segments.get(nameOf(segment.key)) === segment) this.#segments.delete(nameOf(segment.key));
-    assert(this.#segments.size > 0 || this.#owedBytes === 0, 'nothing is owed for segments that are gone');
+    assert(this.#segments.size > 0 || this.#unackedBytes === 0, 'nothing is owed for segments that are gone');
   }
 
   send(frame: PushFrame): void {

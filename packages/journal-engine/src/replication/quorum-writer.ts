@@ -67,10 +67,10 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #followers: readonly Follower[] = [];
   #uncommitted: Uncommitted[] = [];
   /** The batches that followers may still need, in position order. */
-  #kept: StoredBatch[] = [];
+  #retained: StoredBatch[] = [];
   #sentBytes = 0;
   #end: SegmentEnd;
-  #toldBytes = 0;
+  #announcedBytes = 0;
 
   constructor({ log, local, replicas, replication }: QuorumOf, deps: QuorumWriterDeps) {
     this.replication = replication;
@@ -126,7 +126,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   get isUnderReplicated(): boolean {
-    return this.#followers.some(({ isServed }) => !isServed);
+    return this.#followers.some(({ isActive: isServed }) => !isServed);
   }
 
   send(batch: StoredBatch, waiting: WaitingAppends): void {
@@ -137,29 +137,31 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     assert(batch.segment === this.#segment, 'a batch belongs to the segment that is written');
     this.#uncommitted.push({ batch, ...waiting });
     if (this.#state === 'frozen') return; // the batch moves to the next segment
-    this.#kept.push(batch);
+    this.#retained.push(batch);
     assert(batch.position === this.#sentBytes, 'batches are sent one behind the other');
     this.#sentBytes = batch.position + batch.buffer.length;
     this.#deps.writer.write(this.#log, batch, (error) => this.#settledHere(batch, error));
     for (const follower of this.#followers) follower.add(batch);
-    if (this.#followers.some(({ peerOwedBytes }) => peerOwedBytes > this.#deps.limits.followerBytesMax))
+    if (
+      this.#followers.some(({ peerUnackedBytes: peerOwedBytes }) => peerOwedBytes > this.#deps.limits.followerBytesMax)
+    )
       this.#dropOverdue();
   }
 
   *batchesFrom(position: number): Iterable<StoredBatch> {
     let low = 0;
-    let high = this.#kept.length;
+    let high = this.#retained.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (at(this.#kept, middle).position < position) low = middle + 1;
+      if (at(this.#retained, middle).position < position) low = middle + 1;
       else high = middle;
     }
-    for (let i = low; i < this.#kept.length; i++) yield at(this.#kept, i);
+    for (let i = low; i < this.#retained.length; i++) yield at(this.#retained, i);
   }
 
   acknowledged(): void {
     this.#advance();
-    this.#trimKept();
+    this.#trimRetained();
   }
 
   /** Called when a replica reports a higher epoch, which means that another node has taken over. */
@@ -185,7 +187,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     for (const follower of this.#followers) follower.end();
     for (const waiting of this.#uncommitted) this.#reject(waiting, error);
     this.#uncommitted = [];
-    this.#kept = [];
+    this.#retained = [];
     this.#log.abandon(error);
   }
 
@@ -202,23 +204,23 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   tend(placeableLive: number): 'stay' | 'roll' {
     this.#dropOverdue();
     if (this.#state !== 'open') return 'stay';
-    if (this.#toldBytes < this.committedBytes && this.#sentBytes === this.committedBytes) {
-      this.#toldBytes = this.committedBytes;
+    if (this.#announcedBytes < this.committedBytes && this.#sentBytes === this.committedBytes) {
+      this.#announcedBytes = this.committedBytes;
       for (const follower of this.#followers) follower.sendCommitted();
     }
     const followers = this.#followers.map(({ state }) => state);
-    const question = { followers, quorum: this.needed, placeableLive, now: this.#now() };
-    return shouldRoll(question, this.#deps.limits) ? 'roll' : 'stay';
+    const input = { followers, quorum: this.needed, placeableLive, now: this.#now() };
+    return shouldRoll(input, this.#deps.limits) ? 'roll' : 'stay';
   }
 
   /** Drops followers that are overdue and not needed for a quorum. */
   #dropOverdue(): void {
     const now = this.#now();
     for (const follower of this.#followers) {
-      const serving = 1 + this.#followers.filter(({ isServed }) => isServed).length;
+      const serving = 1 + this.#followers.filter(({ isActive: isServed }) => isServed).length;
       if (serving > this.needed && isOverdue(follower.state, this.#deps.limits, now)) follower.drop();
     }
-    this.#trimKept();
+    this.#trimRetained();
   }
 
   #now(): Moment {
@@ -234,8 +236,10 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   /** Which replicas still lack committed batches. The segment cannot be closed until the local disk has them. */
   get completeness(): 'waits for this disk' | 'waits for followers' | 'complete' {
     if (this.#segment.bytes < this.committedBytes) return 'waits for this disk';
-    const whole = this.#followers.every(({ isServed, ackedBytes }) => !isServed || ackedBytes >= this.committedBytes);
-    return whole ? 'complete' : 'waits for followers';
+    const complete = this.#followers.every(
+      ({ isActive: isServed, ackedBytes }) => !isServed || ackedBytes >= this.committedBytes,
+    );
+    return complete ? 'complete' : 'waits for followers';
   }
 
   /** Returns the metadata record that closes the frozen segment. */
@@ -243,8 +247,8 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     assert(this.#state === 'frozen', 'only a frozen segment has an end');
     const { bytes } = this.#end;
     assert(this.#segment.bytes >= bytes, 'the writer has all of what it closes');
-    const whole = this.#followers.filter(({ ackedBytes }) => ackedBytes >= bytes).map(({ replica }) => replica);
-    const replicas = [this.#deps.self, ...whole];
+    const complete = this.#followers.filter(({ ackedBytes }) => ackedBytes >= bytes).map(({ replica }) => replica);
+    const replicas = [this.#deps.self, ...complete];
     assert(replicas.length >= this.needed, 'a segment is closed on as many disks as acknowledged it');
     return closedRecordAt(this.#segment, { ...this.#end, firstTimestampMs: this.#segment.firstTimestampMs }, replicas);
   }
@@ -259,9 +263,9 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     for (const follower of this.#followers) follower.end();
     old.writer = undefined;
     this.#uncommitted = [];
-    this.#kept = [];
+    this.#retained = [];
     this.#sentBytes = 0;
-    this.#toldBytes = 0;
+    this.#announcedBytes = 0;
     this.#segment = local.segment;
     this.#local = local;
     this.#replicas = replicas;
@@ -312,19 +316,19 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
       this.#local.committedBytes = this.#end.bytes; // before any append is acknowledged
       this.#log.commits.committed(batch, next);
     }
-    this.#trimKept();
+    this.#trimRetained();
   }
 
-  #trimKept(): void {
-    const served = this.#followers.filter(({ isServed }) => isServed);
+  #trimRetained(): void {
+    const served = this.#followers.filter(({ isActive: isServed }) => isServed);
     const needed = Math.min(this.committedBytes, ...served.map(({ ackedBytes }) => ackedBytes));
     let gone = 0;
-    while (gone < this.#kept.length) {
-      const { position, buffer } = at(this.#kept, gone);
+    while (gone < this.#retained.length) {
+      const { position, buffer } = at(this.#retained, gone);
       if (position + buffer.length > needed) break;
       gone++;
     }
-    if (gone > 0) this.#kept.splice(0, gone);
+    if (gone > 0) this.#retained.splice(0, gone);
   }
 
   #reject({ appends, bytes }: WaitingAppends, error: StorageError): void {

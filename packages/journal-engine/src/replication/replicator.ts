@@ -25,7 +25,7 @@ import { isLate } from '../model/pause-detection.js';
 import { countLive, countReliable, hasLeft, isSameDisk, type NodeView, placeSegment } from '../model/placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
 import type { NodeDirectory } from '../registry/node-directory.js';
-import type { ReplicaAccess } from '../replica/replica-client.js';
+import type { ReplicaClient } from '../replica/replica-client.js';
 import { Segment } from '../segment/segment.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { HomeDisk, ShardHandle, ShardMap } from '../shard/shard-map.js';
@@ -43,7 +43,7 @@ export interface ReplicatorDeps {
   readonly logger: Logger;
   readonly prng: Prng;
   readonly shards: ShardMap;
-  readonly access: ReplicaAccess;
+  readonly access: ReplicaClient;
   readonly directory: NodeDirectory;
   readonly transport: ReplicaTransport;
   /** Called when a segment has been closed. */
@@ -78,7 +78,7 @@ export class Replicator {
   /** The writers that roll as soon as their segment has a committed record. */
   readonly #due = new WeakSet<QuorumWriter>();
   /** The writers whose delayed roll has already been logged. */
-  readonly #saidToWait = new WeakSet<QuorumWriter>();
+  readonly #loggedDelay = new WeakSet<QuorumWriter>();
   /** The shards queued to roll to a better replica set. */
   #toMove: ShardHandle[] = [];
   #moving = 0;
@@ -113,7 +113,7 @@ export class Replicator {
     const dueMs = clock.now() + tendIntervalMs;
     this.#timer = clock.setTimer(tendIntervalMs, () => {
       if (isLate(clock, dueMs)) for (const quorum of this.#quorums.values()) quorum.noteStandstill();
-      this.#tend();
+      this.#checkWriters();
       if (!this.#stopped) this.start();
     });
   }
@@ -185,7 +185,7 @@ export class Replicator {
       const replicas = await this.#deps.directory.place(handle.disk.replica, quorum.replication);
       if (replicas && isWorthIt(quorum, replicas)) await this.#rollTo(handle, quorum, replicas);
     } catch (error) {
-      this.#sayWaiting(quorum, handle.log, `the next segment waits: ${errorMessage(error)}`);
+      this.#logDelay(quorum, handle.log, `the next segment waits: ${errorMessage(error)}`);
     } finally {
       this.#rolling.delete(quorum);
     }
@@ -215,17 +215,17 @@ export class Replicator {
     if (isEmpty) disk.store.forget(old);
     quorum.continueIn(local, replicas);
     this.#due.delete(quorum);
-    this.#saidToWait.delete(quorum);
+    this.#loggedDelay.delete(quorum);
     this.rolls++;
     if (isEmpty) return;
-    this.#deps.access.tell(before, { kind: 'close', shardUid: log.uid, record: closed });
+    this.#deps.access.notify(before, { kind: 'close', shardUid: log.uid, record: closed });
     this.#deps.closed(handle);
   }
 
   /** Logs a delayed roll once, however often it is retried. */
-  #sayWaiting(quorum: QuorumWriter, { id: shard }: ShardLog, what: string): void {
-    if (this.#saidToWait.has(quorum)) return;
-    this.#saidToWait.add(quorum);
+  #logDelay(quorum: QuorumWriter, { id: shard }: ShardLog, what: string): void {
+    if (this.#loggedDelay.has(quorum)) return;
+    this.#loggedDelay.add(quorum);
     this.#deps.logger.warn({ shard }, what);
   }
 
@@ -265,16 +265,16 @@ export class Replicator {
         return quorum.state === 'frozen' ? open : undefined; // the writer may have been deposed meanwhile
       } catch (error) {
         if (error instanceof JournalError && error.code === 'FENCED') quorum.depose();
-        else this.#sayWaiting(quorum, log, `a segment waits for meta to close it: ${errorMessage(error)}`);
+        else this.#logDelay(quorum, log, `a segment waits for meta to close it: ${errorMessage(error)}`);
       }
       await pause(this.#deps.clock, backoff.nextDelayMs());
     }
     return undefined;
   }
 
-  #tend(): void {
+  #checkWriters(): void {
     const nodes = this.#deps.directory.known;
-    const taking = nodes.filter(takesRecords);
+    const writable = nodes.filter(isWritable);
     /** Placements are cached by disk and replica count, because this node may write thousands of shards. */
     const placements = new Map<string, readonly Replica[] | undefined>();
     this.#toMove = [];
@@ -287,10 +287,10 @@ export class Replicator {
       }
       const count = this.#deps.directory.copiesFor(quorum.replication);
       const { replica } = handle.disk;
-      const place = `${replica.incarnation}/${count}`;
-      if (!placements.has(place)) placements.set(place, placeSegment(replica, nodes, count));
-      const replicas = placements.get(place);
-      if (quorum.tend(countLive(replicas ?? [], taking)) === 'roll') void this.#roll(handle, isBegun);
+      const cacheKey = `${replica.incarnation}/${count}`;
+      if (!placements.has(cacheKey)) placements.set(cacheKey, placeSegment(replica, nodes, count));
+      const replicas = placements.get(cacheKey);
+      if (quorum.tend(countLive(replicas ?? [], writable)) === 'roll') void this.#roll(handle, isBegun);
       else if (this.#due.has(quorum) && quorum.hasCommitted) void this.roll(handle);
       else if (replicas && this.#isBetter(quorum, replicas)) this.#toMove.push(handle);
     }
@@ -306,9 +306,9 @@ export class Replicator {
   #isBetter(quorum: QuorumWriter, replicas: readonly Replica[]): boolean {
     const nodes = this.#deps.directory.known;
     if (countLive(quorum.replicas, nodes) < quorum.needed) return true; // a new set always has a quorum
-    const taking = nodes.filter(takesRecords);
+    const writable = nodes.filter(isWritable);
     const isBetter =
-      countReliable(replicas, taking) > countReliable(quorum.replicas, taking) ||
+      countReliable(replicas, writable) > countReliable(quorum.replicas, writable) ||
       quorum.replicas.some((replica) => hasLeft(replica, nodes));
     return isBetter && quorum.lagBytes <= MOVED_BYTES_MAX;
   }
@@ -351,7 +351,7 @@ export class Replicator {
   }
 }
 
-function takesRecords({ full }: NodeView): boolean {
+function isWritable({ full }: NodeView): boolean {
   return !full;
 }
 

@@ -5,8 +5,8 @@ const limits = { followerSilenceMs: 5_000, followerBytesMax: 1_000, degradedMs: 
 const at = (nowMs: number) => ({ nowMs, uncommittedBytes: 100 });
 const follower = (change: Partial<FollowerState> = {}): FollowerState => ({
   node: 2,
-  owesSinceMs: undefined,
-  owedBytes: 0,
+  unackedSinceMs: undefined,
+  unackedBytes: 0,
   largestBytes: 0,
   droppedSinceMs: undefined,
   ...change,
@@ -15,16 +15,16 @@ const follower = (change: Partial<FollowerState> = {}): FollowerState => ({
 describe('a slow replica', () => {
   it('is overdue after a silence or over its budget', () => {
     expect(isOverdue(follower(), limits, at(99_999))).toBe(false);
-    expect(isOverdue(follower({ owesSinceMs: 1_000 }), limits, at(5_999))).toBe(false);
-    expect(isOverdue(follower({ owesSinceMs: 1_000 }), limits, at(6_000))).toBe(true);
-    expect(isOverdue(follower({ owedBytes: 1_100 }), limits, at(0))).toBe(false);
-    expect(isOverdue(follower({ owedBytes: 1_101 }), limits, at(0))).toBe(true);
-    expect(isOverdue(follower({ owesSinceMs: 0, droppedSinceMs: 5_000 }), limits, at(60_000))).toBe(false);
+    expect(isOverdue(follower({ unackedSinceMs: 1_000 }), limits, at(5_999))).toBe(false);
+    expect(isOverdue(follower({ unackedSinceMs: 1_000 }), limits, at(6_000))).toBe(true);
+    expect(isOverdue(follower({ unackedBytes: 1_100 }), limits, at(0))).toBe(false);
+    expect(isOverdue(follower({ unackedBytes: 1_101 }), limits, at(0))).toBe(true);
+    expect(isOverdue(follower({ unackedSinceMs: 0, droppedSinceMs: 5_000 }), limits, at(60_000))).toBe(false);
   });
 
   it('has the time that a large record takes', () => {
     const bytes = 65 * 2 ** 20;
-    const large = follower({ owesSinceMs: 0, largestBytes: bytes, owedBytes: bytes });
+    const large = follower({ unackedSinceMs: 0, largestBytes: bytes, unackedBytes: bytes });
     const roomy = { ...limits, followerBytesMax: bytes };
     expect(isOverdue(large, roomy, at(30_000))).toBe(false);
     expect(isOverdue(large, roomy, at(40_000))).toBe(true);

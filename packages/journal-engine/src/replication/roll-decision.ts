@@ -13,9 +13,9 @@ import { timeoutFor } from '../model/request-timeout.js';
 export interface FollowerState {
   readonly node: number;
   /** The monotonic time since which an acknowledgement is outstanding, if any. */
-  readonly owesSinceMs: number | undefined;
+  readonly unackedSinceMs: number | undefined;
   /** Bytes sent but not acknowledged. */
-  readonly owedBytes: number;
+  readonly unackedBytes: number;
   /** The size of the largest in-flight batch, which can delay the acknowledgements of smaller ones. */
   readonly largestBytes: number;
   /** When the follower was dropped, or undefined if it is active. */
@@ -39,12 +39,14 @@ export interface RollLimits {
  */
 export function isOverdue(follower: FollowerState, limits: RollLimits, now: Moment): boolean {
   if (follower.droppedSinceMs !== undefined) return false;
-  if (follower.owedBytes > limits.followerBytesMax + now.uncommittedBytes) return true;
-  const { owesSinceMs, largestBytes } = follower;
-  return owesSinceMs !== undefined && now.nowMs - owesSinceMs >= timeoutFor(limits.followerSilenceMs, largestBytes);
+  if (follower.unackedBytes > limits.followerBytesMax + now.uncommittedBytes) return true;
+  const { unackedSinceMs, largestBytes } = follower;
+  return (
+    unackedSinceMs !== undefined && now.nowMs - unackedSinceMs >= timeoutFor(limits.followerSilenceMs, largestBytes)
+  );
 }
 
-export interface RollQuestion {
+export interface RollInput {
   readonly followers: readonly FollowerState[];
   /** The acknowledgement quorum, including the writer's own replica. */
   readonly quorum: number;
@@ -53,7 +55,7 @@ export interface RollQuestion {
   readonly now: Moment;
 }
 
-export function shouldRoll({ followers, quorum, placeableLive, now }: RollQuestion, limits: RollLimits): boolean {
+export function shouldRoll({ followers, quorum, placeableLive, now }: RollInput, limits: RollLimits): boolean {
   assert(quorum > 0, 'the writer itself acknowledges');
   const { nowMs } = now;
   const failing = followers.filter(

@@ -29,12 +29,12 @@ export interface CompactionRun {
 }
 
 /** The ratio of newer to older bytes at which an older segment joins a run. Same as Kafka's default dirty ratio. */
-const NEWER_MIN = 0.5;
+const DIRTY_RATIO_MIN = 0.5;
 /**
  * The idle time before a full merge, as a multiple of the tombstone retention. It exceeds 1 so that a shard with
  * constant deletions is not rewritten constantly.
  */
-const STILL_FOR = 1.5;
+const IDLE_FACTOR = 1.5;
 
 /** Returns the next run of segments to compact, or undefined if none is worthwhile. */
 export function compactionRun(
@@ -42,12 +42,12 @@ export function compactionRun(
   { nowMs, tombstoneMs }: CompactionTimes,
 ): CompactionRun | undefined {
   assert(tombstoneMs >= 0, 'a tombstone is kept for a time');
-  const stillMs = nowMs - tombstoneMs * STILL_FOR;
-  const lastStill = segments.findLastIndex(
+  const idleBeforeMs = nowMs - tombstoneMs * IDLE_FACTOR;
+  const lastIdle = segments.findLastIndex(
     ({ lastTimestampMs, oldestTombstoneMs = nowMs }, at) =>
-      oldestTombstoneMs < stillMs || (at > 0 && lastTimestampMs < stillMs),
+      oldestTombstoneMs < idleBeforeMs || (at > 0 && lastTimestampMs < idleBeforeMs),
   );
-  if (lastStill >= 0) return { from: 0, to: lastStill + 1 };
+  if (lastIdle >= 0) return { from: 0, to: lastIdle + 1 };
   return newestRun(segments);
 }
 
@@ -58,7 +58,7 @@ function newestRun(segments: readonly CompactableSegment[]): CompactionRun | und
   let from = segments.length;
   for (let newer = 0; from > 0; from--) {
     const { bytes } = at(segments, from - 1);
-    if (from < segments.length && newer < bytes * NEWER_MIN) break;
+    if (from < segments.length && newer < bytes * DIRTY_RATIO_MIN) break;
     newer += bytes;
   }
   const isNew = from === 0 && segments[0]?.generation === 0;

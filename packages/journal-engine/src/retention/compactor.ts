@@ -20,19 +20,19 @@ import { StoredProducers } from '../batch/producer-table.js';
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { JournalDisks } from '../disk/journal-disks.js';
 import { JournalError } from '../model/errors.js';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 import type { JournalRegistry, RegisteredSegment } from '../registry/journal-registry.js';
-import { countAtOnce } from '../registry/meta-operations.js';
-import type { NodeLife } from '../registry/replica-sets.js';
+import { countPerTransaction } from '../registry/meta-operations.js';
+import type { NodeInstance } from '../registry/replica-sets.js';
 import { LocalReplica } from '../replica/local-replica.js';
-import type { SegmentSpreader } from '../replica/segment-distributor.js';
+import type { SegmentDistributor } from '../replica/segment-distributor.js';
 import { closedRecord } from '../segment/closed-segment-record.js';
-import { draftName, filesOfSegment, type Segment, type SegmentName, segmentFileName } from '../segment/segment.js';
+import { filesOfSegment, type Segment, type SegmentName, segmentFileName, tempFileName } from '../segment/segment.js';
 import type { Roller } from '../shard/segment-roller.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { ShardHandle } from '../shard/shard-map.js';
 import { compactionRun } from './compaction-plan.js';
-import { type MergeOf, SegmentMerger, type SegmentMergerDeps } from './segment-merger.js';
+import { type MergeInput, SegmentMerger, type SegmentMergerDeps } from './segment-merger.js';
 import type { ShardTrimmer } from './shard-trimmer.js';
 
 export interface CompactorDeps extends Omit<SegmentMergerDeps, 'isStopped'> {
@@ -40,7 +40,7 @@ export interface CompactorDeps extends Omit<SegmentMergerDeps, 'isStopped'> {
   readonly logger: Logger;
   readonly registry: JournalRegistry;
   readonly disks: JournalDisks;
-  readonly spreader: SegmentSpreader;
+  readonly spreader: SegmentDistributor;
   readonly roller: Roller;
   readonly trimmer: ShardTrimmer;
 }
@@ -59,7 +59,7 @@ export class Compactor {
 
   constructor(deps: CompactorDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
     this.#merger = new SegmentMerger({ ...deps, isStopped: () => this.#stopped });
   }
 
@@ -86,7 +86,7 @@ export class Compactor {
     await Promise.all(this.#running.values());
   }
 
-  #runOf({ log, registration }: ShardHandle): MergeOf | undefined {
+  #runOf({ log, registration }: ShardHandle): MergeInput | undefined {
     const { replication = 1 } = registration.current.record;
     const nowMs = this.#deps.clock.wallTime();
     const { tombstoneMs = TOMBSTONE_MS } = log.config;
@@ -95,7 +95,7 @@ export class Compactor {
     if (!run) return undefined;
     const all = segments.slice(run.from, run.to);
     assert(all.length > 0, 'a run has a segment');
-    const atOnce = countAtOnce(all.map(() => replication));
+    const atOnce = countPerTransaction(all.map(() => replication));
     assert(atOnce > 0, 'a segment fits into a transaction');
     return { segments: all.slice(0, atOnce), expiredBeforeMs: run.from === 0 ? nowMs - tombstoneMs : 0 };
   }
@@ -114,12 +114,12 @@ export class Compactor {
     return segments.slice(0, stop < 0 ? segments.length : stop);
   }
 
-  async #compact(handle: ShardHandle, run: MergeOf): Promise<void> {
+  async #compact(handle: ShardHandle, run: MergeInput): Promise<void> {
     const name = await this.#newName(handle, at(run.segments, run.segments.length - 1));
     if (!name) return;
     const disk = this.#deps.disks.next;
     if (!disk) throw new JournalError('FAILED', 'no disk of this node works');
-    const made = await this.#make(handle, { name, disk }, run);
+    const made = await this.#writeMerged(handle, { name, disk }, run);
     const outcome = await this.#replace(handle, run.segments, made);
     if (outcome === 'changed') return await discard(made);
     if (outcome === 'unknown') return; // the metadata may list the file; the next startup or writer resolves this
@@ -135,7 +135,7 @@ export class Compactor {
     const { registry } = this.#deps;
     return await registration.exclusively(async () => {
       const from = await registry.findSegment(log.uid, last.epoch);
-      if (!from || !isOf(last)(from)) return undefined;
+      if (!from || !isRecordOf(last)(from)) return undefined;
       const generation = await registry.copies.beginGeneration(registration.current, from);
       return generation === undefined ? undefined : { shardUid: log.uid, epoch: last.epoch, generation };
     });
@@ -144,8 +144,12 @@ export class Compactor {
   /**
    * Writes the merged segment and resolves when it is synced on a quorum of disks. Deletes the local file on failure.
    */
-  async #make({ log, registration }: ShardHandle, place: Place, run: MergeOf): Promise<Made> {
-    const { name, disk } = place;
+  async #writeMerged(
+    { log, registration }: ShardHandle,
+    target: OutputTarget,
+    run: MergeInput,
+  ): Promise<MergedSegment> {
+    const { name, disk } = target;
     const { files, store, replica: source } = disk;
     const { replication = 1 } = registration.current.record;
     try {
@@ -157,9 +161,9 @@ export class Compactor {
         replication,
       );
       merged.noteHolders(holders.slice(1).map(({ replica }) => replica));
-      return { ...place, merged, lives: holders.map(({ life }) => life) };
+      return { ...target, merged, lives: holders.map(({ life }) => life) };
     } catch (error) {
-      await discard(place);
+      await discard(target);
       throw error;
     }
   }
@@ -167,7 +171,7 @@ export class Compactor {
   async #replace(
     handle: ShardHandle,
     gone: readonly Segment[],
-    made: Made,
+    made: MergedSegment,
   ): Promise<'replaced' | 'changed' | 'unknown'> {
     let outcome: 'replaced' | 'changed' = 'changed';
     const settled = await this.#deps.roller.untilDone(handle, async () => {
@@ -180,46 +184,46 @@ export class Compactor {
   #tryToReplace(
     { log, registration }: ShardHandle,
     gone: readonly Segment[],
-    made: Made,
+    made: MergedSegment,
   ): Promise<'replaced' | 'changed'> {
     const { registry } = this.#deps;
     const { merged, disk, lives } = made;
     return registration.exclusively(async () => {
       const chain = await registry.segmentsOf(log.uid);
-      const found = gone.flatMap((segment) => chain.find(isOf(segment)) ?? []);
+      const found = gone.flatMap((segment) => chain.find(isRecordOf(segment)) ?? []);
       const record = closedRecord(merged, disk.replica, ...merged.holders);
       if (found.length === gone.length)
         await registry.copies.merge({ shard: registration.current, gone: found, merged: record, lives });
       // Read the outcome back, because an earlier attempt whose response was lost may have succeeded and made this one
       // fail.
       const now = await registry.findSegment(log.uid, merged.epoch);
-      if (!now || !isOf(merged)(now)) return 'changed';
+      if (!now || !isRecordOf(merged)(now)) return 'changed';
       log.replaceSegments(gone, merged);
       return 'replaced';
     });
   }
 }
 
-async function discard({ name, disk: { store, files } }: Place): Promise<void> {
+async function discard({ name, disk: { store, files } }: OutputTarget): Promise<void> {
   store.forget(name);
   const file = segmentFileName(name);
-  await files.remove([draftName(file), ...filesOfSegment(file)]);
+  await files.remove([tempFileName(file), ...filesOfSegment(file)]);
 }
 
 /** A segment name and the local disk that gets the file. */
-interface Place {
+interface OutputTarget {
   readonly name: SegmentName;
   readonly disk: JournalDisk;
 }
 
 /** A merged segment that is synced on a quorum but not yet in the metadata. */
-interface Made extends Place {
+interface MergedSegment extends OutputTarget {
   readonly merged: Segment;
-  readonly lives: readonly NodeLife[];
+  readonly lives: readonly NodeInstance[];
 }
 
 /** Returns a predicate that matches the metadata record of exactly this segment content. */
-const isOf =
+const isRecordOf =
   ({ epoch, generation, digest }: Segment) =>
   ({ record }: RegisteredSegment): boolean =>
     record.state === 'closed' && record.epoch === epoch && record.generation === generation && record.digest === digest;

@@ -5,19 +5,19 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/rounds';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 import type { Roller } from '../shard/segment-roller.js';
 import type { ShardHandle, ShardMap } from '../shard/shard-map.js';
 import type { Compactor } from './compactor.js';
 import type { ShardTrimmer } from './shard-trimmer.js';
 
-export interface RetentionRoundsOptions {
+export interface RetentionSchedulerOptions {
   readonly retentionIntervalMs: number;
   readonly segmentAgeMs: number;
   readonly compactSegmentAgeMs: number;
 }
 
-export interface RetentionRoundsDeps {
+export interface RetentionSchedulerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shards: ShardMap;
@@ -26,17 +26,17 @@ export interface RetentionRoundsDeps {
   readonly compactor: Compactor;
 }
 
-export class RetentionRounds {
-  readonly #deps: RetentionRoundsDeps;
-  readonly #options: RetentionRoundsOptions;
+export class RetentionScheduler {
+  readonly #deps: RetentionSchedulerDeps;
+  readonly #options: RetentionSchedulerOptions;
   readonly #failures: LimitedLog;
   readonly #sizeChecks = new Set<ShardHandle>();
   readonly rounds: Rounds;
 
-  constructor(options: RetentionRoundsOptions, deps: RetentionRoundsDeps) {
+  constructor(options: RetentionSchedulerOptions, deps: RetentionSchedulerDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
     this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.retentionIntervalMs });
   }
 

@@ -13,7 +13,7 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { extendDigest } from '../batch/batch-format.js';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
 import { scanSegment } from '../segment/segment-scan.js';
@@ -53,7 +53,7 @@ export class Scrubber {
   constructor(options: ScrubberOptions, deps: ScrubberDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }
 
   start(): void {
@@ -123,7 +123,7 @@ export class Scrubber {
       digest = extendDigest(digest, step.batch);
       end = step.header.baseOffset + step.header.offsetSpan;
       position = step.position + step.batch.length;
-      await this.#keepPace(step.batch.length);
+      await this.#throttle(step.batch.length);
     }
     if (damaged) segment.markCorrupt(end, segment.endOffset);
     const whole = position === segment.bytes && digest === segment.digest;
@@ -131,7 +131,7 @@ export class Scrubber {
     if (!whole && segment.corrupt.length === 0) segment.markCorrupt(segment.baseOffset, segment.endOffset);
   }
 
-  async #keepPace(bytes: number): Promise<void> {
+  async #throttle(bytes: number): Promise<void> {
     this.scrubbedBytes += bytes;
     this.#unpaced += bytes;
     if (this.#unpaced < STRIDE_BYTES || this.#ended.signal.aborted) return;

@@ -15,8 +15,8 @@ import { BATCH_HEADER_BYTES, type BatchHeader, writeBatchHeader } from '../batch
 import { StoredProducers } from '../batch/producer-table.js';
 import { writeSidecar } from '../disk/flusher.js';
 import { JournalError } from '../model/errors.js';
-import { type WholeSegmentDeps, wholeSegment } from '../replica/read-whole-segment.js';
-import { draftName, Segment, type SegmentName } from '../segment/segment.js';
+import { readWholeSegment, type WholeSegmentDeps } from '../replica/read-whole-segment.js';
+import { Segment, type SegmentName, tempFileName } from '../segment/segment.js';
 import type { DirectoryFiles } from '../segment/segment-files.js';
 
 const WRITE_BYTES = 1024 * 1024;
@@ -33,7 +33,7 @@ export interface MergedFile {
   readonly files: DirectoryFiles;
 }
 
-export interface MergeOf {
+export interface MergeInput {
   /** Consecutive segments in order. */
   readonly segments: readonly Segment[];
   /** Tombstones older than this are dropped. Nonzero only if `segments` starts at the beginning of the shard. */
@@ -57,7 +57,7 @@ export class SegmentMerger {
    * Merges segments from any disks into a synced, closed segment on one disk. After a failure, the caller deletes the
    * leftover files, including the temporary one.
    */
-  async merge({ name, files }: MergedFile, { segments, expiredBeforeMs }: MergeOf): Promise<Segment> {
+  async merge({ name, files }: MergedFile, { segments, expiredBeforeMs }: MergeInput): Promise<Segment> {
     const { indexIntervalBytes } = this.#deps;
     const [first, last] = [at(segments, 0), at(segments, segments.length - 1)];
     const isNext = (segment: Segment, i: number) => i === 0 || segment.baseOffset >= at(segments, i - 1).endOffset;
@@ -69,10 +69,11 @@ export class SegmentMerger {
     await output.begin(producers); // the old producer batches may be dropped
     for (const segment of segments)
       for await (const { header, batch } of this.#batchesOf(segment))
-        if (header.kind === 'records') await output.add(header, keptOf(header, batch, { newest, expiredBeforeMs }));
+        if (header.kind === 'records')
+          await output.add(header, liveRecords(header, batch, { newest, expiredBeforeMs }));
     await output.finish();
     await files.syncAll();
-    await files.move(draftName(merged.fileName), merged.fileName);
+    await files.move(tempFileName(merged.fileName), merged.fileName);
     assert(merged.writtenBytes === merged.bytes, 'a new segment is in its file before it counts');
     assert(merged.endOffset <= last.endOffset, 'what segments become ends no later than the last of them');
     const lastTimestampMs = Math.max(...segments.map((segment) => segment.lastTimestampMs));
@@ -95,25 +96,25 @@ export class SegmentMerger {
     return { newest, producers: producers.encode() };
   }
 
-  async *#batchesOf(segment: Segment): ReturnType<typeof wholeSegment> {
-    for await (const placed of wholeSegment(segment, this.#deps)) {
+  async *#batchesOf(segment: Segment): ReturnType<typeof readWholeSegment> {
+    for await (const placed of readWholeSegment(segment, this.#deps)) {
       if (this.#deps.isStopped()) throw new JournalError('UNAVAILABLE', 'the journal closes');
       yield placed;
     }
   }
 }
 
-interface Kept {
+interface LiveRecords {
   readonly records: readonly Buffer[];
   readonly hasTombstone: boolean;
 }
 
 /** Returns the batch's records that are neither superseded nor expired tombstones. */
-function keptOf(
+function liveRecords(
   { timestampMs }: BatchHeader,
   batch: Buffer,
-  { newest, expiredBeforeMs }: Pick<Survey, 'newest'> & Pick<MergeOf, 'expiredBeforeMs'>,
-): Kept {
+  { newest, expiredBeforeMs }: Pick<Survey, 'newest'> & Pick<MergeInput, 'expiredBeforeMs'>,
+): LiveRecords {
   const records: Buffer[] = [];
   let hasTombstone = false;
   for (const cursor = new BatchCursor(batch); !cursor.done; cursor.advance()) {
@@ -144,7 +145,7 @@ class SegmentOutput {
     await this.#put(batch, { baseOffset, timestampMs: 0, recordCount: 0, offsetSpan: 0, kind: 'opening' });
   }
 
-  async add(header: BatchHeader, { records, hasTombstone }: Kept): Promise<void> {
+  async add(header: BatchHeader, { records, hasTombstone }: LiveRecords): Promise<void> {
     if (records.length === 0) return; // leaves an offset gap
     if (hasTombstone) this.#segment.noteTombstone(header.timestampMs);
     assert(records.length <= header.recordCount, 'nothing is added to what is rewritten');
@@ -155,7 +156,7 @@ class SegmentOutput {
   async finish(): Promise<void> {
     if (this.#parts.length === 0) return;
     assert(this.#segment.bytes >= this.#partBytes, 'what is about to be written is a part of the segment');
-    await this.#files.write(draftName(this.#segment.fileName), this.#parts, this.#segment.bytes - this.#partBytes);
+    await this.#files.write(tempFileName(this.#segment.fileName), this.#parts, this.#segment.bytes - this.#partBytes);
     this.#segment.noteWritten(this.#segment.bytes);
     this.#parts = [];
     this.#partBytes = 0;
@@ -163,11 +164,11 @@ class SegmentOutput {
 
   async #put(
     batch: Buffer,
-    place: Pick<BatchHeader, 'baseOffset' | 'timestampMs' | 'recordCount' | 'offsetSpan' | 'kind'>,
+    fields: Pick<BatchHeader, 'baseOffset' | 'timestampMs' | 'recordCount' | 'offsetSpan' | 'kind'>,
   ): Promise<void> {
     const segment = this.#segment;
     const { shardUid, epoch, generation } = segment;
-    const header = { ...place, shardUid, epoch, generation, position: segment.bytes, hasProducer: false };
+    const header = { ...fields, shardUid, epoch, generation, position: segment.bytes, hasProducer: false };
     writeBatchHeader(batch, header);
     segment.extend(header, batch);
     this.#parts.push(batch);

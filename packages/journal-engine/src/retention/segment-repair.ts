@@ -13,7 +13,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/rounds';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 import type { Segment } from '../segment/segment.js';
 
 /**
@@ -45,7 +45,7 @@ export class SegmentRepair {
 
   constructor(deps: SegmentRepairDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
     this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: INTERVAL_MS });
   }
 
@@ -62,11 +62,11 @@ export class SegmentRepair {
   async #runOnce(): Promise<void> {
     for (const segment of this.#damaged()) {
       if (this.rounds.isStopped) return;
-      await this.#mend(segment);
+      await this.#repair(segment);
     }
   }
 
-  async #mend(segment: Segment): Promise<void> {
+  async #repair(segment: Segment): Promise<void> {
     const { logger, repair } = this.#deps;
     const { fileName: file, corrupt } = segment;
     try {
@@ -75,14 +75,14 @@ export class SegmentRepair {
         this.repaired++;
         logger.warn({ file, ranges: corrupt.slice(0, 10) }, 'a damaged segment was replaced by a copy of another disk');
       }
-      this.#noteLoss(segment, outcome);
+      this.#recordLoss(segment, outcome);
     } catch (error) {
       // Retention or compaction deleted the file, or the metadata service is unavailable. The next round retries.
       this.#failures.say({ file }, `a damaged segment could not be repaired: ${errorMessage(error)}`);
     }
   }
 
-  #noteLoss(segment: Segment, outcome: RepairOutcome): void {
+  #recordLoss(segment: Segment, outcome: RepairOutcome): void {
     if (outcome !== 'lost') {
       this.#lost.delete(segment);
       return;

@@ -16,7 +16,7 @@ import type { JournalDisks } from '../disk/journal-disks.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import type { JournalRegistry } from '../registry/journal-registry.js';
-import { countAtOnce } from '../registry/meta-operations.js';
+import { countPerTransaction } from '../registry/meta-operations.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
 import { filesOfSegment, type Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
@@ -49,7 +49,7 @@ interface Trim {
 export class ShardTrimmer {
   readonly #deps: ShardTrimmerDeps;
   /** Trims with an unknown outcome, which the next round completes. */
-  readonly #unanswered = new WeakMap<ShardLog, Trim>();
+  readonly #unconfirmed = new WeakMap<ShardLog, Trim>();
   readonly #quietUntilMs = new WeakMap<ShardLog, number>();
 
   constructor(deps: ShardTrimmerDeps) {
@@ -68,11 +68,11 @@ export class ShardTrimmer {
 
   async #trim(handle: ShardHandle, trim: Trim): Promise<void> {
     const { log } = handle;
-    this.#unanswered.delete(log);
+    this.#unconfirmed.delete(log);
     try {
       while (trim.before > log.logStart) await this.#trimSome(handle, trim);
     } catch (error) {
-      if (error instanceof JournalError && error.code === 'UNAVAILABLE') this.#unanswered.set(log, trim);
+      if (error instanceof JournalError && error.code === 'UNAVAILABLE') this.#unconfirmed.set(log, trim);
       throw error;
     }
   }
@@ -85,7 +85,7 @@ export class ShardTrimmer {
       // Skip the check if the trim was already applied, because the requester may have been fenced since.
       if (record.logStart < before) assertClaim(record, by);
       const ended = this.#leadingClosed(log, (segment) => segment.endOffset <= before);
-      gone = ended.slice(0, countAtOnce(ended.map(({ holders }) => holders.length + 1)));
+      gone = ended.slice(0, countPerTransaction(ended.map(({ holders }) => holders.length + 1)));
       assert(gone.length > 0 || ended.length === 0, 'a trim goes on as long as segments have to go');
       to = gone.length < ended.length ? (gone.at(-1)?.endOffset ?? before) : before;
       return {
@@ -113,8 +113,8 @@ export class ShardTrimmer {
   /** Removes the oldest segments that exceed the shard's size limit, if it has one. */
   async enforceSize(handle: ShardHandle): Promise<void> {
     const { log } = handle;
-    const unanswered = this.#unanswered.get(log);
-    if (unanswered) await this.#trim(handle, unanswered);
+    const unconfirmed = this.#unconfirmed.get(log);
+    if (unconfirmed) await this.#trim(handle, unconfirmed);
     const { cleanup, retentionBytes } = log.config;
     if (cleanup !== 'delete' || retentionBytes === undefined) return;
     const before = this.#withinBytes(log, retentionBytes);

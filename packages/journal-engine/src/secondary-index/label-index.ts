@@ -163,7 +163,7 @@ export class LabelIndex {
     let count = this.#sorted.length;
     for (const [hash, blocks] of this.#recent) for (const block of blocks) all[count++] = hash * BLOCKS_MAX + block;
     all.sort();
-    this.#sorted = withoutRepeated(all);
+    this.#sorted = withoutDuplicates(all);
     this.#recent = new Map();
     this.#recentCount = 0;
   }
@@ -175,7 +175,7 @@ export class LabelIndex {
   }
 }
 
-function withoutRepeated(sorted: Float64Array): Float64Array {
+function withoutDuplicates(sorted: Float64Array): Float64Array {
   let kept = 0;
   for (const entry of sorted) if (kept === 0 || sorted[kept - 1] !== entry) sorted[kept++] = entry;
   return kept === sorted.length ? sorted : sorted.slice(0, kept);

@@ -24,19 +24,19 @@ export interface LabelIndexesDeps {
   readonly reader: ShardReader;
 }
 
-interface KeptIndex {
+interface CachedIndex {
   index: LabelIndex | undefined;
   /** Whether the index file has been loaded or a write has been attempted. */
   isWritten: boolean;
   /** Serializes the work on this index. */
-  turn: Promise<void>;
+  lock: Promise<void>;
 }
 
 export class LabelIndexes {
   readonly #deps: LabelIndexesDeps;
   readonly #bytesMax: number;
   /** Least recently used first. */
-  readonly #kept = new Map<Segment, KeptIndex>();
+  readonly #cache = new Map<Segment, CachedIndex>();
 
   constructor(bytesMax: number, deps: LabelIndexesDeps) {
     this.#bytesMax = bytesMax;
@@ -45,25 +45,25 @@ export class LabelIndexes {
 
   /** Returns the segment's index, updated to cover the records below the committed offset `to`. */
   async of(log: ShardLog, segment: Segment, to: number): Promise<LabelIndex> {
-    const kept = this.#kept.get(segment) ?? { index: undefined, isWritten: false, turn: Promise.resolve() };
-    this.#kept.delete(segment);
-    this.#kept.set(segment, kept);
-    const found = kept.turn.then(async () => {
+    const kept = this.#cache.get(segment) ?? { index: undefined, isWritten: false, lock: Promise.resolve() };
+    this.#cache.delete(segment);
+    this.#cache.set(segment, kept);
+    const found = kept.lock.then(async () => {
       kept.index ??= await this.#load(segment, kept);
       await this.#cover(log, kept.index, to);
-      await this.#keepFile(log, segment, kept);
+      await this.#saveFile(log, segment, kept);
       return kept.index;
     });
-    kept.turn = found.then(
+    kept.lock = found.then(
       () => {},
       () => {}, // the caller receives the error
     );
     const index = await found;
-    this.#makeRoom(segment);
+    this.#evict(segment);
     return index;
   }
 
-  async #load(segment: Segment, kept: KeptIndex): Promise<LabelIndex> {
+  async #load(segment: Segment, kept: CachedIndex): Promise<LabelIndex> {
     const bytes =
       segment.state === 'closed' && segment.isLocal && (await this.#deps.files.load(labelFileName(segment.fileName)));
     const index = bytes ? LabelIndex.decode(bytes, segment) : undefined;
@@ -86,7 +86,7 @@ export class LabelIndexes {
   }
 
   /** Saves the index of a closed segment. If that fails, the index is rebuilt after a restart. */
-  async #keepFile(log: ShardLog, segment: Segment, kept: KeptIndex): Promise<void> {
+  async #saveFile(log: ShardLog, segment: Segment, kept: CachedIndex): Promise<void> {
     const { files, logger } = this.#deps;
     const isDue = !kept.isWritten && segment.state === 'closed' && segment.isLocal && segment.corrupt.length === 0;
     if (!isDue || kept.index?.upTo !== segment.endOffset || !log.segments.includes(segment)) return;
@@ -104,15 +104,15 @@ export class LabelIndexes {
     }
   }
 
-  #makeRoom(used: Segment): void {
+  #evict(used: Segment): void {
     let bytes = 0;
-    for (const { index } of this.#kept.values()) bytes += index?.memoryBytes ?? 0;
-    for (const [segment, { index }] of this.#kept) {
+    for (const { index } of this.#cache.values()) bytes += index?.memoryBytes ?? 0;
+    for (const [segment, { index }] of this.#cache) {
       if (bytes <= this.#bytesMax) return;
       if (segment === used || !index) continue;
       bytes -= index.memoryBytes;
       assert(bytes >= 0, 'what the indexes take is counted');
-      this.#kept.delete(segment);
+      this.#cache.delete(segment);
     }
   }
 }

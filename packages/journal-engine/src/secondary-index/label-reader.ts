@@ -14,7 +14,7 @@ const ALL = { maxRecords: Number.MAX_SAFE_INTEGER, maxBytes: Number.MAX_SAFE_INT
 /** Maximum attempts for a search that races with retention or compaction. */
 const ATTEMPTS_MAX = 8;
 
-interface Part extends OffsetRange {
+interface SegmentRange extends OffsetRange {
   readonly segment: Segment;
 }
 
@@ -29,7 +29,7 @@ export class LabelReader {
 
   /** Returns the latest record of a key. In a compacted shard, returns undefined for a deleted key. */
   async byKey(log: ShardLog, { key }: KeyQuery): Promise<StoredRecord | undefined> {
-    const found = await this.#overRemovals(log, () => this.#newestOf(log, key));
+    const found = await this.#retryAfterRemoval(log, () => this.#newestOf(log, key));
     const isDeletion = log.config.cleanup === 'compact' && found?.payload.length === 0;
     return isDeletion ? undefined : found;
   }
@@ -43,7 +43,7 @@ export class LabelReader {
     const hash = tagHash(tag);
     const records: StoredRecord[] = [];
     let bytes = 0;
-    for (const { segment, ...part } of partsOf(log, from, end)) {
+    for (const { segment, ...part } of segmentRanges(log, from, end)) {
       const index = await this.#indexes.of(log, segment, part.to);
       for (const range of index.rangesOf(hash)) {
         const begin = Math.max(range.from, from);
@@ -65,7 +65,7 @@ export class LabelReader {
   async #newestOf(log: ShardLog, key: string): Promise<StoredRecord | undefined> {
     const wanted = (record: StoredRecord) => record.key === key;
     const hash = keyHash(key);
-    for (const { segment, ...part } of partsOf(log, log.logStart, log.committedEnd).reverse()) {
+    for (const { segment, ...part } of segmentRanges(log, log.logStart, log.committedEnd).reverse()) {
       const index = await this.#indexes.of(log, segment, part.to);
       for (const range of index.rangesOf(hash).reverse()) {
         const from = Math.max(range.from, log.logStart);
@@ -81,7 +81,7 @@ export class LabelReader {
   }
 
   /** Runs a search, and retries it if a trim or compaction removed records in the meantime. */
-  async #overRemovals<T>(log: ShardLog, search: () => Promise<T | undefined>): Promise<T | undefined> {
+  async #retryAfterRemoval<T>(log: ShardLog, search: () => Promise<T | undefined>): Promise<T | undefined> {
     for (let attempt = 1; ; attempt++) {
       const { logStart, segments } = log;
       try {
@@ -107,7 +107,7 @@ const page = (records: StoredRecord[], next: number, { committedEnd }: ShardLog)
  * Returns the segments that overlap an offset range, oldest first, with their ranges. A segment extends to the start of
  * the next one, and the last segment to `to`. The local file may be shorter if other replicas were faster.
  */
-function partsOf(log: ShardLog, from: number, to: number): Part[] {
+function segmentRanges(log: ShardLog, from: number, to: number): SegmentRange[] {
   const { segments } = log;
   return segments.flatMap((segment, i) => {
     const end = Math.min(segments[i + 1]?.baseOffset ?? to, to);

@@ -2,7 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';
-import { decodeSidecar, describesAll } from './index-sidecar.js';
+import { decodeSidecar, matchesSegment } from './index-sidecar.js';
 import { type Segment, sidecarFileName } from './segment.js';
 import type { SegmentFiles } from './segment-files.js';
 import { type SegmentBytes, scanSegment } from './segment-scan.js';
@@ -46,7 +46,7 @@ export class SegmentIndexes {
       ? await this.#tier.sidecarOf(segment)
       : await this.#files.load(sidecarFileName(segment.fileName));
     const sidecar = bytes && decodeSidecar(bytes, segment, this.#intervalBytes);
-    if (sidecar && describesAll(sidecar, segment)) return sidecar.index;
+    if (sidecar && matchesSegment(sidecar, segment)) return sidecar.index;
     if (isTiered) return await this.#rebuild(segment, this.#tier.bytesOf(segment));
     if (await this.#files.exists(segment.fileName)) return await this.#rebuild(segment, this.#files);
     throw new JournalError('CORRUPT', `segment file ${segment.fileName} is missing; restore it from a copy`);

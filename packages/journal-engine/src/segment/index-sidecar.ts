@@ -87,6 +87,6 @@ export function decodeSidecar(bytes: Buffer, segment: Segment, indexIntervalByte
  * Returns whether the sidecar matches the closed segment. Compares the digest too, because an interrupted compaction
  * may have left a different sidecar with the same name.
  */
-export function describesAll(sidecar: Sidecar, segment: Segment): boolean {
+export function matchesSegment(sidecar: Sidecar, segment: Segment): boolean {
   return sidecar.bytes === segment.bytes && sidecar.digest === segment.digest;
 }

@@ -6,17 +6,17 @@ import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { JournalError } from '../model/errors.js';
-import type { TierPlace } from '../model/meta-records.js';
+import type { TierLocation } from '../model/meta-records.js';
 import type { ObjectStore } from './object-store.js';
 import { partKey } from './tier-object-keys.js';
 
-export interface ObjectBlocksOptions {
+export interface ObjectBlockCacheOptions {
   /** The size of one request. */
   readonly blockBytes: number;
   readonly cacheBytes: number;
 }
 
-export class ObjectBlocks {
+export class ObjectBlockCache {
   readonly #store: ObjectStore;
   readonly #blockBytes: number;
   readonly #blocksMax: number;
@@ -24,7 +24,7 @@ export class ObjectBlocks {
   readonly #blocks = new Map<string, Promise<Buffer>>();
   fetchedBytes = 0;
 
-  constructor(store: ObjectStore, { blockBytes, cacheBytes }: ObjectBlocksOptions) {
+  constructor(store: ObjectStore, { blockBytes, cacheBytes }: ObjectBlockCacheOptions) {
     assert(blockBytes > 0, 'a block has bytes');
     this.#store = store;
     this.#blockBytes = blockBytes;
@@ -35,7 +35,7 @@ export class ObjectBlocks {
    * Reads segment bytes. Returns fewer bytes if an object is too short. Throws StorageError UNAVAILABLE, or
    * JournalError CORRUPT if an object is missing.
    */
-  async read({ objects, partBytes }: TierPlace, into: Uint8Array, position: number): Promise<number> {
+  async read({ objects, partBytes }: TierLocation, into: Uint8Array, position: number): Promise<number> {
     let filled = 0;
     while (filled < into.length) {
       const at = (position + filled) % partBytes;

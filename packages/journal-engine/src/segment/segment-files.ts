@@ -69,7 +69,7 @@ export class DirectoryFiles implements SegmentFiles {
   /** Least recently used first. */
   readonly #open = new Map<string, OpenFile>();
   /** The existing file names, grouped by segment. */
-  readonly #held = new Map<string, Set<string>>();
+  readonly #names = new Map<string, Set<string>>();
   /** Whether the directory needs a sync. Initially true, because a killed process may have left unsynced entries. */
   #namesChanged = true;
   #syncingNames: Promise<void> | undefined;
@@ -85,13 +85,13 @@ export class DirectoryFiles implements SegmentFiles {
 
   static async open(disk: Disk, directory: string, options: DirectoryFilesOptions): Promise<DirectoryFiles> {
     const files = new DirectoryFiles(disk, directory, options);
-    for (const name of await disk.list(directory)) files.#hold(name);
+    for (const name of await disk.list(directory)) files.#addName(name);
     return files;
   }
 
   /** Returns whether this directory has any file of the segment. */
   holds(name: string): boolean {
-    return this.#held.has(stemOf(name));
+    return this.#names.has(stemOf(name));
   }
 
   #path(name: string): string {
@@ -133,7 +133,7 @@ export class DirectoryFiles implements SegmentFiles {
       await file.close();
     }
     await this.#disk.rename(temporary, this.#path(name));
-    this.#hold(name);
+    this.#addName(name);
     this.#namesChanged = true;
   }
 
@@ -143,8 +143,8 @@ export class DirectoryFiles implements SegmentFiles {
     await this.#forget(from);
     await this.#forget(to);
     await this.#disk.rename(this.#path(from), this.#path(to));
-    this.#letGo(from);
-    this.#hold(to);
+    this.#removeName(from);
+    this.#addName(to);
     this.#namesChanged = true;
   }
 
@@ -172,7 +172,7 @@ export class DirectoryFiles implements SegmentFiles {
     for (const name of names) {
       await this.#forget(name);
       await this.#removeFile(this.#path(name));
-      this.#letGo(name);
+      this.#removeName(name);
     }
     if (names.length > 0) await this.#synced(this.#disk.syncDirectory(this.directory));
   }
@@ -200,15 +200,15 @@ export class DirectoryFiles implements SegmentFiles {
     for (const { file } of files) await (await file).close();
   }
 
-  #hold(name: string): void {
-    const names = this.#held.get(stemOf(name)) ?? new Set<string>();
-    this.#held.set(stemOf(name), names.add(name));
+  #addName(name: string): void {
+    const names = this.#names.get(stemOf(name)) ?? new Set<string>();
+    this.#names.set(stemOf(name), names.add(name));
   }
 
-  #letGo(name: string): void {
-    const names = this.#held.get(stemOf(name));
+  #removeName(name: string): void {
+    const names = this.#names.get(stemOf(name));
     names?.delete(name);
-    if (names?.size === 0) this.#held.delete(stemOf(name));
+    if (names?.size === 0) this.#names.delete(stemOf(name));
   }
 
   async #use<T>(name: string, { mode, effect }: Use, act: (file: DiskFile) => Promise<T>): Promise<T> {
@@ -249,7 +249,7 @@ export class DirectoryFiles implements SegmentFiles {
     if (!exists && mode === 'read') return await this.#disk.open(this.#path(name), 'read');
     const file = await this.#disk.open(this.#path(name), 'read-write');
     if (exists) return file;
-    this.#hold(name);
+    this.#addName(name);
     this.#namesChanged = true; // set after the creation, which a concurrent directory sync might not cover
     return file;
   }

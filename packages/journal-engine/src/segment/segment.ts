@@ -13,7 +13,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { type BatchHeader, extendDigest } from '../batch/batch-format.js';
 import type { Slab } from '../batch/batch-memory-pool.js';
-import type { Replica, SegmentRecord, TierPlace } from '../model/meta-records.js';
+import type { Replica, SegmentRecord, TierLocation } from '../model/meta-records.js';
 import { SparseIndex } from './sparse-index.js';
 
 /** An offset range whose bytes are corrupt. It is never skipped silently. */
@@ -62,7 +62,7 @@ export class Segment {
   readonly #unwritten: UnwrittenBatch[] = [];
   #holders: readonly Replica[] = [];
   #isLocal = true;
-  #tier: TierPlace | undefined;
+  #tier: TierLocation | undefined;
   #oldestTombstoneMs: number | undefined;
   #endOffset: number;
   #bytes = 0;
@@ -177,7 +177,7 @@ export class Segment {
   }
 
   /** The segment's location in the object store, once the metadata records it (tier/). */
-  get tier(): TierPlace | undefined {
+  get tier(): TierLocation | undefined {
     return this.#tier;
   }
 
@@ -252,17 +252,17 @@ export class Segment {
   /** Records that the first `bytes` bytes are in the file. */
   noteWritten(bytes: number): void {
     this.#writtenBytes = Math.min(this.#bytes, bytes); // the segment may have been truncated meanwhile
-    this.#leaveToSidecar();
+    this.#freeIfInSidecar();
   }
 
   /** Records that a sidecar covers the first `bytes` bytes. */
   noteSidecar(bytes: number): void {
     this.#sidecarBytes = Math.min(this.#bytes, bytes); // the segment may have been truncated meanwhile
-    this.#leaveToSidecar();
+    this.#freeIfInSidecar();
   }
 
   /** Frees the state of a closed segment that readers can reload from its sidecar or rebuild by a scan. */
-  #leaveToSidecar(): void {
+  #freeIfInSidecar(): void {
     if (this.#state !== 'closed' || this.#sidecarBytes !== this.#bytes) return;
     if (this.#writtenBytes < this.#bytes) return; // the rest is read from memory, and the file may not exist yet
     this.#producersAtEnd = undefined;
@@ -310,15 +310,15 @@ export class Segment {
     assert(end >= this.baseOffset, 'a segment does not end before it begins');
     this.#sealEnd = end;
     this.#producersAtEnd = producers;
-    this.#leaveToSidecar();
+    this.#freeIfInSidecar();
   }
 
   /**
    * Closes the segment. If the metadata has an earlier end, truncates the segment there, because later batches are not
    * part of the log on any replica. Their bytes may stay in the file but are never read.
    */
-  close(told: ClosedEnd = {}, producersAtEnd = this.#producersAtEnd): void {
-    const { bytes = this.#bytes, end = this.#endOffset, digest = this.#digest } = told;
+  close(final: ClosedEnd = {}, producersAtEnd = this.#producersAtEnd): void {
+    const { bytes = this.#bytes, end = this.#endOffset, digest = this.#digest } = final;
     assert(bytes <= this.#bytes, 'a segment is cut where it has bytes');
     assert(end >= this.baseOffset, 'a segment does not end before it begins');
     if (bytes < this.#bytes) {
@@ -329,12 +329,12 @@ export class Segment {
     }
     this.#digest = digest;
     this.#endOffset = end; // in a compacted segment the end may be beyond the last batch
-    this.#firstTimestampMs = told.firstTimestampMs ?? this.#firstTimestampMs;
-    this.#lastTimestampMs = told.lastTimestampMs ?? this.#lastTimestampMs;
+    this.#firstTimestampMs = final.firstTimestampMs ?? this.#firstTimestampMs;
+    this.#lastTimestampMs = final.lastTimestampMs ?? this.#lastTimestampMs;
     this.#sealEnd = end;
     this.#producersAtEnd = producersAtEnd;
     this.#state = 'closed';
-    this.#leaveToSidecar();
+    this.#freeIfInSidecar();
   }
 
   /** Whether the segment is no longer read, so that its unwritten batches can be dropped. */
@@ -391,7 +391,7 @@ export function stemOf(fileName: string): string {
 }
 
 /** Returns the temporary name of a file that is being written. Startup deletes such files. */
-export function draftName(fileName: string): string {
+export function tempFileName(fileName: string): string {
   return `${fileName}.tmp`;
 }
 

@@ -8,7 +8,7 @@
 // writerEpoch and a process counts its attempts.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { TierPlace } from '../model/meta-records.js';
+import type { TierLocation } from '../model/meta-records.js';
 import type { SegmentName } from './segment.js';
 
 export const TIER_PREFIX = 'segments/';
@@ -32,7 +32,7 @@ export const partKey = (objects: string, part: number): string => `${objects}/${
 export const indexKey = (objects: string): string => `${objects}/index`;
 
 /** Returns the keys of all objects of a tiered segment. */
-export function keysOf({ objects, partBytes }: TierPlace, bytes: number): string[] {
+export function keysOf({ objects, partBytes }: TierLocation, bytes: number): string[] {
   assert(partBytes > 0, 'an object has bytes');
   const parts = Array.from({ length: Math.ceil(bytes / partBytes) }, (_, part) => partKey(objects, part));
   return [...parts, indexKey(objects)];

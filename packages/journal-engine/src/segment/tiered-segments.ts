@@ -3,8 +3,8 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { StorageError } from '@robustmq/storage-adapter';
-import type { TierPlace } from '../model/meta-records.js';
-import { ObjectBlocks } from './object-block-cache.js';
+import type { TierLocation } from '../model/meta-records.js';
+import { ObjectBlockCache } from './object-block-cache.js';
 import type { ObjectStore } from './object-store.js';
 import type { Segment } from './segment.js';
 import type { SegmentBytes } from './segment-scan.js';
@@ -14,19 +14,19 @@ import { indexKey, keysOf } from './tier-object-keys.js';
 const BLOCK_BYTES = 512 * 1024;
 /** Maximum queued deletions. Further ones are left to the orphan collector. */
 const REMOVALS_MAX = 100;
-const DELETE_AT_ONCE = 1_000;
+const DELETE_BATCH_KEYS = 1_000;
 
 export class TieredSegments {
   readonly #store: ObjectStore | undefined;
   readonly #logger: Logger;
-  readonly #blocks: ObjectBlocks | undefined;
+  readonly #blocks: ObjectBlockCache | undefined;
   #removals = 0;
   #removing: Promise<void> = Promise.resolve();
 
   constructor(store: ObjectStore | undefined, { cacheBytes, logger }: { cacheBytes: number; logger: Logger }) {
     this.#store = store;
     this.#logger = logger;
-    this.#blocks = store && new ObjectBlocks(store, { blockBytes: BLOCK_BYTES, cacheBytes });
+    this.#blocks = store && new ObjectBlockCache(store, { blockBytes: BLOCK_BYTES, cacheBytes });
   }
 
   get fetchedBytes(): number {
@@ -35,16 +35,16 @@ export class TieredSegments {
 
   /** Returns a reader for scanSegment(). Throws StorageError UNAVAILABLE if this node has no object store. */
   bytesOf(segment: Segment): SegmentBytes {
-    const place = this.#placeOf(segment);
+    const location = this.#locationOf(segment);
     const blocks = this.#blocks;
     if (!blocks) throw notConfigured(segment);
-    return { read: (_name, into, position) => blocks.read(place, into, position) };
+    return { read: (_name, into, position) => blocks.read(location, into, position) };
   }
 
   /** Returns the stored sidecar, or undefined if it is missing. Throws StorageError UNAVAILABLE. */
   async sidecarOf(segment: Segment): Promise<Buffer | undefined> {
     if (!this.#store) throw notConfigured(segment);
-    const key = indexKey(this.#placeOf(segment).objects);
+    const key = indexKey(this.#locationOf(segment).objects);
     return await this.#store.read(key).catch((cause: unknown) => {
       throw new StorageError('UNAVAILABLE', `the object store does not give ${key}: ${errorMessage(cause)}`, { cause });
     });
@@ -52,7 +52,7 @@ export class TieredSegments {
 
   /** Evicts a segment's cached blocks after a checksum failure, so that the next reader fetches them again. */
   distrust(segment: Segment): void {
-    this.#blocks?.forget(this.#placeOf(segment).objects);
+    this.#blocks?.forget(this.#locationOf(segment).objects);
   }
 
   /** Deletes the objects of removed segments in the background. Failures are left to the orphan collector. */
@@ -69,7 +69,7 @@ export class TieredSegments {
       return;
     }
     this.#removals++;
-    const keys = tiered.flatMap((segment) => keysOf(this.#placeOf(segment), segment.bytes));
+    const keys = tiered.flatMap((segment) => keysOf(this.#locationOf(segment), segment.bytes));
     this.#removing = this.#removing.then(() => this.#delete(store, keys)).finally(() => this.#removals--);
   }
 
@@ -80,13 +80,14 @@ export class TieredSegments {
 
   async #delete(store: ObjectStore, keys: readonly string[]): Promise<void> {
     try {
-      for (let at = 0; at < keys.length; at += DELETE_AT_ONCE) await store.delete(keys.slice(at, at + DELETE_AT_ONCE));
+      for (let at = 0; at < keys.length; at += DELETE_BATCH_KEYS)
+        await store.delete(keys.slice(at, at + DELETE_BATCH_KEYS));
     } catch (error) {
       this.#logger.warn({ objects: keys.length }, `objects wait for the collector of orphans: ${errorMessage(error)}`);
     }
   }
 
-  #placeOf(segment: Segment): TierPlace {
+  #locationOf(segment: Segment): TierLocation {
     if (!segment.tier) throw new StorageError('UNAVAILABLE', `${segment.fileName} is on no disk this node can reach`);
     return segment.tier;
   }

@@ -4,7 +4,7 @@ import type { Segment } from './segment.js';
 import { type SegmentBytes, scanSegment } from './segment-scan.js';
 
 /** Reads a whole segment and returns whether it is intact and matches the record. */
-export async function holdsAll(
+export async function verifySegment(
   files: SegmentBytes,
   segment: Segment,
   record: Pick<SegmentRecord, 'bytes' | 'end' | 'digest'>,

@@ -12,9 +12,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseOffset, parseShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '../transport/append-frame.js';
-import { appendAbilities } from '../transport/call-metadata.js';
+import { appendCapabilities } from '../transport/call-metadata.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/raw-message.js';
-import { leaving } from './shutdown-error.js';
+import { closedToUnavailable } from './shutdown-error.js';
 
 /** Both directions carry raw frames; see journal-rpc.ts. */
 export type AppendCall = ServerDuplexStream<Buffer, Buffer>;
@@ -28,7 +28,7 @@ export interface AppendStreamDeps {
 export class AppendStream {
   readonly #call: AppendCall;
   readonly #deps: AppendStreamDeps;
-  #unansweredBytes = 0;
+  #inFlightBytes = 0;
   #outcomes: OutcomeWriter | undefined;
   #state: 'open' | 'ending' | 'over' = 'open';
 
@@ -40,18 +40,18 @@ export class AppendStream {
   start(): void {
     const call = this.#call;
     call.on('data', (frame: Buffer) => this.#receive(frame));
-    call.on('error', () => this.#over()); // the client reconnects and resends its pending appends
-    call.on('cancelled', () => this.#over());
+    call.on('error', () => this.#markClosed()); // the client reconnects and resends its pending appends
+    call.on('cancelled', () => this.#markClosed());
     call.on('end', () => {
       if (this.#state === 'open') this.#state = 'ending';
-      this.#endIfAnswered();
+      this.#endIfIdle();
     });
-    call.sendMetadata(appendAbilities());
-    this.#answer({ kind: 'welcome', windowBytes: this.#deps.windowBytes });
+    call.sendMetadata(appendCapabilities());
+    this.#respond({ kind: 'welcome', windowBytes: this.#deps.windowBytes });
   }
 
-  get unansweredBytes(): number {
-    return this.#unansweredBytes;
+  get inFlightBytes(): number {
+    return this.#inFlightBytes;
   }
 
   /** Ends the stream for a shutdown. The client retries on another node, or here after the restart. */
@@ -74,24 +74,24 @@ export class AppendStream {
     const { ordinal, bytes } = append;
     const { storage, windowBytes } = this.#deps;
     // An empty window accepts any size. Otherwise an append larger than the window could never be sent.
-    if (this.#unansweredBytes > 0 && this.#unansweredBytes + bytes > windowBytes) {
+    if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > windowBytes) {
       this.#fail(status.RESOURCE_EXHAUSTED, `more than ${windowBytes} bytes are unanswered`);
       return;
     }
-    this.#unansweredBytes += bytes;
+    this.#inFlightBytes += bytes;
     const settled = (outcome: Outcome) => {
-      this.#unansweredBytes -= bytes;
-      assert(this.#unansweredBytes >= 0, 'what is not answered is counted');
-      this.#answer(outcome);
-      this.#endIfAnswered();
+      this.#inFlightBytes -= bytes;
+      assert(this.#inFlightBytes >= 0, 'what is not answered is counted');
+      this.#respond(outcome);
+      this.#endIfIdle();
     };
     appendTo(storage, append).then(
       ({ firstOffset }) => settled({ kind: 'done', ordinal, firstOffset }),
-      (error: unknown) => settled(refusal(ordinal, leaving(error))),
+      (error: unknown) => settled(refusal(ordinal, closedToUnavailable(error))),
     );
   }
 
-  #answer(outcome: Outcome): void {
+  #respond(outcome: Outcome): void {
     if (this.#state === 'over') return;
     if (!this.#outcomes) {
       this.#outcomes = new OutcomeWriter(MESSAGE_HEADER_BYTES);
@@ -109,20 +109,20 @@ export class AppendStream {
     this.#call.write(sealMessage(outcomes.finish()));
   }
 
-  #endIfAnswered(): void {
-    if (this.#state !== 'ending' || this.#unansweredBytes > 0) return;
+  #endIfIdle(): void {
+    if (this.#state !== 'ending' || this.#inFlightBytes > 0) return;
     this.#flush();
-    this.#over();
+    this.#markClosed();
     this.#call.end();
   }
 
   #fail(code: status, details: string): void {
     if (this.#state === 'over') return;
-    this.#over();
+    this.#markClosed();
     this.#call.emit('error', { code, details });
   }
 
-  #over(): void {
+  #markClosed(): void {
     this.#state = 'over';
   }
 }

@@ -32,8 +32,8 @@ import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { type AppendCall, AppendStream } from './append-stream.js';
 import { boundedRead, pageOf } from './page-bounds.js';
-import { SharedPages } from './page-cache.js';
-import { leaving } from './shutdown-error.js';
+import { PageCache } from './page-cache.js';
+import { closedToUnavailable } from './shutdown-error.js';
 import { TailStream } from './tail-stream.js';
 
 /** Maximum open streams of each kind. A cluster has tens of nodes with one stream each. */
@@ -99,13 +99,13 @@ class ServedJournal implements JournalService {
 
   constructor(options: JournalServiceOptions, { storage, claims, onLeft, clock, metrics }: JournalServiceDeps) {
     onLeft?.((shard) => {
-      for (const stream of this.#tails) stream.left(shard);
+      for (const stream of this.#tails) stream.onShardMoved(shard);
     });
     this.#options = options;
     this.#storage = storage;
     this.#claims = claims;
     const { windowBytes = RPC_LIMITS.windowBytes } = options;
-    const pages = new SharedPages({ storage, clock });
+    const pages = new PageCache({ storage, clock });
     this.implementation = {
       ...this.#shardCalls(),
       ...this.#readCalls(),
@@ -113,13 +113,13 @@ class ServedJournal implements JournalService {
         if (this.#refuses(call, this.#appends.size)) return;
         const deps = { storage: this.#storageFor(call.metadata), clock, windowBytes };
         const stream = new AppendStream(call as unknown as AppendCall, deps); // raw frames; see journal-rpc.ts
-        keep(this.#appends, stream, call);
+        track(this.#appends, stream, call);
         stream.start();
       },
       tail: (call) => {
         if (this.#refuses(call, this.#tails.size)) return;
         const stream = new TailStream(call, { storage, pages, clock });
-        keep(this.#tails, stream, call);
+        track(this.#tails, stream, call);
         stream.start();
       },
     };
@@ -127,7 +127,7 @@ class ServedJournal implements JournalService {
     gauge('journal_rpc_append_streams', 'Clients that append over gRPC.', () => this.#appends.size);
     gauge('journal_rpc_tail_streams', 'Clients that follow shards over gRPC.', () => this.#tails.size);
     gauge('journal_rpc_unanswered_bytes', 'Appends over gRPC that are not answered yet.', () =>
-      [...this.#appends].reduce((sum, stream) => sum + stream.unansweredBytes, 0),
+      [...this.#appends].reduce((sum, stream) => sum + stream.inFlightBytes, 0),
     );
   }
 
@@ -214,7 +214,7 @@ class ServedJournal implements JournalService {
       }
       serve(call.request, this.#storageFor(call.metadata), claimOf(call.metadata)).then(
         (response) => answer(null, response),
-        (error: unknown) => answer(toRpcFailure(leaving(error))),
+        (error: unknown) => answer(toRpcFailure(closedToUnavailable(error))),
       );
     };
   }
@@ -230,7 +230,7 @@ class ServedJournal implements JournalService {
 
 const nothingToClaim = () => new StorageError('NOT_SUPPORTED', 'there is nothing to claim');
 
-function keep<Stream>(
+function track<Stream>(
   streams: Set<Stream>,
   stream: Stream,
   call: { on(event: string, gone: () => void): unknown },

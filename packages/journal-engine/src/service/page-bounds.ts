@@ -34,9 +34,9 @@ export function pageOf({ records, next, end }: ReadResult): Page {
 function fit(records: readonly StoredRecord[]): readonly StoredRecord[] {
   if (recordBytes(records) <= RPC_LIMITS.pageBytesMax) return records;
   let bytes = 0;
-  const behind = records.findIndex((record, i) => {
+  const cutAt = records.findIndex((record, i) => {
     bytes += recordBytes([record]);
     return bytes > RPC_LIMITS.pageBytesMax && i > 0;
   });
-  return records.slice(0, behind);
+  return records.slice(0, cutAt);
 }

@@ -5,10 +5,10 @@ import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import { boundedRead, type Page, pageOf } from './page-bounds.js';
 
 /** How long a page is cached. All followers of a shard request its newest records within this time. */
-const KEPT_MS = 5;
+const TTL_MS = 5;
 
 /** A short-lived page cache, so that a page requested by several followers of a shard is read and encoded only once. */
-export class SharedPages {
+export class PageCache {
   readonly #storage: ShardStorage;
   readonly #clock: Clock;
   readonly #pages = new Map<string, Promise<Page>>();
@@ -27,7 +27,7 @@ export class SharedPages {
     const bounds = boundedRead({ from, maxRecords: RPC_LIMITS.pageRecordsMax, maxBytes });
     const page = this.#storage.read(shard, bounds).then(pageOf);
     this.#pages.set(key, page);
-    this.#clock.setTimer(KEPT_MS, () => this.#pages.delete(key));
+    this.#clock.setTimer(TTL_MS, () => this.#pages.delete(key));
     return page;
   }
 }

@@ -15,8 +15,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseShardId, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { TailRequest, TailResponse, TailSubscribe } from '../gen/robustmq/journal/v1/journal.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
-import type { SharedPages } from './page-cache.js';
-import { leaving } from './shutdown-error.js';
+import type { PageCache } from './page-cache.js';
+import { closedToUnavailable } from './shutdown-error.js';
 
 /** The batching delay. A message costs more than the records that accumulate in this time. */
 const GATHER_MS = 5;
@@ -29,7 +29,7 @@ interface Subscription {
   stop: () => void;
   end: number;
   /** The last end reported to the client. */
-  told: number;
+  reported: number;
   creditBytes: number;
   /** The next offset to send, or undefined if the client wants only log ends. */
   next: number | undefined;
@@ -40,14 +40,14 @@ interface Subscription {
 
 export interface TailStreamDeps {
   readonly storage: ShardStorage;
-  readonly pages: SharedPages;
+  readonly pages: PageCache;
   readonly clock: Clock;
 }
 
 export class TailStream {
   readonly #call: TailCall;
   readonly #storage: ShardStorage;
-  readonly #pages: SharedPages;
+  readonly #pages: PageCache;
   readonly #clock: Clock;
   readonly #subscriptions = new Map<number, Subscription>();
   #response: TailResponse = emptyResponse();
@@ -65,10 +65,10 @@ export class TailStream {
   start(): void {
     const call = this.#call;
     call.on('data', (request: TailRequest) => this.#receive(request));
-    call.on('error', () => this.#over());
-    call.on('cancelled', () => this.#over());
+    call.on('error', () => this.#close());
+    call.on('cancelled', () => this.#close());
     call.on('end', () => {
-      this.#over();
+      this.#close();
       call.end();
     });
     call.write(emptyResponse()); // signals that the stream is established
@@ -77,12 +77,12 @@ export class TailStream {
   /** Ends the stream for a shutdown. */
   stop(failure: { readonly code: number; readonly details: string }): void {
     if (this.#state === 'over') return;
-    this.#over();
+    this.#close();
     this.#call.emit('error', failure);
   }
 
   /** Ends the subscriptions to a shard with NOT_LEADER, so that clients resubscribe at its new writer. */
-  left(shard: ShardId): void {
+  onShardMoved(shard: ShardId): void {
     for (const subscription of [...this.#subscriptions.values()])
       if (subscription.shard === shard)
         this.#end(subscription.id, new StorageError('NOT_LEADER', `shard ${shard} is written by another node now`));
@@ -120,7 +120,7 @@ export class TailStream {
       shard,
       stop: () => {},
       end: 0,
-      told: -1,
+      reported: -1,
       creditBytes: Math.min(creditBytes, RPC_LIMITS.tailCreditBytesMax),
       next: from,
       reading: 'idle',
@@ -137,12 +137,12 @@ export class TailStream {
 
   #grew(subscription: Subscription, end: number): void {
     subscription.end = Math.max(subscription.end, end); // the end never decreases
-    if (subscription.next === undefined || subscription.creditBytes <= 0) this.#tell(subscription);
+    if (subscription.next === undefined || subscription.creditBytes <= 0) this.#reportEnd(subscription);
     else this.#push(subscription); // a page includes the end
   }
 
-  #tell(subscription: Subscription): void {
-    if (subscription.told >= subscription.end) return;
+  #reportEnd(subscription: Subscription): void {
+    if (subscription.reported >= subscription.end) return;
     this.#moved.add(subscription);
     this.#schedule();
   }
@@ -163,7 +163,7 @@ export class TailStream {
         if (page.next === page.end) this.#gather(subscription);
         subscription.creditBytes -= page.page.length;
         this.#response.records.push({ subscription: subscription.id, ...page });
-        if (subscription.creditBytes <= 0) this.#tell(subscription);
+        if (subscription.creditBytes <= 0) this.#reportEnd(subscription);
         this.#schedule();
       })
       .catch((error: unknown) => this.#end(subscription.id, error));
@@ -178,7 +178,7 @@ export class TailStream {
   }
 
   #end(id: number, thrown: unknown): void {
-    const error = leaving(thrown);
+    const error = closedToUnavailable(thrown);
     this.#drop(id);
     if (this.#state === 'over') return;
     const code = error instanceof StorageError ? error.code : 'FAILED';
@@ -208,8 +208,8 @@ export class TailStream {
     const response = this.#response;
     this.#response = emptyResponse();
     for (const subscription of this.#moved) {
-      assert(subscription.told < subscription.end, 'ends of a subscription rise');
-      subscription.told = subscription.end;
+      assert(subscription.reported < subscription.end, 'ends of a subscription rise');
+      subscription.reported = subscription.end;
       response.ends.push({ subscription: subscription.id, end: subscription.end });
     }
     this.#moved.clear();
@@ -233,7 +233,7 @@ export class TailStream {
     for (const subscription of this.#subscriptions.values()) this.#push(subscription);
   }
 
-  #over(): void {
+  #close(): void {
     if (this.#state === 'over') return;
     this.#state = 'over';
     for (const id of [...this.#subscriptions.keys()]) this.#drop(id);

@@ -8,7 +8,7 @@ const BATCH_RECORDS_MAX = 65_536;
 export type TakenAppends = WaitingAppends & { readonly records: number };
 
 /** Appends that have been assigned offsets but are not yet in a batch. */
-export class GatheredAppends {
+export class AppendAccumulator {
   #appends: PendingAppend[] = [];
   #bytes = 0;
   #records = 0;

@@ -13,7 +13,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { AppendResult, EndListener, Offset, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { BatchSource, BatchWriter } from './batch-writer.js';
-import { RepeatedAppends, resultOf } from './duplicate-appends.js';
+import { DuplicateAppends, resultOf } from './duplicate-appends.js';
 import type { BatchReplication, PendingAppend, StoredBatch, WaitingAppends } from './stored-batch.js';
 import { UnsyncedBatches, type UnsyncedLimits } from './unsynced-batches.js';
 
@@ -34,13 +34,13 @@ export interface BatchCommitsDeps<Log extends CommittingLog> {
 
 export class BatchCommits<Log extends CommittingLog> {
   readonly #deps: BatchCommitsDeps<Log>;
-  readonly #repeated = new RepeatedAppends();
+  readonly #repeated = new DuplicateAppends();
   #durability: ShardConfig['durability'];
   #end: number;
   /** The acknowledged batches of a relaxed shard that are not yet durable. */
   #unsynced: UnsyncedBatches | undefined;
   /** The number of rollbacks. */
-  #takenBack = 0;
+  #rollbacks = 0;
   #isDeleted = false;
   #replication: BatchReplication | undefined;
 
@@ -89,16 +89,16 @@ export class BatchCommits<Log extends CommittingLog> {
     const unsynced = this.#queueFor(batch);
     if (unsynced) {
       batch.slab?.hold(); // the batch may be flushed and evicted before it reaches the WAL
-      this.#commit(batch, waiting.appends, this.#takenBack);
+      this.#commit(batch, waiting.appends, this.#rollbacks);
       unsynced.add(batch, waiting.bytes);
       return;
     }
     const { writer, log } = this.#deps;
-    const takenBack = this.#takenBack;
+    const rollbacks = this.#rollbacks;
     writer.write(log, batch, (error) => {
       writer.budget.release(waiting.bytes);
       if (error) this.#refuse(waiting.appends, error);
-      else this.#commit(batch, waiting.appends, takenBack);
+      else this.#commit(batch, waiting.appends, rollbacks);
     });
   }
 
@@ -160,7 +160,7 @@ export class BatchCommits<Log extends CommittingLog> {
 
   /** Records a rollback and rejects the duplicates that wait for rolled-back appends. */
   takeBack(error: StorageError): void {
-    this.#takenBack++;
+    this.#rollbacks++;
     this.#repeated.rejectAll(error);
   }
 
@@ -206,8 +206,8 @@ export class BatchCommits<Log extends CommittingLog> {
     });
   }
 
-  #commit(batch: StoredBatch, appends: readonly PendingAppend[], takenBack: number): void {
-    assert(takenBack === this.#takenBack, 'no batch becomes durable behind a refused one');
+  #commit(batch: StoredBatch, appends: readonly PendingAppend[], rollbacks: number): void {
+    assert(rollbacks === this.#rollbacks, 'no batch becomes durable behind a refused one');
     if (this.#isDeleted) {
       this.#rejectDeleted(appends);
       return;

@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Wal, WalError } from '@robustmq/wal';
-import { summedParts } from '../batch/batch-format.js';
+import { walParts } from '../batch/batch-format.js';
 import type { BatchMemory } from '../batch/batch-memory-pool.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { Segment } from '../segment/segment.js';
@@ -100,14 +100,14 @@ export class BatchWriter<Log extends BatchSource> {
       // After a rejected batch, reject all further batches until its shard has been notified and has rolled back.
       const refused = this.#deps.state.refusal() ?? this.#refusing;
       if (refused) throw refused;
-      const { parts, lastCrc } = summedParts(batch.buffer);
+      const { parts, lastCrc } = walParts(batch.buffer);
       const onDurable = (error?: WalError) => {
         this.budget.noteSettled(batch.buffer.length);
         settled(error === undefined ? undefined : this.#refused(error));
         this.#finished();
         this.#inLog--;
         assert(this.#inLog >= 0, 'the WAL settles a batch once');
-        if (this.#inLog === 0) this.#tellRefusals();
+        if (this.#inLog === 0) this.#deliverRejections();
       };
       this.#deps.wal.append(WAL_KIND.batch, parts, onDurable, lastCrc);
       this.budget.addLogged(batch.buffer.length);
@@ -121,14 +121,14 @@ export class BatchWriter<Log extends BatchSource> {
       });
       // Wait for earlier batches first. They may still become durable, and the shard rolls back only to their end.
       this.#deps.clock.setImmediate(() => {
-        if (this.#inLog === 0) this.#tellRefusals();
+        if (this.#inLog === 0) this.#deliverRejections();
       });
     }
     if (log.wantsPrepared) this.#listener?.onNearlyFull(log);
   }
 
-  #tellRefusals(): void {
-    for (const tell of this.#refusals.splice(0)) tell();
+  #deliverRejections(): void {
+    for (const deliver of this.#refusals.splice(0)) deliver();
     if (this.#refusals.length === 0) this.#refusing = undefined;
   }
 

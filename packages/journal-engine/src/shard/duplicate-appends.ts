@@ -7,7 +7,7 @@ interface Waiting {
 }
 
 /** Duplicate appends whose original is still in flight. They settle with the original. */
-export class RepeatedAppends {
+export class DuplicateAppends {
   #waiting: Waiting[] = [];
 
   wait(result: AppendResult): Promise<AppendResult> {

@@ -2,7 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { BATCH_HEADER_BYTES, movedBatch, writeBatchHeader } from '../batch/batch-format.js';
+import { BATCH_HEADER_BYTES, relocateBatch, writeBatchHeader } from '../batch/batch-format.js';
 import type { Slab } from '../batch/batch-memory-pool.js';
 import type { Segment } from '../segment/segment.js';
 import type { BatchTail, StoredBatch } from './stored-batch.js';
@@ -87,19 +87,19 @@ export class OpenSegment {
     assert(batch.baseOffset >= this.#segment.baseOffset, 'a batch moves to a segment that has its offsets');
     const position = this.#position;
     assert(position > 0, 'the opening of a segment stands before what moves there');
-    const buffer = movedBatch(batch.buffer, { epoch: this.#segment.epoch, position });
+    const buffer = relocateBatch(batch.buffer, { epoch: this.#segment.epoch, position });
     this.#position += buffer.length;
     return { ...batch, segment: this.#segment, buffer, slab: undefined, position, written: false };
   }
 
-  #place(buffer: Buffer, place: BatchContent, slab?: Slab): StoredBatch {
+  #place(buffer: Buffer, content: BatchContent, slab?: Slab): StoredBatch {
     const segment = this.#segment;
     const { shardUid, epoch, generation } = segment;
     const position = this.#position;
-    const { baseOffset, recordCount: offsetSpan, timestampMs } = place;
-    assert((position === 0) === (place.kind === 'opening'), 'a segment begins with its one opening');
+    const { baseOffset, recordCount: offsetSpan, timestampMs } = content;
+    assert((position === 0) === (content.kind === 'opening'), 'a segment begins with its one opening');
     assert(baseOffset >= segment.baseOffset, 'a batch has offsets of its segment');
-    writeBatchHeader(buffer, { offsetSpan, shardUid, epoch, generation, position, ...place });
+    writeBatchHeader(buffer, { offsetSpan, shardUid, epoch, generation, position, ...content });
     this.#position += buffer.length;
     const endOffset = baseOffset + offsetSpan;
     const { tail } = this.#deps;

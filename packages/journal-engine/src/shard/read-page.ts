@@ -61,12 +61,12 @@ export class Page {
   addFromMemory(batches: Iterable<{ readonly buffer: Buffer; readonly slab?: unknown }>): 'full' | 'more' {
     const first = this.#records.length;
     const bytesBefore = this.#bytes;
-    let isLent = false;
+    let isPooled = false;
     for (const { buffer, slab } of batches) {
-      isLent ||= slab !== undefined;
+      isPooled ||= slab !== undefined;
       if (this.add(buffer) === 'full') break;
     }
-    if (isLent) copyPayloads(this.#records, first, this.#bytes - bytesBefore);
+    if (isPooled) copyPayloads(this.#records, first, this.#bytes - bytesBefore);
     return this.#full ? 'full' : 'more';
   }
 

@@ -17,7 +17,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 import { closedRecord } from '../segment/closed-segment-record.js';
 import type { Segment } from '../segment/segment.js';
 import type { ShardLog } from './shard-log.js';
@@ -45,7 +45,7 @@ export class Roller {
 
   constructor(deps: RollerDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }
 
   /** Aborts the updates that wait for the metadata service. The next startup completes them. */

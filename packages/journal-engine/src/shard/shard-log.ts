@@ -33,7 +33,7 @@ import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import { assertProducer } from '../batch/producer-codec.js';
 import type { StoredProducers } from '../batch/producer-table.js';
 import { Segment } from '../segment/segment.js';
-import { GatheredAppends, type TakenAppends } from './append-accumulator.js';
+import { AppendAccumulator, type TakenAppends } from './append-accumulator.js';
 import { BatchCommits } from './batch-commits.js';
 import type { BatchSource, BatchWriter } from './batch-writer.js';
 import { resultOf } from './duplicate-appends.js';
@@ -69,7 +69,7 @@ export class ShardLog implements BatchSource {
   readonly #writer: BatchWriter<ShardLog>;
   readonly #open: OpenSegment;
   #ownership: Ownership = { kind: 'ours' };
-  readonly #gathered = new GatheredAppends();
+  readonly #gathered = new AppendAccumulator();
   #nextOffset: number;
   #segments: readonly Segment[];
   #logStart: number;
@@ -279,9 +279,9 @@ export class ShardLog implements BatchSource {
     assert(gone.at(-1)?.endOffset === merged.endOffset, 'and ends where the last of them did');
     const others = this.segments.filter((segment) => !gone.includes(segment));
     // the open segment always matches
-    const behind = others.findIndex(({ baseOffset }) => baseOffset >= merged.endOffset);
-    assert(behind >= 0 && others.length + gone.length === this.segments.length, 'segments of this shard were merged');
-    this.#segments = [...others.slice(0, behind), merged, ...others.slice(behind)];
+    const next = others.findIndex(({ baseOffset }) => baseOffset >= merged.endOffset);
+    assert(next >= 0 && others.length + gone.length === this.segments.length, 'segments of this shard were merged');
+    this.#segments = [...others.slice(0, next), merged, ...others.slice(next)];
     this.tail.dropBefore(merged.endOffset);
   }
 

@@ -16,7 +16,7 @@ import { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/placement.js';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 import type { JournalRegistry, RegisteredShard } from '../registry/journal-registry.js';
 import { closedRecord } from '../segment/closed-segment-record.js';
 import { Segment } from '../segment/segment.js';
@@ -46,7 +46,7 @@ export class ShardMover {
 
   constructor(deps: ShardMoverDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }
 
   /** Waits for the current move and starts no further ones. */

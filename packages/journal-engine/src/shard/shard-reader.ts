@@ -117,7 +117,7 @@ export class ShardReader {
     const isDamaged = segment.corrupt.some(({ from, to }) => page.next >= from && page.next < to);
     if (this.#remote && segment.holders.length > 0 && (!segment.isLocal || isDamaged)) {
       try {
-        return await this.#readElsewhere(log, page, segment, maxBytes);
+        return await this.#readRemote(log, page, segment, maxBytes);
       } catch (error) {
         if (!(error instanceof StorageError)) throw error;
         if (!segment.tier) return page.stopAt(() => error);
@@ -128,7 +128,7 @@ export class ShardReader {
     const { bytes } = segment;
     try {
       const outcome = await this.#addBatches(page, segment, maxBytes);
-      if (outcome !== 'read') return this.#meetDamage(page, log, { segment, range: outcome, isTiered });
+      if (outcome !== 'read') return this.#handleCorruption(page, log, { segment, range: outcome, isTiered });
       if (page.full) return;
     } catch (error) {
       // Retention or compaction may have deleted the file meanwhile, or it may now be only in the object store.
@@ -147,7 +147,7 @@ export class ShardReader {
   }
 
   /** Handles a corrupt range. Reports it to the reader, unless another source exists for the next attempt. */
-  #meetDamage(
+  #handleCorruption(
     page: Page,
     log: ShardLog,
     {
@@ -172,7 +172,7 @@ export class ShardReader {
   }
 
   /** Reads locally missing or corrupt records from another replica. */
-  async #readElsewhere(log: ShardLog, page: Page, segment: Segment, maxBytes: number): Promise<void> {
+  async #readRemote(log: ShardLog, page: Page, segment: Segment, maxBytes: number): Promise<void> {
     const batches = (await this.#remote?.read(segment, { offset: page.next }, maxBytes)) ?? [];
     for (const batch of batches) if (page.add(batch) === 'full') return;
     const last = batches.at(-1) && readHeader(batches.at(-1) as Buffer); // checked just before
@@ -208,9 +208,9 @@ export class ShardReader {
 
 function segmentOf(log: ShardLog, offset: number): Segment {
   const { segments } = log;
-  const behind = firstWhere(0, segments.length, (index) => at(segments, index).baseOffset > offset);
+  const next = firstWhere(0, segments.length, (index) => at(segments, index).baseOffset > offset);
   // An empty segment has the same base as its successor, so pick the last segment that starts at or before the offset.
-  const found = segments[behind - 1];
+  const found = segments[next - 1];
   if (!found) throw new StorageError('OFFSET_OUT_OF_RANGE', `offset ${offset} of shard ${log.id} is gone`);
   return found;
 }
@@ -260,7 +260,7 @@ function corrupt(log: ShardLog, segment: Segment, offset: number): StorageError 
 }
 
 function corruptObject(log: ShardLog, { tier }: Segment, { from, to }: CorruptRange): StorageError {
-  const place = tier?.objects ?? 'of the segment'; // always set, because the segment was read from there
-  const message = `shard ${log.id}: offsets ${from} to ${to - 1} cannot be read, the objects below ${place} are damaged; restore them, or go on reading at ${to}`;
+  const location = tier?.objects ?? 'of the segment'; // always set, because the segment was read from there
+  const message = `shard ${log.id}: offsets ${from} to ${to - 1} cannot be read, the objects below ${location} are damaged; restore them, or go on reading at ${to}`;
   return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message) });
 }

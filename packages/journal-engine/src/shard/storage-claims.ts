@@ -15,9 +15,9 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Claim, claimRefusal, StorageError, withClaim } from '@robustmq/storage-adapter';
 import type { ShardRecord } from '../model/meta-records.js';
-import { fenceOffsets, isClaimed, raiseClaim, unlessOvertaken } from '../registry/claims-registry.js';
+import { fenceOffsets, ignoreFenced, isClaimed, raiseClaim } from '../registry/claims-registry.js';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
-import { metaRefusal } from '../registry/meta-errors.js';
+import { toStorageError } from '../registry/meta-errors.js';
 import type { ShardHandle } from './shard-map.js';
 
 export interface StorageClaimsDeps {
@@ -51,9 +51,9 @@ export class StorageClaims {
     try {
       await raiseClaim(meta, claim, by);
       const fenced = fenceOffsets(offsets, claim);
-      await (claim === by ? fenced : fenced.catch(unlessOvertaken));
+      await (claim === by ? fenced : fenced.catch(ignoreFenced));
     } catch (error) {
-      throw metaRefusal(error);
+      throw toStorageError(error);
     }
   }
 

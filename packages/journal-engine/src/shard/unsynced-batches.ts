@@ -36,7 +36,7 @@ export class UnsyncedBatches {
   #waiting: Unsynced[] = [];
   #waitingBytes = 0;
   /** The number of batches in flight to the WAL. */
-  #underWay = 0;
+  #inFlight = 0;
   #refused: { readonly batches: Unsynced[]; readonly error: StorageError } | undefined;
   #timer: Timer | undefined;
   #watchers: { readonly resolve: () => void; readonly reject: (error: StorageError) => void }[] = [];
@@ -47,7 +47,7 @@ export class UnsyncedBatches {
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.length === 0 && this.#underWay === 0;
+    return this.#waiting.length === 0 && this.#inFlight === 0;
   }
 
   add(batch: StoredBatch, bytes: number): void {
@@ -62,12 +62,12 @@ export class UnsyncedBatches {
   submit(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    if (this.#underWay > 0 || this.#waiting.length === 0) return;
+    if (this.#inFlight > 0 || this.#waiting.length === 0) return;
     assert(this.#refused === undefined, 'what was refused goes to the WAL before what came behind it');
     const batches = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
-    this.#underWay = batches.length;
+    this.#inFlight = batches.length;
     for (const one of batches) this.#deps.write(one.batch, (error) => this.#settled(one, error));
   }
 
@@ -86,7 +86,7 @@ export class UnsyncedBatches {
     this.#timer = undefined;
     for (const { batch, bytes } of this.#waiting.splice(0)) this.#deps.onReleased(batch, bytes);
     this.#waitingBytes = 0;
-    this.#tellWatchers();
+    this.#resolveWatchers();
   }
 
   #settled(one: Unsynced, error: StorageError | undefined): void {
@@ -97,19 +97,19 @@ export class UnsyncedBatches {
       assert(!this.#refused, 'nothing becomes durable behind a refused batch');
       this.#deps.onReleased(one.batch, one.bytes);
     }
-    this.#underWay--;
-    assert(this.#underWay >= 0, 'a batch settles once');
-    if (this.#underWay > 0) return;
+    this.#inFlight--;
+    assert(this.#inFlight >= 0, 'a batch settles once');
+    if (this.#inFlight > 0) return;
     const refused = this.#refused;
     this.#refused = undefined;
-    if (refused) this.#takeBack(refused);
+    if (refused) this.#requeue(refused);
     else if (this.#watchers.length > 0 && this.#waiting.length > 0) this.submit();
     else if (this.#waiting.length > 0) this.#schedule();
-    if (this.isEmpty) this.#tellWatchers();
+    if (this.isEmpty) this.#resolveWatchers();
   }
 
   /** Requeues rejected batches. Retries on a full disk, but not on a failed one. */
-  #takeBack({ batches, error }: { readonly batches: Unsynced[]; readonly error: StorageError }): void {
+  #requeue({ batches, error }: { readonly batches: Unsynced[]; readonly error: StorageError }): void {
     this.#waiting = [...batches, ...this.#waiting];
     for (const { batch } of batches) this.#waitingBytes += batch.buffer.length;
     for (const { reject } of this.#watchers.splice(0)) reject(error);
@@ -124,7 +124,7 @@ export class UnsyncedBatches {
     else this.#timer ??= this.#deps.clock.setTimer(this.limits.ms, () => this.submit());
   }
 
-  #tellWatchers(): void {
+  #resolveWatchers(): void {
     for (const { resolve } of this.#watchers.splice(0)) resolve();
   }
 }

@@ -13,28 +13,28 @@ export class AbortableStore implements ObjectStore {
     this.#store = store;
   }
 
-  leave(): void {
+  abort(): void {
     this.#state = 'left';
     for (const reject of this.#waiting) reject(closing());
   }
 
   put(key: string, bytes: Uint8Array): Promise<void> {
-    return this.#ask(() => this.#store.put(key, bytes));
+    return this.#request(() => this.#store.put(key, bytes));
   }
 
   read(key: string, range?: ObjectRange): Promise<Buffer | undefined> {
-    return this.#ask(() => this.#store.read(key, range));
+    return this.#request(() => this.#store.read(key, range));
   }
 
   list(prefix: string, page: ObjectPage): Promise<readonly StoredObject[]> {
-    return this.#ask(() => this.#store.list(prefix, page));
+    return this.#request(() => this.#store.list(prefix, page));
   }
 
   delete(keys: readonly string[]): Promise<void> {
-    return this.#ask(() => this.#store.delete(keys));
+    return this.#request(() => this.#store.delete(keys));
   }
 
-  #ask<T>(act: () => Promise<T>): Promise<T> {
+  #request<T>(act: () => Promise<T>): Promise<T> {
     if (this.#state === 'left') return Promise.reject(closing());
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject);

@@ -8,16 +8,16 @@
 import { assert } from '@robustmq/stdx/assert';
 import { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
-import type { TierPlace } from '../model/meta-records.js';
+import type { TierLocation } from '../model/meta-records.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
-import { decodeSidecar, describesAll, encodeSidecar } from '../segment/index-sidecar.js';
-import { ObjectBlocks } from '../segment/object-block-cache.js';
+import { decodeSidecar, encodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
+import { ObjectBlockCache } from '../segment/object-block-cache.js';
 import type { ObjectStore } from '../segment/object-store.js';
 import { type Segment, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-files.js';
 import { allBytesOf } from '../segment/segment-scan.js';
 import { indexKey, partKey } from '../segment/tier-object-keys.js';
-import { holdsAll } from '../segment/verify-segment.js';
+import { verifySegment } from '../segment/verify-segment.js';
 
 export interface SegmentUploaderDeps {
   readonly store: ObjectStore;
@@ -39,23 +39,23 @@ export class SegmentUploader {
    * the store fails, JournalError CORRUPT if the data read back differs, and JournalError UNAVAILABLE if the journal is
    * closing.
    */
-  async upload(segment: Segment, place: TierPlace): Promise<'stored' | 'damaged'> {
+  async upload(segment: Segment, location: TierLocation): Promise<'stored' | 'damaged'> {
     const { store } = this.#deps;
     const source = allBytesOf(segment, this.#deps.files);
-    assert(segment.state === 'closed' && place.partBytes > 0, 'only what never changes is uploaded');
-    for (let part = 0; part * place.partBytes < segment.bytes; part++) {
+    assert(segment.state === 'closed' && location.partBytes > 0, 'only what never changes is uploaded');
+    for (let part = 0; part * location.partBytes < segment.bytes; part++) {
       if (this.#deps.isStopped()) throw new JournalError('UNAVAILABLE', 'the journal is closing');
-      const from = part * place.partBytes;
-      const bytes = Buffer.alloc(Math.min(place.partBytes, segment.bytes - from));
+      const from = part * location.partBytes;
+      const bytes = Buffer.alloc(Math.min(location.partBytes, segment.bytes - from));
       const read = await source.read(segment.fileName, bytes, from);
       if (read < bytes.length) return 'damaged';
-      await this.#put(partKey(place.objects, part), bytes);
+      await this.#put(partKey(location.objects, part), bytes);
     }
     const sidecar = await this.#sidecar(segment);
-    await this.#put(indexKey(place.objects), sidecar);
-    if ((await this.#verify(segment, place)) === 'damaged') return 'damaged';
-    const stored = await store.read(indexKey(place.objects));
-    if (!stored?.equals(sidecar)) throw damagedThere(place);
+    await this.#put(indexKey(location.objects), sidecar);
+    if ((await this.#verify(segment, location)) === 'damaged') return 'damaged';
+    const stored = await store.read(indexKey(location.objects));
+    if (!stored?.equals(sidecar)) throw corruptUpload(location);
     return 'stored';
   }
 
@@ -71,14 +71,14 @@ export class SegmentUploader {
     }
   }
 
-  async #verify(segment: Segment, place: TierPlace): Promise<'stored' | 'damaged'> {
-    const once = { blockBytes: place.partBytes, cacheBytes: place.partBytes }; // only one part in memory at a time
-    const blocks = new ObjectBlocks(this.#deps.store, once);
+  async #verify(segment: Segment, location: TierLocation): Promise<'stored' | 'damaged'> {
+    const once = { blockBytes: location.partBytes, cacheBytes: location.partBytes }; // only one part in memory at a time
+    const blocks = new ObjectBlockCache(this.#deps.store, once);
     const { bytes, digest, endOffset: end } = segment;
     const record = { bytes, digest, end };
-    const there = { read: (_name: string, into: Uint8Array, at: number) => blocks.read(place, into, at) };
-    if (await holdsAll(there, segment, record)) return 'stored';
-    if (await holdsAll(allBytesOf(segment, this.#deps.files), segment, record)) throw damagedThere(place);
+    const there = { read: (_name: string, into: Uint8Array, at: number) => blocks.read(location, into, at) };
+    if (await verifySegment(there, segment, record)) return 'stored';
+    if (await verifySegment(allBytesOf(segment, this.#deps.files), segment, record)) throw corruptUpload(location);
     return 'damaged';
   }
 
@@ -89,11 +89,11 @@ export class SegmentUploader {
     const { files, indexes, indexIntervalBytes } = this.#deps;
     const bytes = await files.load(sidecarFileName(segment.fileName));
     const sidecar = bytes && decodeSidecar(bytes, segment, indexIntervalBytes);
-    if (bytes && sidecar && describesAll(sidecar, segment)) return bytes;
+    if (bytes && sidecar && matchesSegment(sidecar, segment)) return bytes;
     return encodeSidecar(segment, await indexes.of(segment), new StoredProducers(1).encode());
   }
 }
 
-function damagedThere({ objects }: TierPlace): JournalError {
+function corruptUpload({ objects }: TierLocation): JournalError {
   return new JournalError('CORRUPT', `the object store gave back something else than was stored as ${objects}`);
 }

@@ -19,8 +19,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/rounds';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { JournalDisks } from '../disk/journal-disks.js';
-import type { TierPlace } from '../model/meta-records.js';
-import { RETRIED_WORK } from '../model/retry-log-limits.js';
+import type { TierLocation } from '../model/meta-records.js';
+import { RETRY_LOG_LIMITS } from '../model/retry-log-limits.js';
 import type { JournalRegistry, RegisteredSegment } from '../registry/journal-registry.js';
 import type { ShardTrimmer } from '../retention/shard-trimmer.js';
 import type { SegmentIndexes } from '../segment/index-cache.js';
@@ -30,14 +30,14 @@ import type { ShardHandle, ShardMap } from '../shard/shard-map.js';
 import { ORPHAN_AGE_MS, type OrphanCollector } from './orphan-collector.js';
 import type { SegmentUploader } from './segment-uploader.js';
 
-export interface TiererOptions {
+export interface TieringOptions {
   readonly tierAfterMs: number;
   readonly tierKeepLocalBytes: number;
   readonly tierIntervalMs: number;
   readonly tierPartBytes: number;
 }
 
-export interface TiererDeps {
+export interface TieringDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: JournalRegistry;
@@ -51,15 +51,15 @@ export interface TiererDeps {
 
 /** A verified upload that is not yet recorded in the metadata. */
 interface Upload {
-  readonly place: TierPlace;
+  readonly location: TierLocation;
   readonly startedMs: number;
 }
 
 const UPLOAD_AGE_MAX_MS = ORPHAN_AGE_MS / 2;
 
-export class Tierer {
-  readonly #options: TiererOptions;
-  readonly #deps: TiererDeps;
+export class TieringScheduler {
+  readonly #options: TieringOptions;
+  readonly #deps: TieringDeps;
   readonly #uploads = new WeakMap<Segment, Upload>();
   /** Segments with corrupt files, which need a repair or an operator. */
   readonly #damaged = new WeakSet<Segment>();
@@ -71,10 +71,10 @@ export class Tierer {
   pendingBytes = 0;
   failures = 0;
 
-  constructor(options: TiererOptions, deps: TiererDeps) {
+  constructor(options: TieringOptions, deps: TieringDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#waiting = new LimitedLog(deps.clock, deps.logger, RETRIED_WORK);
+    this.#waiting = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
     this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.tierIntervalMs });
   }
 
@@ -97,7 +97,7 @@ export class Tierer {
     for (const { handle, segment } of due) {
       if (this.rounds.isStopped) return;
       try {
-        if (isStill(handle, segment)) await this.#upload(handle, segment);
+        if (isInLog(handle, segment)) await this.#upload(handle, segment);
         this.pendingBytes -= segment.bytes;
         assert(this.pendingBytes >= 0, 'what waits for the store is counted');
       } catch (error) {
@@ -113,16 +113,16 @@ export class Tierer {
     if (log.config.cleanup === 'compact' || log.isDeleted) return false;
     const { state, isLocal, tier, corrupt, isEmpty } = segment;
     const isSettled = state === 'closed' && this.#deps.store.isDoneWith(segment);
-    const isWhole = isSettled && isLocal && corrupt.length === 0 && !isEmpty;
-    if (!isWhole || tier !== undefined || this.#damaged.has(segment)) return false;
+    const isIntact = isSettled && isLocal && corrupt.length === 0 && !isEmpty;
+    if (!isIntact || tier !== undefined || this.#damaged.has(segment)) return false;
     return this.#deps.clock.wallTime() - segment.lastTimestampMs >= this.#options.tierAfterMs;
   }
 
   async #upload(handle: ShardHandle, segment: Segment): Promise<void> {
     const known = this.#uploads.get(segment);
     const isFresh = known && this.#deps.clock.now() - known.startedMs < UPLOAD_AGE_MAX_MS;
-    const upload = isFresh ? known : { place: this.#newPlace(handle, segment), startedMs: this.#deps.clock.now() };
-    if (!isFresh && (await this.#deps.uploader.upload(segment, upload.place)) === 'damaged') {
+    const upload = isFresh ? known : { location: this.#newLocation(handle, segment), startedMs: this.#deps.clock.now() };
+    if (!isFresh && (await this.#deps.uploader.upload(segment, upload.location)) === 'damaged') {
       this.#damaged.add(segment);
       this.failures++;
       this.#deps.logger.error({ file: segment.fileName }, 'a segment is damaged on this disk and is not uploaded');
@@ -131,12 +131,12 @@ export class Tierer {
     this.#uploads.set(segment, upload);
     // The orphan collector may be about to delete the objects.
     if (this.#deps.clock.now() - upload.startedMs >= UPLOAD_AGE_MAX_MS) return;
-    const isRecorded = await this.#record(handle, segment, upload.place);
+    const isRecorded = await this.#record(handle, segment, upload.location);
     this.#uploads.delete(segment);
     if (isRecorded) this.uploadedBytes += segment.bytes;
   }
 
-  #newPlace({ registration }: ShardHandle, segment: Segment): TierPlace {
+  #newLocation({ registration }: ShardHandle, segment: Segment): TierLocation {
     const by = { writerEpoch: registration.current.record.epoch, attempt: this.#attempts++ };
     return { objects: tierObjects(segment, by), partBytes: this.#options.tierPartBytes };
   }
@@ -145,7 +145,7 @@ export class Tierer {
    * Records the location of verified objects in the segment record. Returns false if the segment or shard has changed,
    * which orphans the objects. Throws JournalError UNAVAILABLE.
    */
-  async #record({ log, registration }: ShardHandle, segment: Segment, tier: TierPlace): Promise<boolean> {
+  async #record({ log, registration }: ShardHandle, segment: Segment, tier: TierLocation): Promise<boolean> {
     return await registration.exclusively(async () => {
       const from = await this.#find(segment);
       if (!from) return false;
@@ -169,9 +169,9 @@ export class Tierer {
       return local.map((segment) => ({ handle, segment, stays: segment === newest || segment.state !== 'closed' }));
     });
     let bytes = held.reduce((sum, { segment }) => sum + segment.bytes, 0);
-    const may = held.filter(({ segment, stays }) => !stays && segment.tier !== undefined);
-    may.sort((a, b) => a.segment.lastTimestampMs - b.segment.lastTimestampMs);
-    for (const { handle, segment } of may) {
+    const evictable = held.filter(({ segment, stays }) => !stays && segment.tier !== undefined);
+    evictable.sort((a, b) => a.segment.lastTimestampMs - b.segment.lastTimestampMs);
+    for (const { handle, segment } of evictable) {
       if (this.rounds.isStopped || bytes - segment.bytes < this.#options.tierKeepLocalBytes) return;
       if (await this.#drop(handle, segment)) bytes -= segment.bytes;
       assert(bytes >= 0, 'what lies on the disks of this node is counted');
@@ -210,6 +210,6 @@ export class Tierer {
   }
 }
 
-function isStill({ log }: ShardHandle, segment: Segment): boolean {
+function isInLog({ log }: ShardHandle, segment: Segment): boolean {
   return !log.isDeleted && log.segments.includes(segment);
 }

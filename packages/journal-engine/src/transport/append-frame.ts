@@ -26,7 +26,7 @@ import { crc32 } from '@robustmq/stdx/crc32';
 import { writeU64 } from '@robustmq/stdx/u64';
 import type { AppendRecord, Producer } from '@robustmq/storage-adapter';
 import { encodeProducer, encodeRecords, producerBytes } from '../batch/batch-encoder.js';
-import { readBack } from '../batch/producer-codec.js';
+import { fromEncodedProducer } from '../batch/producer-codec.js';
 import { RecordReader } from '../batch/record-reader.js';
 
 const FIXED_BYTES = 16;
@@ -68,10 +68,10 @@ export function framedBytes({ shard, producer, ifEnd, recordBytes }: Omit<Framed
 }
 
 /** Writes one append, which takes framedBytes() bytes. Returns the end position. */
-export function writeAppend(into: Buffer, append: FramedAppend, place: { ordinal: number; at: number }): number {
-  const start = place.at;
-  assert(place.ordinal > 0, 'the appends of a stream are counted from 1');
-  writeU64(into, place.ordinal, start + 8);
+export function writeAppend(into: Buffer, append: FramedAppend, target: { ordinal: number; at: number }): number {
+  const start = target.at;
+  assert(target.ordinal > 0, 'the appends of a stream are counted from 1');
+  writeU64(into, target.ordinal, start + 8);
   let at = writeName(into, append.shard, start + FIXED_BYTES);
   at = append.producer ? encodeProducer(into, append.producer, at) : into.writeUInt16BE(0, at);
   const { recordCount, ifEnd } = append;
@@ -119,7 +119,7 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
   const producer =
     idBytes === 0
       ? undefined
-      : readBack({ id: reader.raw(idBytes).toString(), epoch: reader.u32(), sequence: reader.u64() });
+      : fromEncodedProducer({ id: reader.raw(idBytes).toString(), epoch: reader.u32(), sequence: reader.u64() });
   const counted = reader.u32();
   const ifEnd = counted >= HAS_IF_END ? reader.u64() : undefined;
   const count = counted % HAS_IF_END;

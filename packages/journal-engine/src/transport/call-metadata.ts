@@ -75,14 +75,14 @@ export function claimOf(metadata: Metadata): Claim | undefined {
  * Returns the capabilities that a node announces when an Append stream opens. Earlier versions announce none and cannot
  * parse `ifEnd`.
  */
-export function appendAbilities(): Metadata {
+export function appendCapabilities(): Metadata {
   const metadata = new Metadata();
   metadata.set(KEYS.takesIfEnd, 'yes');
   return metadata;
 }
 
-export function takesIfEnd(abilities: Metadata): boolean {
-  return abilities.get(KEYS.takesIfEnd).length > 0;
+export function takesIfEnd(capabilities: Metadata): boolean {
+  return capabilities.get(KEYS.takesIfEnd).length > 0;
 }
 
 /** Returns the reason to reject a call, if any. The server has already checked the cluster secret. */

@@ -12,7 +12,7 @@ interface Reached {
 }
 
 /** Detects journal nodes whose process has exited, as opposed to nodes that this node has never reached. */
-export class EndedNodes {
+export class ExitDetector {
   readonly #clock: Clock;
   readonly #addressOf: (node: number) => Promise<string | undefined>;
   readonly #reached = new Map<number, Reached>();
@@ -23,7 +23,7 @@ export class EndedNodes {
   }
 
   /** Records that the node is listening. Call it when a connection to or from the node is established. */
-  async lives(node: number): Promise<void> {
+  async markListening(node: number): Promise<void> {
     const address = await this.#addressOf(node).catch(() => undefined);
     const known = this.#reached.get(node);
     if (address === undefined || (known?.address === address && known.refusesSinceMs === undefined)) return;
@@ -34,7 +34,7 @@ export class EndedNodes {
   }
 
   /** Returns whether the node's process has exited, or false if that is unknown. */
-  async has(node: number): Promise<boolean> {
+  async hasExited(node: number): Promise<boolean> {
     const known = this.#reached.get(node);
     if (known === undefined || known.address !== (await this.#addressOf(node).catch(() => undefined))) return false;
     if ((await stillListens(known.at, this.#clock)) !== 'no') return false;

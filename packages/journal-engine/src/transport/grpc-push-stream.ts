@@ -76,7 +76,7 @@ export class GrpcPushStream implements PushStream {
   }
 
   close(): void {
-    this.#over();
+    this.#shutDown();
   }
 
   #opened(open: OpenCall): void {
@@ -88,12 +88,12 @@ export class GrpcPushStream implements PushStream {
     }
     assert(this.#phase.kind === 'opening', 'a stream has one call');
     this.#phase = { kind: 'greeting', open };
-    open.call.on('data', (frame: Buffer) => this.#heard(open, frame));
+    open.call.on('data', (frame: Buffer) => this.#onData(open, frame));
     open.call.on('error', (failure: ServiceError) => this.#end(failure));
     open.call.on('end', () => this.#end(new JournalError('UNAVAILABLE', 'the other side ended the stream')));
   }
 
-  #heard(open: OpenCall, frame: Buffer): void {
+  #onData(open: OpenCall, frame: Buffer): void {
     if (this.#phase.kind === 'over') return;
     if (this.#phase.kind === 'greeting') {
       this.#timer?.cancel();
@@ -118,11 +118,11 @@ export class GrpcPushStream implements PushStream {
 
   #end(reason: unknown): void {
     // always asynchronous, both for gRPC events and for a failed open()
-    if (this.#over()) this.#init.receiver.ended(reason);
+    if (this.#shutDown()) this.#init.receiver.ended(reason);
   }
 
   /** Ends the stream. Returns false if it had already ended. */
-  #over(): boolean {
+  #shutDown(): boolean {
     const before = this.#phase;
     if (before.kind === 'over') return false;
     this.#phase = { kind: 'over' };

@@ -33,7 +33,7 @@ import type {
 } from '../model/replica-transport.js';
 import { type CallIdentity, callMetadata, checkCall, diskOf, senderOf, withDisk } from './call-metadata.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
-import { EndedNodes } from './exit-detector.js';
+import { ExitDetector } from './exit-detector.js';
 import { GrpcPushStream } from './grpc-push-stream.js';
 import { REPLICA_SERVICE } from './journal-rpc.js';
 import { answerFromWire, answerToWire, requestFromWire, requestToWire } from './replica-request-codec.js';
@@ -64,13 +64,13 @@ export class GrpcReplicaTransport implements ReplicaTransport {
   readonly #peers = new Map<number, Peer>();
   readonly #streams = new Set<GrpcPushStream>();
   readonly #served = new Set<ServerDuplexStream<Buffer, Buffer>>();
-  readonly #ended: EndedNodes;
+  readonly #exits: ExitDetector;
   #replicas: ReplicaService | undefined;
 
   constructor(options: GrpcReplicaTransportOptions, deps: GrpcReplicaTransportDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#ended = new EndedNodes(deps.clock, deps.addressOf);
+    this.#exits = new ExitDetector(deps.clock, deps.addressOf);
     this.service = {
       // raw frames; see journal-rpc.ts
       push: (call) => this.#push(call as unknown as ServerDuplexStream<Buffer, Buffer>),
@@ -82,7 +82,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
           answer(refusal ?? STARTING);
           return;
         }
-        answerAsk(replicas, to, call.request).then(
+        handleAsk(replicas, to, call.request).then(
           (response) => answer(null, response),
           (error: unknown) => answer({ code: status.INVALID_ARGUMENT, details: errorMessage(error) }),
         );
@@ -132,7 +132,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
   }
 
   isDown(node: number): Promise<boolean> {
-    return this.#ended.has(node);
+    return this.#exits.hasExited(node);
   }
 
   async close(): Promise<void> {
@@ -169,7 +169,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     const { path, requestSerialize, responseDeserialize } = REPLICA_SERVICE.push;
     const metadata = withDisk(callMetadata(this.#options, to.node), { from: this.#options.nodeId, to });
     const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata);
-    void this.#ended.lives(to.node);
+    void this.#exits.markListening(to.node);
     return { call, close: () => client.close() };
   }
 
@@ -181,7 +181,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     }
     this.#served.add(call);
     const sender = senderOf(call.metadata);
-    if (sender !== undefined) void this.#ended.lives(sender);
+    if (sender !== undefined) void this.#exits.markListening(sender);
     const to = { node: this.#options.nodeId, incarnation: diskOf(call.metadata) };
     servePush(call, { to, replicas: this.#replicas, clock: this.#deps.clock, gone: () => this.#served.delete(call) });
   }
@@ -189,7 +189,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
 
 const STARTING = { code: status.UNAVAILABLE, details: 'the journal of this node is starting or stopping' };
 
-async function answerAsk(replicas: ReplicaService, to: Replica, request: AskRequest) {
+async function handleAsk(replicas: ReplicaService, to: Replica, request: AskRequest) {
   return answerToWire(await replicas.handle(to, requestFromWire(request)));
 }
 

@@ -58,8 +58,8 @@ export function fromRpcFailure(failure: ServiceError, where: string): FailedCall
     });
     return { error, fate: 'refused' };
   }
-  const said = `${where}: ${reasonOf(failure) || failure.message}`;
-  const make = (known: StorageErrorCode) => new StorageError(known, said, { cause: failure });
+  const text = `${where}: ${reasonOf(failure) || failure.message}`;
+  const make = (known: StorageErrorCode) => new StorageError(known, text, { cause: failure });
   switch (failure.code) {
     case status.UNAUTHENTICATED:
     case status.PERMISSION_DENIED:

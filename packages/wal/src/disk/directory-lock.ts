@@ -39,12 +39,12 @@ const NAME = /^LOCK-(\d+)-(\d+)-([0-9a-f]+)-\d+$/;
 const ATTEMPTS = 3;
 /** Threads share a pid, so each numbers its locks in a range of its own. */
 let count = threadId * 2 ** 24;
-let turn: Promise<unknown> = Promise.resolve();
+let queue: Promise<unknown> = Promise.resolve();
 
 /** Locks the directory for this process. Calls within a process are serialized, so that one of them wins. */
 export function takeDirectoryLock(directory: string): Promise<DiskLock> {
-  const mine = turn.then(() => attemptSeveralTimes(directory));
-  turn = mine.catch(() => {});
+  const mine = queue.then(() => attemptSeveralTimes(directory));
+  queue = mine.catch(() => {});
   return mine;
 }
 
@@ -87,7 +87,7 @@ export async function directoryHolder(directory: string): Promise<number | undef
   const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
   for (const name of names) {
     const holder = parseHolder(name);
-    if (holder && (await lives(holder))) return holder.pid;
+    if (holder && (await isAlive(holder))) return holder.pid;
   }
   return undefined;
 }
@@ -97,7 +97,7 @@ export async function isHeldElsewhere(directory: string): Promise<boolean> {
   const names = fs.existsSync(directory) ? await fs.promises.readdir(directory) : [];
   for (const name of names) {
     const holder = parseHolder(name);
-    if (holder && !(await lives(holder)) && (await holds(directory, name, holder))) return true;
+    if (holder && !(await isAlive(holder)) && (await holds(directory, name, holder))) return true;
   }
   return false;
 }
@@ -120,40 +120,40 @@ async function makeOwnFile(directory: string, name: string): Promise<() => Promi
 
 /** Listens on a Unix socket with that name. Returns undefined if sockets are not supported. */
 async function listenOn(directory: string, name: string): Promise<net.Server | undefined> {
-  const place = await shortPath(directory, name);
-  if (!place) return undefined;
+  const socketPath = await shortPath(directory, name);
+  if (!socketPath) return undefined;
   const server = net.createServer((socket) => socket.destroy());
   server.unref();
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
       // Any user who can read the directory may probe the socket.
-      server.listen({ path: place.path, readableAll: true, writableAll: true }, resolve);
+      server.listen({ path: socketPath.path, readableAll: true, writableAll: true }, resolve);
     });
     return server;
   } catch {
     return undefined; // the plain file is tried next, and reports any problem with the directory
   } finally {
-    await place.close();
+    await socketPath.close();
   }
 }
 
 /** Returns whether the process that owns the lock file still exists. */
 async function holds(directory: string, name: string, holder: Holder): Promise<boolean> {
   const stat = await fs.promises.lstat(path.join(directory, name)).catch(() => undefined);
-  if (!stat?.isSocket()) return stat !== undefined && (await lives(holder));
-  const place = await shortPath(directory, name);
-  if (!place) return lives(holder);
+  if (!stat?.isSocket()) return stat !== undefined && (await isAlive(holder));
+  const socketPath = await shortPath(directory, name);
+  if (!socketPath) return isAlive(holder);
   try {
     return await new Promise<boolean>((resolve) => {
-      const socket = net.connect(place.path);
+      const socket = net.connect(socketPath.path);
       socket.once('connect', () => resolve(true));
       // Any other error, such as a full backlog, means that the socket has a listener.
       socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'ECONNREFUSED' && code !== 'ENOENT'));
       socket.once('connect', () => socket.destroy());
     });
   } finally {
-    await place.close();
+    await socketPath.close();
   }
 }
 
@@ -182,14 +182,14 @@ function parseHolder(name: string): Holder | undefined {
   return pid === '' ? undefined : { pid: Number(pid), start, boot };
 }
 
-async function lives(holder: Holder): Promise<boolean> {
+async function isAlive(holder: Holder): Promise<boolean> {
   if (holder.boot !== (await bootId())) return false;
-  if (!answersSignals(holder.pid)) return false;
+  if (!processExists(holder.pid)) return false;
   const start = await startOf(holder.pid);
   return start !== 'gone' && start === holder.start;
 }
 
-function answersSignals(pid: number): boolean {
+function processExists(pid: number): boolean {
   try {
     process.kill(pid, 0);
     return true;
@@ -227,7 +227,7 @@ async function bootId(): Promise<string> {
 
 async function inUse(directory: string, holder: Holder): Promise<WalError> {
   const { pid } = holder;
-  const isHere = await lives(holder); // in another container, the same pid is a different process
+  const isHere = await isAlive(holder); // in another container, the same pid is a different process
   const who = isHere && pid === process.pid ? 'this process' : 'process';
   return new WalError(
     'DIRECTORY_IN_USE',

@@ -65,7 +65,7 @@ export class SimDisk implements Disk {
   readonly #directories = new Map<string, SimDirectory>();
   readonly #locks = new Set<string>();
   readonly #faults: { kind: SimOperationKind; fault: SimFault }[] = [];
-  #life = 0;
+  #instance = 0;
   #operations = 0;
   #haltsAfter = Number.POSITIVE_INFINITY;
 
@@ -141,7 +141,7 @@ export class SimDisk implements Disk {
 
   /** Simulates a killed process. The page cache survives. */
   kill(): void {
-    this.#life++;
+    this.#instance++;
     this.#locks.clear();
     this.#faults.length = 0;
     this.#haltsAfter = Number.POSITIVE_INFINITY;
@@ -209,23 +209,23 @@ export class SimDisk implements Disk {
       throw new WalError('DIRECTORY_IN_USE', `${directory} is in use by process 0 (simulated)`);
     }
     this.#locks.add(directory);
-    const life = this.#life;
+    const instance = this.#instance;
     return {
       release: async () => {
-        if (life === this.#life) this.#locks.delete(directory);
+        if (instance === this.#instance) this.#locks.delete(directory);
       },
     };
   }
 
   #fileOf(path: string, content: SimContent, mode: 'read' | 'read-write'): DiskFile {
-    const life = this.#life;
+    const instance = this.#instance;
     let open = true;
     const take = async (kind: SimOperationKind): Promise<SimFault | undefined> => {
       const operation = { kind, path };
-      if (!open || life !== this.#life) throw new SimDiskFault('EBADF', operation);
+      if (!open || instance !== this.#instance) throw new SimDiskFault('EBADF', operation);
       if (mode === 'read' && kind !== 'read') throw new SimDiskFault('EBADF', operation);
       const fault = await this.#take(operation);
-      if (life !== this.#life) throw new SimDiskFault('EBADF', operation);
+      if (instance !== this.#instance) throw new SimDiskFault('EBADF', operation);
       return fault;
     };
     return {
@@ -263,8 +263,8 @@ export class SimDisk implements Disk {
     write: { bytes: Buffer; position: number; fault: SimFault | undefined; path: string },
   ): void {
     const { bytes, position, fault, path } = write;
-    const room = Math.max(0, this.capacityBytes - this.usedBytes) + Math.max(0, content.bytes - position);
-    const arriving = Math.min(bytes.length, room, fault ? (fault.writtenBytes ?? 0) : bytes.length);
+    const available = Math.max(0, this.capacityBytes - this.usedBytes) + Math.max(0, content.bytes - position);
+    const arriving = Math.min(bytes.length, available, fault ? (fault.writtenBytes ?? 0) : bytes.length);
     content.write(bytes.subarray(0, arriving), position);
     if (fault) throw new SimDiskFault(fault.code, { kind: 'write', path });
     if (arriving < bytes.length) throw new SimDiskFault('ENOSPC', { kind: 'write', path });
@@ -281,8 +281,8 @@ export class SimDisk implements Disk {
     const index = this.#faults.findIndex(({ kind }) => kind === operation.kind);
     if (index < 0) return undefined;
     const fault = this.#faults.splice(index, 1)[0]?.fault;
-    const shaded = ['read', 'write', 'datasync', 'truncate', 'syncDirectory'].includes(operation.kind);
-    if (fault && !shaded) throw new SimDiskFault(fault.code, operation);
+    const hasPartialEffects = ['read', 'write', 'datasync', 'truncate', 'syncDirectory'].includes(operation.kind);
+    if (fault && !hasPartialEffects) throw new SimDiskFault(fault.code, operation);
     return fault;
   }
 

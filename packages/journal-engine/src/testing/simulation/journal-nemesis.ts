@@ -65,7 +65,7 @@ export class JournalNemesis {
     this.#deps = deps;
     const { prng, network, meta, objects } = deps;
     this.#chosen = [...JOURNAL_FAULTS, ...(objects ? STORE_FAULTS : [])].filter(() => prng.chance(0.4));
-    network.weather = drawWeather(prng.fork('network'));
+    network.weather = randomWeather(prng.fork('network'));
     meta.answerLoss = prng.chance(0.3) ? 0.05 : 0;
   }
 
@@ -251,7 +251,7 @@ export class JournalNemesis {
   }
 }
 
-function drawWeather(prng: Prng): Weather {
+function randomWeather(prng: Prng): Weather {
   const loss = prng.pick([0, 0, 0.01, 0.05, 0.15]);
   const repeat = prng.pick([0, 0, 0.02, 0.1]);
   return { loss, repeat, delayMs: prng.pick([0.3, 1, 5, 20]) };

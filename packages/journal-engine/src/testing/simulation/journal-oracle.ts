@@ -28,7 +28,7 @@ import {
 import { ackQuorum } from '../../model/quorum.js';
 import type { ReplicaAnswer, ReplicaRequest } from '../../model/replica-transport.js';
 import type { LocalReplica } from '../../replica/local-replica.js';
-import type { JournalLife, SimJournalNode } from './sim-journal-node.js';
+import type { JournalInstance, SimJournalNode } from './sim-journal-node.js';
 
 /** The last observed state of a replica. */
 interface Sighting {
@@ -88,7 +88,7 @@ export class JournalOracle {
   }
 
   /** Records the durable state of a process that is about to crash, which must survive the restart. */
-  observeEnd(life: JournalLife): void {
+  observeEnd(life: JournalInstance): void {
     this.#observe(life);
   }
 
@@ -149,7 +149,7 @@ export class JournalOracle {
     this.#logStarts.set(name, logStart);
   }
 
-  #checkNode(life: JournalLife): void {
+  #checkNode(life: JournalInstance): void {
     const { engine } = life;
     this.#observe(life);
     this.#checkKept(life);
@@ -172,7 +172,7 @@ export class JournalOracle {
   }
 
   /** Checks that the replicas of open segments survive a restart. */
-  #checkKept({ engine }: JournalLife): void {
+  #checkKept({ engine }: JournalInstance): void {
     for (const { record, segments } of this.chains.values()) {
       const open = segments.at(-1);
       for (const replica of open?.replicas ?? []) {
@@ -189,7 +189,7 @@ export class JournalOracle {
    * Records the state of the node's replicas. Checks that none has regressed and that their indexes point only to
    * durable batches.
    */
-  #observe({ engine }: JournalLife): void {
+  #observe({ engine }: JournalInstance): void {
     for (const disk of engine.disks.all) this.#observeDisk(disk);
   }
 
@@ -224,7 +224,7 @@ export class JournalOracle {
   }
 
   /** Checks that each writer's committed bytes are durable on a quorum of disks. */
-  #checkQuorums({ engine }: JournalLife): void {
+  #checkQuorums({ engine }: JournalInstance): void {
     for (const quorum of engine.replication.replicator.quorums) {
       const { segment, committedBytes, replicas } = quorum;
       if (quorum.state === 'deposed') continue;

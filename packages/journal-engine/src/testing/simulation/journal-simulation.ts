@@ -17,7 +17,7 @@ import { HistoryRecorder } from '../record-history.js';
 import { JournalNemesis } from './journal-nemesis.js';
 import { JournalOracle } from './journal-oracle.js';
 import { JournalVerdict } from './journal-verdict.js';
-import { drawOptions, drawTierOptions } from './random-options.js';
+import { randomOptions, randomTierOptions } from './random-options.js';
 import { SimClients, type SimShard } from './sim-clients.js';
 import { SimJournalNode } from './sim-journal-node.js';
 import { SimMeta } from './sim-meta.js';
@@ -135,7 +135,7 @@ class JournalSimulation {
     this.#objects = tier.chance(0.5) ? new SimObjects(world, tier.fork('store')) : undefined;
     this.#tierOracle = this.#objects && new TierOracle(this.#objects);
     const diskHangMs = this.#prng.fork('hang').pick([300, 5_000]);
-    const options = { ...drawOptions(setup, this.#replication), ...drawTierOptions(tier), diskHangMs };
+    const options = { ...randomOptions(setup, this.#replication), ...randomTierOptions(tier), diskHangMs };
     const { inflightBytesMax = 0, followerBytesMax = 0, replicaBytesMax = 0 } = options;
     this.#oracle = new JournalOracle({ inflightBytesMax, followerBytesMax, replicaBytesMax, appendBytesMax: 4 * KiB });
     this.#nodes = [...this.#hosts.values()].map((host) => this.#node(host, options));
@@ -331,12 +331,12 @@ class JournalSimulation {
     while (this.#world.nowMs < untilMs && this.#violation === undefined) {
       // Errors are ignored, because the loop retries.
       for (const { running } of this.#nodes) running?.engine.replication.setMode('serves').catch(() => {});
-      if ((await this.#takesAppends()) && this.#isWhole() && this.#orphans.length === 0)
+      if ((await this.#takesAppends()) && this.#isFullyReplicated() && this.#orphans.length === 0)
         return await this.#awaitCompaction();
       await this.#pass(500);
     }
     if (this.#violation === undefined)
-      this.#violate(new AssertionFailure(`all heals and nothing works again: ${this.#picture()}`));
+      this.#violate(new AssertionFailure(`all heals and nothing works again: ${this.#describeState()}`));
   }
 
   /** Waits until compaction has removed all superseded records, even in idle shards. */
@@ -344,7 +344,7 @@ class JournalSimulation {
     const untilMs = this.#world.nowMs + COMPACTION_MS;
     while (!this.#isCompacted() && this.#violation === undefined) {
       if (this.#world.nowMs >= untilMs)
-        this.#violate(new AssertionFailure(`what was replaced stays: ${this.#picture()}`));
+        this.#violate(new AssertionFailure(`what was replaced stays: ${this.#describeState()}`));
       await this.#pass(500);
     }
   }
@@ -373,7 +373,7 @@ class JournalSimulation {
   }
 
   /** Returns whether every closed segment is fully replicated on existing disks. */
-  #isWhole(): boolean {
+  #isFullyReplicated(): boolean {
     const present = new Set(this.#nodes.flatMap(({ disks }) => disks.map(({ incarnation }) => incarnation)));
     return [...this.#oracle.chains.values()].every(({ record, segments }) =>
       segments.every(({ state, replicas, tier }) => {
@@ -386,7 +386,7 @@ class JournalSimulation {
 
   /** The unreferenced objects that are more than a day old. */
   get #orphans(): readonly string[] {
-    return this.#tierOracle?.strangers(this.#oracle.chains.values(), this.#dayBeganMs) ?? [];
+    return this.#tierOracle?.orphans(this.#oracle.chains.values(), this.#dayBeganMs) ?? [];
   }
 
   async #judge(): Promise<void> {
@@ -424,7 +424,7 @@ class JournalSimulation {
     this.#violation ??= { error, phase: this.#phase, atMs: Math.round(this.#world.nowMs) };
   }
 
-  #picture(): string {
+  #describeState(): string {
     const nodes = this.#nodes.map(({ id, running }) => {
       if (!running) return `${id} down`;
       const { engine } = running;

@@ -4,7 +4,7 @@
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import type { ShardId } from '@robustmq/storage-adapter';
 import type { Replica, SegmentRecord, ShardRecord } from '../../model/meta-records.js';
-import { isOnlyStored } from '../../registry/obsolete-files.js';
+import { isOnlyTiered } from '../../registry/obsolete-files.js';
 import { parseSegmentFileName, type SegmentName } from '../../segment/segment.js';
 import type { JournalOracle } from './journal-oracle.js';
 import type { WholeShard } from './shard-history.js';
@@ -16,7 +16,7 @@ import type { SimWriters } from './sim-writers.js';
 
 const REMOVAL_MS = 10_000;
 /** Longer than a metadata outage. */
-const COMPACTION_HEARD_MS = 5_000;
+const COMPACTION_VISIBLE_MS = 5_000;
 
 /** The run being checked. It records the first violation and continues to its report. */
 export interface JudgedRun {
@@ -91,7 +91,7 @@ export class JournalVerdict {
             .find(({ record }) => record.uid === file.shardUid)
             ?.segments.find(({ epoch, generation }) => epoch === file.epoch && generation === file.generation);
           const isListed = segment?.replicas.some(({ incarnation }) => incarnation === replica.incarnation);
-          return isListed || (segment && !isOnlyStored(segment) && copier.keeps(file));
+          return isListed || (segment && !isOnlyTiered(segment) && copier.keeps(file));
         };
         for (const name of (await this.#run.awaited(files.list())) ?? []) {
           const file = name.endsWith('.log') ? parseSegmentFileName(name) : undefined;
@@ -108,7 +108,7 @@ export class JournalVerdict {
    */
   async #judgeCompaction(shard: ShardId, read: WholeShard): Promise<void> {
     if (this.#replacedIn(shard, read) === undefined) return;
-    await this.#run.pass(COMPACTION_HEARD_MS);
+    await this.#run.pass(COMPACTION_VISIBLE_MS);
     const again = await this.#run.awaited(this.#deps.clients.readAll(shard));
     const replaced = again && this.#replacedIn(shard, again);
     this.#run.guard(() => assert(!replaced, `${shard} still has what replaced ${replaced} and what was replaced`));

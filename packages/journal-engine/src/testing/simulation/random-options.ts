@@ -6,7 +6,7 @@ import type { JournalOptions } from '../../model/options.js';
  * Returns random options with small limits, so that rolls, checkpoints, dropped followers and rejections happen within
  * seconds.
  */
-export function drawOptions(prng: Prng, replicationFactor: number): Omit<JournalOptions, 'directory' | 'nodeId'> {
+export function randomOptions(prng: Prng, replicationFactor: number): Omit<JournalOptions, 'directory' | 'nodeId'> {
   return {
     clusterName: 'simulated',
     replicationFactor,
@@ -42,7 +42,7 @@ export function drawOptions(prng: Prng, replicationFactor: number): Omit<Journal
 }
 
 /** Returns random tiering options that upload young segments and retain little on disk. */
-export function drawTierOptions(prng: Prng): Partial<JournalOptions> {
+export function randomTierOptions(prng: Prng): Partial<JournalOptions> {
   return {
     tierAfterMs: prng.pick([0, 0, 1_000]),
     tierKeepLocalBytes: prng.pick([0, 0, 3_000, 30_000]),

@@ -1,7 +1,7 @@
 import type { SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type ShardId, StorageError } from '@robustmq/storage-adapter';
-import type { JournalLife, SimJournalNode } from './sim-journal-node.js';
+import type { JournalInstance, SimJournalNode } from './sim-journal-node.js';
 
 export interface SimCallDeps {
   readonly world: SimWorld;
@@ -20,7 +20,7 @@ const CALL_TIMEOUT_MS = 3_000;
 /** Calls a node over the simulated network. The instance that is running on arrival handles the call. */
 export function callNode<T>(
   node: SimJournalNode,
-  act: (life: JournalLife) => Promise<T>,
+  act: (life: JournalInstance) => Promise<T>,
   { world, prng, violated }: SimCallDeps,
 ): Promise<SimAnswer<T>> {
   const hopMs = () => 0.1 - Math.log(1 - prng.next()) * 0.5;

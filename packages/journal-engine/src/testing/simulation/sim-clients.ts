@@ -158,7 +158,7 @@ export class SimClients {
   async #append(shard: ShardId, append: Append): Promise<SendEvent['outcome']['kind']> {
     const began = this.#seen.begin();
     const outcome = await this.#attempt(shard, append);
-    this.#noteSent(shard, append, { began, outcome });
+    this.#recordSent(shard, append, { began, outcome });
     return outcome.kind;
   }
 
@@ -175,13 +175,13 @@ export class SimClients {
     while (!this.#stopped) {
       const outcome = await this.#attempt(shard, { ...append, node });
       if (outcome.kind === 'acknowledged') {
-        this.#noteSent(shard, append, { began, outcome });
+        this.#recordSent(shard, append, { began, outcome });
         return sequence + records.length;
       }
       await world.passed(20 + prng.next() * 100, { source: 'script' });
       node = prng.chance(0.7) ? (writerOf(shard, nodes) ?? node) : prng.pick(nodes);
     }
-    this.#noteSent(shard, append, { began, outcome: { kind: 'unknown' } });
+    this.#recordSent(shard, append, { began, outcome: { kind: 'unknown' } });
     return sequence;
   }
 
@@ -206,7 +206,7 @@ export class SimClients {
     return { kind };
   }
 
-  #noteSent(
+  #recordSent(
     shard: ShardId,
     { client, records }: Pick<Append, 'client' | 'records'>,
     { began, outcome }: Pick<SendEvent, 'began' | 'outcome'>,

@@ -13,7 +13,7 @@ import { SimMounts } from './sim-mounts.js';
 import type { SimObjects } from './sim-object-store.js';
 import type { SimReplicaNetwork } from './sim-replica-network.js';
 
-export interface JournalLife {
+export interface JournalInstance {
   readonly engine: JournalEngine;
   readonly storage: JournalShardStorage;
 }
@@ -50,7 +50,7 @@ export class SimJournalNode {
   readonly #mounts = new SimMounts({});
   #disks: readonly SimMount[];
   #disksMade = 0;
-  #running: JournalLife | undefined;
+  #running: JournalInstance | undefined;
   #stalledUntilMs = 0;
   slowness = 1;
   /** Whether all disk operations hang. */
@@ -77,7 +77,7 @@ export class SimJournalNode {
   }
 
   /** Undefined while the process is down or recovering. */
-  get running(): JournalLife | undefined {
+  get running(): JournalInstance | undefined {
     return this.#running;
   }
 

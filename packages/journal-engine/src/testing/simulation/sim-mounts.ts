@@ -6,7 +6,7 @@ import type { SimDisk } from '@robustmq/wal/testing';
 export class SimMounts implements Disk {
   readonly #mounts = new Map<string, SimDisk>();
   /** Overrides the free space reported for a mount point. */
-  readonly saidFreeBytes = new Map<string, number>();
+  readonly freeBytesOverrides = new Map<string, number>();
 
   constructor(mounts: Readonly<Record<string, SimDisk>>) {
     for (const [path, disk] of Object.entries(mounts)) this.mount(path, disk);
@@ -50,7 +50,7 @@ export class SimMounts implements Disk {
   }
 
   async freeBytes(path: string): Promise<number> {
-    return this.saidFreeBytes.get(path) ?? (await this.#on(path, (disk) => disk.freeBytes()));
+    return this.freeBytesOverrides.get(path) ?? (await this.#on(path, (disk) => disk.freeBytes()));
   }
 
   lock(directory: string): Promise<DiskLock> {

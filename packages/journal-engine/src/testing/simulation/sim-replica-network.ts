@@ -150,7 +150,7 @@ class SimLane {
   readonly #carry: (carried: Carried) => 'sent' | 'lost';
   readonly #broke: () => void;
   /** The in-flight messages. They are delivered in send order, whichever delay expires first. */
-  #underWay: (() => void)[] = [];
+  #inFlight: (() => void)[] = [];
   #isBroken = false;
 
   constructor(carry: (carried: Carried) => 'sent' | 'lost', broke: () => void) {
@@ -160,12 +160,12 @@ class SimLane {
 
   send(arrive: () => void): void {
     if (this.#isBroken) return;
-    const arrived = () => this.#underWay.shift()?.();
+    const arrived = () => this.#inFlight.shift()?.();
     const lost = () => {
-      this.#underWay = [];
+      this.#inFlight = [];
       this.#break();
     };
-    if (this.#carry({ arrived, lost }) === 'sent') this.#underWay.push(arrive);
+    if (this.#carry({ arrived, lost }) === 'sent') this.#inFlight.push(arrive);
     else this.#break();
   }
 

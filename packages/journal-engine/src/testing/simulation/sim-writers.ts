@@ -20,7 +20,7 @@ import { JournalShardStorage } from '../../journal-shard-storage.js';
 import type { HistoryRecorder, SendEvent } from '../record-history.js';
 import type { WholeShard } from './shard-history.js';
 import { callNode, type SimAnswer, writerOf } from './sim-call.js';
-import type { JournalLife, SimJournalNode } from './sim-journal-node.js';
+import type { JournalInstance, SimJournalNode } from './sim-journal-node.js';
 import { textOf } from './sim-reader.js';
 
 export interface SimWritersDeps {
@@ -96,7 +96,7 @@ export class SimWriters {
         next = 'there';
         this.#begin(claim.writer);
       }
-      const options: AppendOptions = prng.chance(0.5) ? { ifEnd: await this.#look(prng) } : {};
+      const options: AppendOptions = prng.chance(0.5) ? { ifEnd: await this.#readEnd(prng) } : {};
       const place = options.ifEnd === undefined ? '' : ` at ${options.ifEnd}`;
       const text = `writer ${claim.writer} of epoch ${claim.epoch}${place}, ${this.#values++}|`;
       const began = seen.begin();
@@ -134,12 +134,12 @@ export class SimWriters {
   }
 
   /** Returns the log end according to some node. */
-  async #look(prng: Prng): Promise<Offset> {
+  async #readEnd(prng: Prng): Promise<Offset> {
     const answer = await this.#ask(prng, ({ storage }) => storage.describeShard(this.#deps.shard));
     return answer.kind === 'answer' ? answer.value.end : (0 as Offset); // the first offset of any shard
   }
 
-  #ask<T>(prng: Prng, act: (life: JournalLife) => Promise<T>): Promise<SimAnswer<T>> {
+  #ask<T>(prng: Prng, act: (life: JournalInstance) => Promise<T>): Promise<SimAnswer<T>> {
     const { nodes, shard } = this.#deps;
     const node = (prng.chance(0.9) && writerOf(shard, nodes)) || prng.pick(nodes);
     return callNode(node, act, { ...this.#deps, prng });

@@ -9,7 +9,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { SegmentRecord } from '../../model/meta-records.js';
 import { Segment } from '../../segment/segment.js';
 import { keysOf, parseTierKey } from '../../segment/tier-object-keys.js';
-import { holdsAll } from '../../segment/verify-segment.js';
+import { verifySegment } from '../../segment/verify-segment.js';
 import type { Chain } from './journal-oracle.js';
 import type { SimObjects } from './sim-object-store.js';
 
@@ -30,11 +30,11 @@ export class TierOracle {
   /** Checks that every listed location has all its objects. No simulated event runs in between. */
   async check(chains: Iterable<Chain>): Promise<void> {
     for (const { record, segments } of chains)
-      for (const segment of segments) if (segment.tier) await this.#checkPlace(record.uid, segment);
+      for (const segment of segments) if (segment.tier) await this.#checkLocation(record.uid, segment);
   }
 
   /** Returns the keys of unreferenced objects that were stored before a time. */
-  strangers(chains: Iterable<Chain>, storedBeforeMs: number): readonly string[] {
+  orphans(chains: Iterable<Chain>, storedBeforeMs: number): readonly string[] {
     const named = new Set<string | undefined>();
     for (const { segments } of chains) for (const { tier } of segments) named.add(tier?.objects);
     const { keys, objects } = this.#objects.memory;
@@ -42,7 +42,7 @@ export class TierOracle {
     return keys.filter((key) => isOld(key) && !named.has(parseTierKey(key)?.objects));
   }
 
-  async #checkPlace(shardUid: number, segment: SegmentRecord): Promise<void> {
+  async #checkLocation(shardUid: number, segment: SegmentRecord): Promise<void> {
     const { tier, epoch, generation, base, bytes = 0 } = segment;
     if (!tier) return;
     const parts = keysOf(tier, bytes).map((key) => this.#objects.stored(key));
@@ -52,7 +52,7 @@ export class TierOracle {
     const file = Buffer.concat(found.slice(0, -1)); // the last object is the sidecar
     const there = { read: async (_name: string, into: Uint8Array, at: number) => file.copy(into, 0, at) };
     const name = new Segment({ shardUid, epoch, generation }, base);
-    assert(await holdsAll(there, name, segment), `the objects of ${tier.objects} are not the segment`);
+    assert(await verifySegment(there, name, segment), `the objects of ${tier.objects} are not the segment`);
     this.#compared.add(tier.objects);
   }
 }
