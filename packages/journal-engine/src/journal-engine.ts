@@ -146,7 +146,7 @@ export class JournalEngine {
     assert(this.shards.size === 0, 'a journal starts once');
     for (const { state, registered, disk } of recovered) {
       const open = this.disks.of(disk.replica);
-      assert(open !== undefined, 'a shard was found on a disk that is open');
+      assert(open !== undefined, 'a recovered shard is on an open disk');
       this.#add(state, registered, open);
     }
     const { all: disks } = this.disks;
@@ -267,7 +267,7 @@ export class JournalEngine {
       const disk = this.disks.next;
       if (!disk) {
         const code = this.#isClustered ? 'UNAVAILABLE' : 'FAILED'; // the client retries on another node
-        throw new StorageError(code, 'no disk of this node works; check them and restart it');
+        throw new StorageError(code, 'all disks of this node have failed; check them and restart the node');
       }
       disk.coming++;
       try {
@@ -363,7 +363,7 @@ export class JournalEngine {
         return new StorageError('UNAVAILABLE', `shard ${id} is being taken over by this node; retry`);
       return new StorageError('NOT_LEADER', `shard ${id} is written by node ${writer?.node ?? 'of its first segment'}`);
     } catch (error) {
-      const text = `shard ${id} is not here, and where it is cannot be said: ${errorMessage(error)}`;
+      const text = `shard ${id} is not on this node, and the lookup of its writer failed: ${errorMessage(error)}`;
       return new StorageError('UNAVAILABLE', text, { cause: error });
     }
   }
@@ -378,7 +378,7 @@ export class JournalEngine {
     if (!(error instanceof StorageError)) return error;
     const { log, registration } = handle;
     if (DISK_ERROR_CODES.has(error.code) && this.replication.willLeave(handle))
-      return new StorageError('UNAVAILABLE', `shard ${log.id} moves to another disk or node: ${error.message}`, {
+      return new StorageError('UNAVAILABLE', `shard ${log.id} is moving to another disk or node: ${error.message}`, {
         cause: error,
       });
     if (!STALE_WRITER_CODES.has(error.code)) return error;

@@ -11,21 +11,21 @@ export function registerJournalMetrics(metrics: MetricsRegistry, engine: Journal
   const counter = (name: string, help: string, read: () => number) => metrics.counter({ name, help }, read);
   const gauge = (name: string, help: string, read: () => number) => metrics.gauge({ name, help }, read);
   registerDiskMetrics(metrics, engine.disks);
-  counter('journal_rolls_total', 'Segments closed while running.', () => roller.rolls);
-  counter('journal_moved_shards_total', 'Shards that went on on another disk of this node.', () => mover.moved);
+  counter('journal_rolls_total', 'Segment rolls of unreplicated shards.', () => roller.rolls);
+  counter('journal_moved_shards_total', 'Shards moved to another disk of this node.', () => mover.moved);
   counter('journal_compactions_total', 'Shards compacted.', () => compactor.compactions);
-  counter('journal_scrubbed_bytes_total', 'Bytes of closed segments read and checked.', () => scrubber.scrubbedBytes);
-  counter('journal_scrub_passes_total', 'Times all closed segments were checked.', () => scrubber.passes);
-  counter('journal_scrub_repairs_total', 'Damaged segments replaced by a copy.', () => segmentRepair.repaired);
-  gauge('journal_corrupt_ranges', 'Known damaged ranges of records.', () => segmentRepair.corruptRanges);
-  gauge('journal_lost_ranges', 'Of these, what no disk that answers has intact.', () => segmentRepair.lostRanges);
+  counter('journal_scrubbed_bytes_total', 'Bytes of closed segments verified by the scrubber.', () => scrubber.scrubbedBytes);
+  counter('journal_scrub_passes_total', 'Completed scrubber passes over all closed segments.', () => scrubber.passes);
+  counter('journal_scrub_repairs_total', 'Corrupt segments replaced from another replica.', () => segmentRepair.repaired);
+  gauge('journal_corrupt_ranges', 'Known corrupt offset ranges.', () => segmentRepair.corruptRanges);
+  gauge('journal_lost_ranges', 'Corrupt offset ranges that no reachable disk has intact.', () => segmentRepair.lostRanges);
   registerReplicationMetrics(metrics, engine.replication);
   const { tierer, tiered } = engine;
   if (!tierer) return;
-  counter('journal_tier_uploaded_bytes_total', 'Bytes of segments stored and read back.', () => tierer.uploadedBytes);
-  counter('journal_tier_fetched_bytes_total', 'Bytes fetched for readers.', () => tiered.fetchedBytes);
-  counter('journal_tier_failures_total', 'Rounds and segments that failed and are tried again.', () => tierer.failures);
-  gauge('journal_tier_pending_bytes', 'Segments old enough to be uploaded that are not.', () => tierer.pendingBytes);
+  counter('journal_tier_uploaded_bytes_total', 'Bytes of segments uploaded to the object store and verified.', () => tierer.uploadedBytes);
+  counter('journal_tier_fetched_bytes_total', 'Bytes read from the object store.', () => tiered.fetchedBytes);
+  counter('journal_tier_failures_total', 'Failed tiering rounds and uploads; they are retried.', () => tierer.failures);
+  gauge('journal_tier_pending_bytes', 'Bytes of segments that are due for upload.', () => tierer.pendingBytes);
 }
 
 /** Registers the per-disk metrics, labeled with the directory. */
@@ -41,48 +41,48 @@ function registerDiskMetrics(metrics: MetricsRegistry, disks: JournalDisks): voi
   const pending = each(({ store }) => store.pendingBytes);
   counter(
     'journal_batches_total',
-    'Batches handed to the WAL.',
+    'Batches submitted to the WAL.',
     each(({ writer }) => writer.appendedBatches),
   );
   counter(
     'journal_append_bytes_total',
-    'Bytes of those batches.',
+    'Bytes of the batches submitted to the WAL.',
     each(({ writer }) => writer.appendedBytes),
   );
   counter(
     'journal_checkpoints_total',
-    'Times the WAL was released.',
+    'Checkpoints, each of which releases the WAL.',
     each(({ flusher }) => flusher.checkpoints),
   );
   counter(
     'journal_repair_bytes_total',
-    'Bytes fetched for copies.',
+    'Bytes copied from other replicas.',
     each(({ copier }) => copier.copiedBytes),
   );
   gauge(
     'journal_inflight_bytes',
-    'Accepted but not yet durable.',
+    'Bytes accepted but not yet durable.',
     each(({ writer }) => writer.budget.inflightBytes),
   );
   gauge(
     'journal_unwritten_bytes',
-    'Durable but not yet in a segment file.',
+    'Bytes durable in the WAL but not yet in a segment file.',
     each(({ writer }) => writer.budget.unwrittenBytes),
   );
   gauge(
     'journal_tail_cache_bytes',
-    'Newest batches kept in memory.',
+    'Bytes of recent batches cached in memory.',
     each(({ cache }) => cache.bytes),
   );
   gauge(
     'journal_replicas',
-    'Copies of segments, those it writes included.',
+    'Segment replicas on the disk, including those that this node writes.',
     each(({ store }) => store.size),
   );
-  gauge('journal_replica_pending_bytes', 'Of other nodes, accepted but not yet durable here.', pending);
+  gauge('journal_replica_pending_bytes', 'Bytes received from other nodes but not yet durable on the disk.', pending);
   gauge(
     'journal_shards',
-    'Shards this node writes.',
+    'Shards that this node writes to the disk.',
     report(({ shards }) => shards),
   );
   gauge(
@@ -92,7 +92,7 @@ function registerDiskMetrics(metrics: MetricsRegistry, disks: JournalDisks): voi
   );
   gauge(
     'journal_disk_state',
-    '0 writable, 1 full or hanging, 2 failed.',
+    '0 writable, 1 full or hung, 2 failed.',
     report(({ status }) => DISK_STATES[status.kind]),
   );
 }
@@ -102,34 +102,34 @@ function registerReplicationMetrics(metrics: MetricsRegistry, replication: NodeR
   const counter = (name: string, help: string, read: () => number) => metrics.counter({ name, help }, read);
   const gauge = (name: string, help: string, read: () => number) => metrics.gauge({ name, help }, read);
   const overQuorums = (of: (quorum: QuorumWriter) => number) => sum([...replicator.quorums].map(of));
-  gauge('journal_committed_lag_bytes', 'Sent to the disks of their segments and not on a quorum yet.', () =>
+  gauge('journal_committed_lag_bytes', 'Bytes sent to replicas but not yet durable on a quorum.', () =>
     overQuorums(({ lagBytes }) => lagBytes),
   );
-  gauge('journal_follower_owed_bytes', 'The most that one follower has not acknowledged.', () =>
+  gauge('journal_follower_owed_bytes', 'Replication lag of the slowest follower, in unacknowledged bytes.', () =>
     Math.max(0, ...[...replicator.pushes].map(({ owedBytes }) => owedBytes)),
   );
   gauge(
     'journal_open_segments_degraded',
-    'Shards written here whose segment lacks a copy on a node that is there and stays.',
+    'Shards written by this node whose open segment is under-replicated on live, non-draining nodes.',
     () => replicator.degraded,
   );
   gauge(
     'journal_under_replicated_segments',
-    'Segments that lack a copy on a node that is there and stays; 0 on nodes that do not audit.',
+    'Segments that are under-replicated on live, non-draining nodes; 0 except on the auditor.',
     () => (replication.isAuditor ? auditor.underReplicated : 0),
   );
-  gauge('journal_take_overs_waiting', 'Shards this node is to write and cannot yet.', () => queue.size);
+  gauge('journal_take_overs_waiting', 'Shards that this node must take over but cannot yet.', () => queue.size);
   gauge(
     'journal_data_loss_shards',
-    'Shards of which no disk that answers has all that was committed; each is tried again once a minute.',
+    'Shards with committed records that no reachable disk has; each is retried once a minute.',
     () => queue.lost.size,
   );
   counter(
     'journal_replicated_rolls_total',
-    'Segments of replicated shards closed while running.',
+    'Segment rolls of replicated shards.',
     () => replicator.rolls,
   );
-  counter('journal_repaired_segments_total', 'Copies made by this node as the auditor.', () => auditor.repaired);
+  counter('journal_repaired_segments_total', 'Replicas re-created by this node as the auditor.', () => auditor.repaired);
 }
 
 const sum = (numbers: readonly number[]) => numbers.reduce((total, each) => total + each, 0);

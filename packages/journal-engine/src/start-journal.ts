@@ -102,7 +102,7 @@ export async function startJournal(given: JournalOptions, deps: StartJournalDeps
   if (typeof deps?.meta?.transact !== 'function')
     throw new JournalError(
       'INVALID_OPTION',
-      'startJournal() needs { meta } as its second argument, where shards are registered: the client of startMeta() of @robustmq/meta-raft',
+      'startJournal() needs { meta } as its second argument to register its shards; pass the client from startMeta() of @robustmq/meta-raft',
     );
   return running(await startEngine(given, { disk: nodeDisk(), clock: systemClock, ...deps }));
 }
@@ -160,7 +160,7 @@ async function recoverEngine(
       mode: loaded.node?.mode ?? 'serves',
       ...(options.leftAlone === 'goes on' ? { leftAlone: options.leftAlone } : {}),
     });
-    assert(registered.length >= disks.length, 'a disk that works is registered');
+    assert(registered.length >= disks.length, 'every healthy disk is registered');
     const isComplete = registered.length === disks.length;
     const files = disks.length === 1 && disks[0] ? disks[0].files : new MultiDiskFiles(disks);
     const context = { ...options, disks, isComplete, files, registry, clock, logger, onProgress };

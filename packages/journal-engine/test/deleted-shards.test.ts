@@ -78,7 +78,7 @@ it('a copy that is asked for when all of it is gone is not made', async () => {
   expect(await cluster.registryOf(target).tombstones()).toEqual([]);
   const late = { kind: 'fetch', shardUid: uid, record, source: from } as const;
   const answer = await cluster.pass(5_000, () => cluster.network.service(target.id)?.handle(to, late));
-  expect(answer).toMatchObject({ kind: 'failed', reason: expect.stringContaining('the segment is gone') });
+  expect(answer).toMatchObject({ kind: 'failed', reason: expect.stringContaining('the segment was deleted') });
   expect(await cluster.pass(1_000, async () => await lifeOf(target).engine.disks.all[0]?.files.list())).toEqual([]);
 });
 

@@ -246,7 +246,7 @@ describe('a flipped bit', () => {
           const page = await journal.storage.read(shard, { from: at as Offset, maxRecords: 1, maxBytes: 1 });
           expect(page.records.map(({ offset, payload }) => `${offset}:${payload}`)).toEqual([records[at]]);
         } catch (error) {
-          expect(error).toMatchObject({ code: 'FAILED', message: expect.stringContaining('.log is damaged') });
+          expect(error).toMatchObject({ code: 'FAILED', message: expect.stringContaining('.log is corrupt') });
           refused++;
         }
       }

@@ -65,7 +65,7 @@ it('gives the shards of a node whose disk hangs to another node, and takes the n
   expect(cluster.writer).not.toBe(first);
   expect(lifeOf(first).engine.disks.status).toMatchObject({
     kind: 'read-only',
-    reason: expect.stringContaining('has not returned'),
+    reason: expect.stringContaining('has not completed'),
   });
 
   const closed = (await cluster.segments()).filter(({ state }) => state === 'closed');

@@ -283,7 +283,7 @@ describe('when a node is away or silent', () => {
     const nobody = remoteOf(() => [], { clock, meta: createMemoryMeta(), options: { requestTimeoutMs: 50 } });
     await expect(nobody).rejects.toMatchObject({
       code: 'UNAVAILABLE',
-      message: expect.stringMatching(/no node with the role/),
+      message: expect.stringMatching(/no node with the journal role/),
     });
   });
 
@@ -357,7 +357,7 @@ describe('when a node is away or silent', () => {
       writeAppend(message, append, { ordinal, at: MESSAGE_HEADER_BYTES });
       call.write(sealMessage(message));
     }
-    expect((await cut).details).toContain('more than 10000 bytes are unanswered');
+    expect((await cut).details).toContain('more than 10000 bytes are in flight');
   });
 });
 

@@ -112,7 +112,7 @@ describe('a node with two disks', () => {
     for (let i = 0; i < 2; i++) await machine.settle();
     expect(journal.disks.map(({ status }) => status)).toEqual([
       { kind: 'writable' },
-      { kind: 'read-only', reason: expect.stringMatching(/^a write that began at 2\S+Z has not returned; check/) },
+      { kind: 'read-only', reason: expect.stringMatching(/^a write that started at 2\S+Z has not completed; check/) },
     ]);
     expect(shardsOn(journal)).toEqual({ '/a': 2, '/b': 2 });
     answer();

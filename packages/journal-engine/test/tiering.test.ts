@@ -139,7 +139,7 @@ describe('tiering', () => {
     world.objects.flipBit(first, 150);
     const reading = journal.storage.read(shard, { ...all, from: offset(0) });
     expect(await codeOf(reading)).toBe('FAILED');
-    expect(errorMessage(await reading.catch((error: unknown) => error))).toMatch(/objects below .* are damaged/);
+    expect(errorMessage(await reading.catch((error: unknown) => error))).toMatch(/objects under .* are corrupt/);
     world.objects.flipBit(first, 150);
     expect(await readAll(journal, shard)).toEqual(expected); // a bad transfer is not kept
     const missing = others[0] ?? '';

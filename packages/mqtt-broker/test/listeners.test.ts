@@ -146,7 +146,7 @@ describe('TLS', () => {
     const { turned } = await toFiles({ turned: authority.cert + server.cert });
     const certificates = [{ cert: turned, key: files.key }];
     const listeners = [{ kind: 'tls', ...loopback, tls: { certificates } }] as const;
-    await expect(open({ listeners })).rejects.toThrow(/turned.* wrong order: put the one of "server".* first/);
+    await expect(open({ listeners })).rejects.toThrow(/turned.* wrong order: put the certificate of "server".* first/);
   });
 
   it('refuses TLS 1.1', async () => {

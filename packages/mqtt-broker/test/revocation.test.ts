@@ -106,7 +106,7 @@ describe.each(['required', 'optional'] as const)(
     it('that are over are named, and not the device', async () => {
       await writeLists(inDays(-1));
       await using rig = await start();
-      expect((await rig.said(/a revocation list is over: replace the file/)).fields).toMatchObject({
+      expect((await rig.said(/a revocation list has expired: replace the file/)).fields).toMatchObject({
         file: tls.crl,
         name: 'intermediate',
       });
@@ -130,21 +130,21 @@ it('A list and a certificate that end soon are said to, once a day', async () =>
   const { logger, lines } = noting();
   const credentials = await TlsCredentials.load(tls, { clock, logger });
   const names = () => lines.splice(0).map(({ fields, message }) => `${fields['name']}: ${message.split(':')[0]}`);
-  expect(names()).toEqual(['server: a certificate is over']); // it is for a day
+  expect(names()).toEqual(['server: a certificate has expired']); // it is for a day
   await clock.advance(2 * DAY_MS);
   await credentials.reload();
   await credentials.reload();
   expect(names()).toEqual([
-    'server: a certificate is over',
-    'root: a revocation list ends soon',
-    'intermediate: a revocation list ends soon',
+    'server: a certificate has expired',
+    'root: a revocation list expires soon',
+    'intermediate: a revocation list expires soon',
   ]);
   await clock.advance(2 * DAY_MS);
   await credentials.reload();
   expect(names()).toEqual([
-    'server: a certificate is over',
-    'root: a revocation list is over',
-    'intermediate: a revocation list is over',
+    'server: a certificate has expired',
+    'root: a revocation list has expired',
+    'intermediate: a revocation list has expired',
   ]);
   credentials.close();
 });

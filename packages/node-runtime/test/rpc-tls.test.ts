@@ -135,7 +135,7 @@ describe('files for TLS between nodes', () => {
     });
     await expect(loadRpcTls({ ...one, key: two.key })).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
-      message: expect.stringMatching(/^grpc.tls: the private key \S+ belongs to no certificate in /),
+      message: expect.stringMatching(/^grpc.tls: the private key \S+ matches no certificate in /),
     });
     const nonsense = join(directory, 'nonsense.pem');
     await writeFile(nonsense, 'no certificate');
@@ -149,6 +149,6 @@ it('the expiry warning for a node certificate says that it is read at startup', 
   const logger = { ...nullLogger, error: (...line: readonly unknown[]) => said.push(line.at(-1)) };
   using _watch = watchExpiry(files, new ManualClock({ wallTimeMs: Date.now() + 25 * 3_600_000 }), logger);
   const text =
-    'a certificate is over: replace the file and restart this node, who checks it will refuse the connection until then';
+    'a certificate has expired: replace the file and restart this node; until then, peers that verify it will refuse the connection';
   expect(said).toEqual([text, text]);
 });

@@ -66,7 +66,7 @@ it('reads the TLS files of HTTP, of PostgreSQL and of bridges', async () => {
   const empty = join(directory, 'empty.pem');
   await writeFile(empty, '');
   expect(await check(`http.tls.cert=${empty}`, `http.tls.key=${empty}`)).toMatch(
-    /^http.tls: .*empty.pem is no PEM file/,
+    /^http.tls: .*empty.pem is not a PEM file/,
   );
   expect(await check('storage.postgres.url=postgres://a/b?sslrootcert=/nowhere')).toMatch(/postgres.url.* '\/nowhere'/);
   const lines: string[] = [];

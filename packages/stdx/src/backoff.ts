@@ -18,7 +18,7 @@ export class Backoff {
   #attempts = 0;
 
   constructor(options: BackoffOptions, prng: Prng) {
-    assert(options.firstMs > 0 && options.longestMs >= options.firstMs, 'backoff delays rise from above zero');
+    assert(options.firstMs > 0 && options.longestMs >= options.firstMs, 'backoff delays are positive and ordered');
     this.#options = options;
     this.#prng = prng;
   }

@@ -42,7 +42,7 @@ export class ByteReader {
   u64(): number {
     const at = this.#take(8);
     const value = readU64(this.#buffer, at);
-    if (!Number.isSafeInteger(value)) throw new RangeError(`a 64-bit field beyond 2^53 at byte ${at}`);
+    if (!Number.isSafeInteger(value)) throw new RangeError(`a 64-bit field exceeds 2^53 at byte ${at}`);
     return value;
   }
 

@@ -48,7 +48,7 @@ export class ByteWriter {
 
   /** Writes an integer up to 2^53 - 1 in eight bytes. */
   u64(value: number): this {
-    assert(Number.isSafeInteger(value), 'a 64-bit field holds a safe whole number', value);
+    assert(Number.isSafeInteger(value), 'a 64-bit field holds a safe integer', value);
     const at = this.#reserve(8);
     writeU64(this.#buffer, value, at);
     return this;

@@ -14,6 +14,6 @@ export function parseDuration(text: string): number | undefined {
 /** Converts a duration to milliseconds. Throws RangeError for an invalid string. */
 export function milliseconds(duration: Duration): number {
   const ms = typeof duration === 'number' ? duration : parseDuration(duration);
-  if (ms === undefined) throw new RangeError(`"${duration}" is no duration; write 500ms, 90s, 10m, 1h or 7d`);
+  if (ms === undefined) throw new RangeError(`"${duration}" is not a duration; write 500ms, 90s, 10m, 1h or 7d`);
   return ms;
 }

@@ -10,7 +10,7 @@ const DAY_MS = 24 * HOUR_MS;
 const NOTICE_MS_MAX = 30 * DAY_MS;
 
 const CONSEQUENCES = {
-  certificate: 'who checks it will refuse the connection',
+  certificate: 'peers that verify it will refuse the connection',
   'revocation list': 'every certificate that is checked against it will be refused',
 } as const;
 
@@ -60,8 +60,8 @@ export class ExpiryReport {
   #log({ kind, name, untilMs = 0 }: PemPart, file: string, state: 'soon' | 'over'): void {
     const fields = { file, name, until: new Date(untilMs).toISOString() };
     if (state === 'over')
-      this.#logger.error(fields, `a ${kind} is over: ${this.#remedy}, ${CONSEQUENCES[kind]} until then`);
-    else this.#logger.warn(fields, `a ${kind} ends soon: ${this.#remedy}, or ${CONSEQUENCES[kind]}`);
+      this.#logger.error(fields, `a ${kind} has expired: ${this.#remedy}; until then, ${CONSEQUENCES[kind]}`);
+    else this.#logger.warn(fields, `a ${kind} expires soon: ${this.#remedy}, or ${CONSEQUENCES[kind]}`);
   }
 }
 

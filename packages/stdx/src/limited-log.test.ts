@@ -18,7 +18,7 @@ it('writes so many lines in a window, says afterwards how many were left out, an
     ['info', { n: 2 }, 'refused 2'],
   ]);
   clock.advance(100);
-  expect(lines.slice(2)).toEqual([['warn', { leftOut: 3, like: 'refused 3' }, expect.stringMatching(/left out/)]]);
+  expect(lines.slice(2)).toEqual([['warn', { leftOut: 3, like: 'refused 3' }, expect.stringMatching(/suppressed/)]]);
   log.say({ client: 'x'.repeat(200) }, 'refused again');
   expect(lines.slice(3)).toEqual([['info', { client: `${'x'.repeat(160)}… (200 characters)` }, 'refused again']]);
   clock.advance(1_000);

@@ -57,7 +57,7 @@ export class LimitedLog {
   #logSuppressed(like: string): void {
     const leftOut = this.#suppressed;
     this.#suppressed = 0;
-    this.#logger.warn({ leftOut, like }, 'lines were left out: there are more of a kind than are written');
+    this.#logger.warn({ leftOut, like }, 'similar log lines were suppressed by the rate limit');
   }
 }
 

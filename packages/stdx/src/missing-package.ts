@@ -14,5 +14,5 @@ export function whyNotLoaded({ name, range, neededBy }: OptionalPackage, cause: 
   const { code } = Object(cause) as { code?: unknown }; // any thrown value
   if (code !== 'ERR_MODULE_NOT_FOUND' && code !== 'MODULE_NOT_FOUND')
     return `the package ${name} cannot be loaded: ${errorMessage(cause)}`;
-  return `${neededBy} needs the package ${name}, which is not installed: run \`npm install "${name}@${range}"\` in the folder of the program or in one above it, and start again`;
+  return `${neededBy} needs the package ${name}, which is not installed: run \`npm install "${name}@${range}"\` in the directory of the program or in a parent directory, and restart`;
 }

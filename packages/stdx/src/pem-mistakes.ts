@@ -40,7 +40,7 @@ function mistakeInKey(given: NamedPem): string | undefined {
   const { file, pem } = given;
   const labels = labelsIn(pem);
   if (labels.includes('ENCRYPTED PRIVATE KEY') || /^Proc-Type: 4,ENCRYPTED/m.test(pem.toString('latin1')))
-    return `the private key ${file} has a passphrase, and the server asks for none: take it off with \`openssl pkey -in ${file} -out NEW_FILE\`, and let only the server read the new file`;
+    return `the private key ${file} has a passphrase, which is not supported: remove it with \`openssl pkey -in ${file} -out NEW_FILE\`, and make the new file readable only by the server`;
   if (labels.some((label) => label.endsWith('PRIVATE KEY'))) return undefined;
   return labels.length > 0 ? `${file} has no private key, but a ${labels.join(' and a ')}` : binaryForm(given);
 }
@@ -50,9 +50,9 @@ function mismatch(cert: NamedPem, key: NamedPem): string | undefined {
     const privateKey = createPrivateKey(key.pem);
     const certificates = partsOfPem(cert.pem).filter(({ kind }) => kind === 'certificate');
     const own = certificates.findIndex(({ pem }) => new X509Certificate(pem).checkPrivateKey(privateKey));
-    if (own < 0) return `the private key ${key.file} belongs to no certificate in ${cert.file}`;
+    if (own < 0) return `the private key ${key.file} matches no certificate in ${cert.file}`;
     if (own === 0) return undefined;
-    return `${cert.file} has its certificates in the wrong order: put the one of "${certificates[own]?.name}", which the private key ${key.file} belongs to, first, and those of authorities behind it`;
+    return `${cert.file} has its certificates in the wrong order: put the certificate of "${certificates[own]?.name}", which matches the private key ${key.file}, first, followed by the CA certificates`;
   } catch {
     return undefined; // OpenSSL cannot parse the input, and reports that itself
   }
@@ -78,9 +78,9 @@ function binaryForm({ file, pem }: NamedPem): string {
   if (PKCS7.test(start)) return `${file} is a PKCS#7 file: ${makesPem('pkcs7 -inform der -print_certs', file)}`;
   if (PRIVATE_KEY.test(start)) return `${file} is a private key in DER: ${makesPem('pkey -inform der', file)}`;
   if (JAVA_KEY_STORE.test(start))
-    return `${file} is a key store of Java: \`keytool -importkeystore -srckeystore ${file} -destkeystore NEW_FILE.p12 -deststoretype pkcs12\` makes a PKCS#12 file of it, and \`openssl pkcs12 -nodes -in NEW_FILE.p12 -out NEW_FILE\` a PEM file`;
-  return `${file} is no PEM file, which has lines such as -----BEGIN CERTIFICATE-----`;
+    return `${file} is a Java key store: convert it to PKCS#12 with \`keytool -importkeystore -srckeystore ${file} -destkeystore NEW_FILE.p12 -deststoretype pkcs12\`, and then to PEM with \`openssl pkcs12 -nodes -in NEW_FILE.p12 -out NEW_FILE\``;
+  return `${file} is not a PEM file, which has lines such as -----BEGIN CERTIFICATE-----`;
 }
 
 const makesPem = (command: string, file: string): string =>
-  `\`openssl ${command} -in ${file} -out NEW_FILE\` makes a PEM file of it`;
+  `convert it to PEM with \`openssl ${command} -in ${file} -out NEW_FILE\``;

@@ -96,7 +96,7 @@ export class PortionedLoop<Item> {
 
   #runSlice(items: Iterator<Item>): void {
     const untilMs = this.#clock.now() + PORTION_MS;
-    assert(this.#state !== 'resting', 'a loop that goes on is under way');
+    assert(this.#state !== 'resting', 'a slice runs only during a pass');
     for (let next = items.next(); next.done !== true; next = items.next()) {
       this.#visit(next.value);
       if (this.#clock.now() < untilMs) continue;

@@ -65,7 +65,7 @@ class Xoshiro128 implements Prng {
   }
 
   pick<T>(list: readonly T[]): T {
-    assert(list.length > 0, 'a choice needs something to choose from');
+    assert(list.length > 0, 'the list is not empty');
     return at(list, this.between(0, list.length - 1));
   }
 

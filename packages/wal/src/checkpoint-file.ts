@@ -84,12 +84,12 @@ export function parseCheckpoint(bytes: Buffer, path: string): Checkpoint {
     bytes.toString('latin1', 0, 8) === MAGIC &&
     hasChecksum(bytes);
   if (!intact) {
-    throw new WalError('CORRUPT', `${path} is damaged: without it nobody knows where the log begins`);
+    throw new WalError('CORRUPT', `${path} is corrupt, so the start of the log is unknown`);
   }
   const reader = new ByteReader(bytes, 8);
   const version = reader.u32();
   if (version !== VERSION) {
-    throw new WalError('FORMAT_VERSION', `${path} has format version ${version}; this program knows only ${VERSION}`);
+    throw new WalError('FORMAT_VERSION', `${path} has format version ${version}; this program supports only ${VERSION}`);
   }
   const needed = {
     firstFile: reader.u32(),
@@ -106,8 +106,8 @@ export function parseCheckpoint(bytes: Buffer, path: string): Checkpoint {
 /** Durably replaces the checkpoint. A SyncFailure is permanent. */
 export async function storeCheckpoint(disk: Disk, directory: string, checkpoint: Checkpoint): Promise<void> {
   const { firstFileSequence, firstNeeded, durable } = checkpoint;
-  assert(firstFileSequence <= firstNeeded, 'the first needed frame lies in the first file that is kept');
-  assert(firstNeeded <= durable, 'only durable frames are given up');
+  assert(firstFileSequence <= firstNeeded, 'the first needed frame is in the first retained file');
+  assert(firstNeeded <= durable, 'only durable frames are released');
   const temporary = `${directory}/checkpoint.tmp`;
   const file = await disk.open(temporary, 'read-write');
   try {

@@ -2,12 +2,12 @@ import { CodedError, type CodedErrorOptions, type ErrorCatalogue, errorMessage }
 import { SyncFailure } from './disk/sync-failure.js';
 
 export const WAL_ERRORS = {
-  INVALID_ARGUMENT: { next: 'never', when: 'an option or an argument is out of its legal range' },
+  INVALID_ARGUMENT: { next: 'never', when: 'an option or an argument is outside its valid range' },
   PAYLOAD_TOO_LARGE: { next: 'never', when: 'one frame carries more than `payloadBytesMax`' },
-  OVERLOADED: { next: 'later', when: 'more than `pendingBytesMax` wait for the disk; retry when some became durable' },
+  OVERLOADED: { next: 'later', when: 'more than `pendingBytesMax` bytes are waiting for the disk; retry when some have become durable' },
   DISK_FULL: {
     next: 'later',
-    when: 'no space or no file descriptor is left; the frame was cut off again and its sequence is given to a later one. Make room and retry',
+    when: 'no disk space or file descriptor is available; the frame was discarded and its sequence is reused. Free some and retry',
   },
   CORRUPT: {
     next: 'never',
@@ -16,9 +16,9 @@ export const WAL_ERRORS = {
   FORMAT_VERSION: { next: 'never', when: 'the directory was written by another version of the format' },
   FAILED: {
     next: 'unknown',
-    when: 'a write or sync failed; nothing more is accepted until the directory is opened anew',
+    when: 'a write or sync failed; nothing is accepted until the log is reopened',
   },
-  DIRECTORY_IN_USE: { next: 'never', when: 'a living process holds the directory; stop it or use another directory' },
+  DIRECTORY_IN_USE: { next: 'never', when: 'another process has locked the directory; stop it or use another directory' },
   CLOSED: { next: 'never', when: 'the log was closed' },
 } as const satisfies ErrorCatalogue;
 

@@ -87,7 +87,7 @@ export interface MissingFrame {
 export async function findRemains(target: ScanTarget, from: number, missing: MissingFrame): Promise<Remains> {
   const { generation, bytes } = target;
   const { sequence, bytesBetween } = missing;
-  assert(from % FRAME_ALIGNMENT === 0, 'frames are looked for where they may begin');
+  assert(from % FRAME_ALIGNMENT === 0, 'the search starts at an aligned position');
   let torn: Remains = { kind: 'none' };
   let position = from;
   let wanted = WINDOW_BYTES;

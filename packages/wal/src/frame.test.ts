@@ -134,6 +134,6 @@ describe('the checkpoint format', () => {
       expect(() => parseCheckpoint(flipped, 'checkpoint')).toThrow(expect.objectContaining({ code: 'CORRUPT' }));
     }
     for (let length = 0; length < 48; length++)
-      expect(() => parseCheckpoint(bytes.subarray(0, length), 'checkpoint')).toThrow(/damaged/);
+      expect(() => parseCheckpoint(bytes.subarray(0, length), 'checkpoint')).toThrow(/corrupt/);
   });
 });

@@ -103,7 +103,7 @@ export class LogFiles {
     if (!last) return;
     const file = await this.#disk.open(this.path(last.number), 'read-write');
     const allocated = await file.size();
-    assert(position <= allocated, 'the frames that were found lie within the file');
+    assert(position <= allocated, 'the replayed frames are within the file');
     this.#tail = { ...last, file, position, allocated, capacity: Math.max(this.#options.fileBytes, position) };
   }
 
@@ -112,11 +112,11 @@ export class LogFiles {
     const { directory, fileBytes } = this.#options;
     const number = this.#lastNumber + 1;
     const last = this.#live.at(-1);
-    assert(!last || last.number === number - 1, 'the numbers of the live files follow one another');
-    assert(!last || last.firstSequence <= sequence, 'a later file begins with a later frame');
+    assert(!last || last.number === number - 1, 'the live files have consecutive numbers');
+    assert(!last || last.firstSequence <= sequence, 'a later file starts with a later frame');
     const path = this.path(number);
     const recycled = firstBytes <= fileBytes ? this.#free.shift() : undefined;
-    assert(recycled === undefined || recycled < number, 'a file that is used again gets a later number');
+    assert(recycled === undefined || recycled < number, 'a recycled file gets a higher number');
     if (recycled !== undefined) await this.#disk.rename(this.path(recycled), path);
     const file = await this.#disk.open(path, 'read-write');
     // Sync the name before the first frame. Otherwise a crash could lose a file with acknowledged frames.
@@ -137,7 +137,7 @@ export class LogFiles {
   async writeDurably(parts: Uint8Array[], bytes: number): Promise<void> {
     const tail = this.#openTail();
     const end = tail.position + bytes;
-    assert(end <= tail.capacity, 'a group lies within one file');
+    assert(end <= tail.capacity, 'a group is within one file');
     if (end <= tail.allocated && tail.file.writeThrough) {
       await tail.file.writeThrough(parts, tail.position);
       tail.position = end;
@@ -158,7 +158,7 @@ export class LogFiles {
   async cut(): Promise<void> {
     const tail = this.#tail;
     if (!tail) return;
-    assert(tail.position <= tail.allocated, 'what is durable lies within the file');
+    assert(tail.position <= tail.allocated, 'the durable data is within the file');
     await tail.file.truncate(tail.position);
     await tail.file.truncate(minimumFileSize(tail.position, this.#options)); // sparse, so it needs no space
     await datasyncOnce(tail.file);
@@ -190,7 +190,7 @@ export class LogFiles {
    * opened or deleted stays live until the next release.
    */
   async release(number: number): Promise<void> {
-    assert(!this.#tail || number <= this.#tail.number, 'the file that is written stays');
+    assert(!this.#tail || number <= this.#tail.number, 'the tail file is not released');
     for (let [oldest] = this.#live; oldest && oldest.number < number; [oldest] = this.#live)
       await this.#recycleOrRemove(oldest);
   }
@@ -205,7 +205,7 @@ export class LogFiles {
     const { number } = oldest;
     const isKept = this.#free.length < this.#options.recycledFilesMax && (await this.#isRecyclable(number));
     if (!isKept) await this.#disk.remove(this.path(number));
-    assert(this.#live[0] === oldest, 'the oldest file goes first');
+    assert(this.#live[0] === oldest, 'the oldest file is released first');
     this.#live.shift();
     if (isKept) this.#free.push(number);
   }

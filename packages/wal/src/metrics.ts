@@ -23,16 +23,16 @@ export class WalMetrics {
   constructor(registry: MetricsRegistry = nullMetrics, name: string, read: () => WalReadings) {
     const prefix = name === '' ? 'wal' : `${name}_wal`;
     registry.counter({ name: `${prefix}_frames_total`, help: 'Frames that became durable' }, () => this.#frames);
-    registry.counter({ name: `${prefix}_bytes_total`, help: 'Bytes of these frames on disk' }, () => this.#bytes);
-    registry.counter({ name: `${prefix}_groups_total`, help: 'Writes with their sync' }, () => this.#groups);
-    registry.gauge({ name: `${prefix}_pending_bytes`, help: 'Bytes not durable yet' }, () => read().pendingBytes);
+    registry.counter({ name: `${prefix}_bytes_total`, help: 'Bytes of the frames that became durable' }, () => this.#bytes);
+    registry.counter({ name: `${prefix}_groups_total`, help: 'Group commits, each one write and one sync' }, () => this.#groups);
+    registry.gauge({ name: `${prefix}_pending_bytes`, help: 'Bytes not yet durable' }, () => read().pendingBytes);
     registry.gauge({ name: `${prefix}_files`, help: 'Files that a replay would read' }, () => read().files);
-    registry.gauge({ name: `${prefix}_refusing`, help: '1 while appends are refused' }, () => read().refusing);
+    registry.gauge({ name: `${prefix}_refusing`, help: '1 while appends are rejected' }, () => read().refusing);
     const histogram = (suffix: string, help: string, buckets: readonly number[]) =>
       registry.histogram({ name: `${prefix}_${suffix}`, help, buckets });
-    this.#syncSeconds = histogram('sync_seconds', 'Time of one write with its fdatasync', SYNC_SECONDS);
+    this.#syncSeconds = histogram('sync_seconds', 'Duration of one write and its fdatasync', SYNC_SECONDS);
     this.#groupFrames = histogram('group_frames', 'Frames made durable by one sync', GROUP_FRAMES);
-    this.#replaySeconds = histogram('replay_seconds', 'Time to read the log at opening', REPLAY_SECONDS);
+    this.#replaySeconds = histogram('replay_seconds', 'Duration of the replay when the log was opened', REPLAY_SECONDS);
   }
 
   groupDurable(group: { readonly frames: readonly unknown[]; readonly bytes: number }, tookMs: number): void {

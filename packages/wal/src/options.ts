@@ -42,7 +42,7 @@ export function resolveWalOptions(options: WalOptions): ResolvedWalOptions {
   const { directory, name = '' } = options;
   if (directory === '') throw new WalError('INVALID_ARGUMENT', 'a log needs a directory');
   if (!/^[a-z_]*$/.test(name))
-    throw new WalError('INVALID_ARGUMENT', `"${name}" cannot begin a metric name: only a-z and _`);
+    throw new WalError('INVALID_ARGUMENT', `"${name}" is not a valid metric name prefix: use only a-z and _`);
   return {
     directory,
     name,

@@ -55,7 +55,7 @@ export class PendingFrames {
       count++;
     }
     const [first, last] = [this.#frames[0], this.#frames[count - 1]];
-    assert(first && last?.sequence === first.sequence + count - 1, 'the sequences of a group follow one another');
+    assert(first && last?.sequence === first.sequence + count - 1, 'the sequences of a group are consecutive');
     if (count < this.#frames.length) return { frames: this.#frames.splice(0, count), bytes };
     const frames = this.#frames;
     this.#frames = [];
@@ -65,8 +65,8 @@ export class PendingFrames {
   /** Releases the bytes of a group that has become durable. */
   settled(group: FrameGroup): void {
     this.#bytes -= group.bytes;
-    assert(this.#bytes >= 0, 'what is settled was pending');
-    assert(!this.isEmpty || this.#bytes === 0, 'the bytes are those of the frames');
+    assert(this.#bytes >= 0, 'the pending byte count is not negative');
+    assert(!this.isEmpty || this.#bytes === 0, 'an empty queue has no pending bytes');
   }
 
   /** Removes and returns all pending frames, including the group being written. */

@@ -100,7 +100,7 @@ async function firstCheckpoint(context: ReplayContext, numbers: readonly number[
       const any = { sequence: 0, bytesBetween: Number.POSITIVE_INFINITY };
       if ((await findRemains(target, 0, any)).kind === 'none') return;
       const path = pathOf(options, number);
-      throw new WalError('CORRUPT', `${path} holds frames, but the file checkpoint beside it is gone`);
+      throw new WalError('CORRUPT', `${path} holds frames, but the checkpoint file is missing`);
     });
     await disk.remove(pathOf(options, number));
   }
@@ -112,7 +112,7 @@ async function firstCheckpoint(context: ReplayContext, numbers: readonly number[
 function rejectMissingFile({ options }: ReplayContext, checkpoint: Checkpoint, numbers: readonly number[]): void {
   const missing = missingFile(checkpoint, numbers);
   if (missing === undefined) return;
-  throw new WalError('CORRUPT', `${pathOf(options, missing)} is gone, and it held the end of the log`);
+  throw new WalError('CORRUPT', `${pathOf(options, missing)} is missing, and it held the end of the log`);
 }
 
 /** Returns the number of a required file that is missing, if any. */
@@ -186,7 +186,7 @@ async function largestFile(context: ReplayContext, numbers: readonly number[]): 
 /** Erases the remains of a torn write and makes the tail durable. */
 async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkpoint): Promise<void> {
   const { disk, logger, options } = context;
-  assert(tail.lastGroupAt <= tail.end, 'the last group lies before the end of the frames');
+  assert(tail.lastGroupAt <= tail.end, 'the last group starts at or before the end of the frames');
   const path = pathOf(options, tail.number);
   const missing = { sequence: tail.nextSequence, bytesBetween: 0 };
   const remains = await withFile(context, tail.number, (target) => findRemains(target, tail.end, missing));
@@ -195,14 +195,14 @@ async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkp
     const rest = Buffer.alloc(Math.min(bytes - tail.end, FRAME_HEADER_BYTES));
     await file.read(rest, tail.end);
     if (isTruncated({ bytes, lastGroupAt: tail.lastGroupAt, rest }, checkpoint.newest))
-      throw new WalError('CORRUPT', `${path} was cut short to ${bytes} bytes. Nothing was changed`);
+      throw new WalError('CORRUPT', `${path} was truncated to ${bytes} bytes. Nothing was changed`);
   });
   const file = await disk.open(path, 'read-write');
   try {
     if (remains.kind === 'torn') {
       logger.warn(
         { path, position: tail.end, sequence: tail.nextSequence },
-        'wal: cut a torn write, never acknowledged',
+        'wal: discarded a torn write that was never acknowledged',
       );
       // Erase them before appending. Otherwise a later, shorter write would make these frames valid again.
       await overwriteWithZeros(file, tail.end, remains.end);
@@ -221,7 +221,7 @@ async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkp
 }
 
 async function overwriteWithZeros(file: DiskFile, from: number, to: number): Promise<void> {
-  assert(from < to, 'something is left to overwrite');
+  assert(from < to, 'the range to overwrite is not empty');
   const zeros = Buffer.alloc(Math.min(to - from, 1024 * 1024));
   for (let position = from; position < to; position += zeros.length) {
     await file.write([zeros.subarray(0, Math.min(zeros.length, to - position))], position);
@@ -263,7 +263,7 @@ function corrupt(
 ): WalError {
   return new WalError(
     'CORRUPT',
-    `${bad.path} is damaged at byte ${bad.position}: frame ${bad.sequence} cannot be read, but frame ${later.sequence} ` +
+    `${bad.path} is corrupt at byte ${bad.position}: frame ${bad.sequence} cannot be read, but frame ${later.sequence} ` +
       'of a later write is intact, so it was durable. Nothing was changed',
   );
 }

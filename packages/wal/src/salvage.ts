@@ -100,13 +100,13 @@ export async function* salvageLog(disk: Disk, directory: string): AsyncGenerator
     if (damagedFrom !== undefined) places.push({ path, position: damagedFrom, bytes: rest });
     const bytesMax = Math.max(0, fileBytes - bytes.length + rest.length);
     cut = isTruncated({ bytes: bytes.length, lastGroupAt, rest }, checkpoint?.newest)
-      ? { kind: 'cut', path, why: `cut short to ${bytes.length} bytes`, bytesMax }
+      ? { kind: 'cut', path, why: `truncated to ${bytes.length} bytes`, bytesMax }
       : undefined;
   }
   if (missing !== undefined) {
     const files = missing - Math.max(firstFile - 1, numbers.at(-1) ?? 0);
     const path = `${directory}/${logFileName(missing)}`;
-    yield { kind: 'cut', path, why: 'it is gone', bytesMax: files * fileBytes };
+    yield { kind: 'cut', path, why: 'it is missing', bytesMax: files * fileBytes };
   } else if (cut) yield cut;
   else if ((next ?? 0) < durable) yield { kind: 'damage', frames: durable - (next ?? 0), places, goneBytesMax };
 }

@@ -13,7 +13,7 @@ export class SpaceWatch {
   #checkedAtMs: number;
 
   constructor(disk: Disk, clock: Clock, want: { readonly directory: string; readonly bytes: number }) {
-    assert(want.bytes > 0, 'some space is waited for');
+    assert(want.bytes > 0, 'the required space is positive');
     this.#disk = disk;
     this.#clock = clock;
     this.#want = want;

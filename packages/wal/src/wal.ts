@@ -155,7 +155,7 @@ export class Wal {
     if (pendingBytes > 0 && pendingBytes + frameBytes(length) > pendingBytesMax) {
       throw new WalError(
         'OVERLOADED',
-        `${pendingBytes} bytes wait for the disk; pendingBytesMax is ${pendingBytesMax}`,
+        `${pendingBytes} bytes are waiting for the disk; pendingBytesMax is ${pendingBytesMax}`,
       );
     }
     const sequence = this.#nextSequence++;
@@ -208,7 +208,7 @@ export class Wal {
     if (this.#state.kind === 'failed') throw this.#state.error;
     if (!(firstNeeded >= this.#firstSequence && firstNeeded <= this.#durableSequence)) {
       const range = `${this.#firstSequence} to ${this.#durableSequence}`;
-      throw new WalError('INVALID_ARGUMENT', `a checkpoint at ${firstNeeded}; it must lie in ${range}`);
+      throw new WalError('INVALID_ARGUMENT', `cannot checkpoint at ${firstNeeded}; the valid range is ${range}`);
     }
     const bytesBefore = this.#bytesSinceCheckpoint;
     try {
@@ -219,7 +219,7 @@ export class Wal {
       await this.#files.release(firstFile);
     } catch (error) {
       if (isForNow(error)) {
-        throw new WalError('DISK_FULL', `the checkpoint waits. ${shortageOf(error)}`, { cause: error });
+        throw new WalError('DISK_FULL', `the checkpoint could not be written. ${shortageOf(error)}`, { cause: error });
       }
       throw this.#fail(error, 'the checkpoint could not be made durable');
     }
@@ -246,7 +246,7 @@ export class Wal {
       const { kind, group, cause } = outcome;
       const error = kind === 'full' ? this.#refuseUntilThereIsSpace(cause) : this.#fail(cause, errorMessage(cause));
       const refused = this.#pending.abandon(group);
-      assert(refused.length === this.#nextSequence - this.#durableSequence, 'all that is not durable is refused');
+      assert(refused.length === this.#nextSequence - this.#durableSequence, 'all frames that are not durable are rejected');
       // These sequences were never durable, so they are reused.
       if (kind === 'full') this.#nextSequence = this.#durableSequence;
       this.#settle(refused, error);
@@ -271,14 +271,14 @@ export class Wal {
   }
 
   #checkSequences(): void {
-    assert(this.#firstSequence <= this.#durableSequence, 'only durable frames are given up by a checkpoint');
+    assert(this.#firstSequence <= this.#durableSequence, 'a checkpoint releases only durable frames');
     assert(this.#durableSequence <= this.#nextSequence, 'only accepted frames are durable');
   }
 
   #refuseUntilThereIsSpace(cause: unknown): WalError {
     const { directory, growBytes, groupBytesMax } = this.#options;
-    const error = new WalError('DISK_FULL', `the log in ${directory} takes nothing. ${shortageOf(cause)}`, { cause });
-    this.#logger.error({ directory }, `wal: appends are refused. ${shortageOf(cause)}`);
+    const error = new WalError('DISK_FULL', `the log in ${directory} rejects appends. ${shortageOf(cause)}`, { cause });
+    this.#logger.error({ directory }, `wal: appends are rejected. ${shortageOf(cause)}`);
     // Twice the space for one growth step and one group.
     const want = { directory, bytes: 2 * (growBytes + groupBytesMax) };
     this.#state = { kind: 'full', error, space: new SpaceWatch(this.#disk, this.#clock, want) };

@@ -60,7 +60,7 @@ describe('damage', () => {
     const before = snapshot();
     const error = await open().catch((thrown: WalError) => thrown);
     expect(error).toMatchObject({ code: 'CORRUPT' });
-    expect((error as WalError).message).toMatch(/0000000001\.wal is damaged at byte 1024: frame 2 .* frame 3/);
+    expect((error as WalError).message).toMatch(/0000000001\.wal is corrupt at byte 1024: frame 2 .* frame 3/);
     expect(snapshot()).toEqual(before);
   });
 

@@ -53,10 +53,14 @@ async function saidByOne(cluster: ServingTogether, nodes: readonly number[], wha
       [3],
       /journal is read-only: .* has \d+ MiB left, and \d+ MiB are kept in reserve. Free \d+ MiB there/,
     );
-    await said(cluster, [1, 2], /"otherNode":3.*the disk of another node is full: those with space write in its place/);
+    await said(
+      cluster,
+      [1, 2],
+      /"otherNode":3.*the disk of a peer is full: nodes with free space take over its writes/,
+    );
     await feed.goesOn();
     rmSync(filler);
-    await said(cluster, [3], /journal takes records again/);
+    await said(cluster, [3], /journal is writable again/);
     await feed.endsWhole();
   },
   180_000,
@@ -79,19 +83,15 @@ async function saidByOne(cluster: ServingTogether, nodes: readonly number[], wha
     const feed = await SteadyFeed.start(cluster.addresses);
 
     freeze(disk);
-    await said(
-      cluster,
-      [3],
-      /the disk of the journal hangs: a write that began at .* has not returned; check the disk/,
-    );
+    await said(cluster, [3], /the journal disk is hung: a write that started at .* has not completed; check the disk/);
     await said(
       cluster,
       [1, 2],
-      /"otherNode":3.*the disk of another node hangs, or did just now: others write in its place/,
+      /"otherNode":3.*the disk of a peer is hung or was hung recently: other nodes take over its writes/,
     );
     await feed.goesOn();
     thaw(disk);
-    await said(cluster, [3], /the disk of the journal answers again/);
+    await said(cluster, [3], /the journal disk is responding again/);
     await feed.endsWhole();
   },
   180_000,

@@ -105,7 +105,9 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
     fill(place.filler);
     const server = start(place);
     expect((await server.exited).code).not.toBe(0);
-    expect(server.text).toMatch(/no space is left to open the journal: \S+journal has 0 MiB free and may need \d+/);
+    expect(server.text).toMatch(
+      /not enough disk space to open the journal: \S+journal has 0 MiB free and may need \d+/,
+    );
     rmSync(place.filler);
     await start(place).ready();
   }, 60_000);

@@ -20,7 +20,7 @@ export function readProducer(batch: Buffer): Producer | undefined {
   if (!batchHasProducer(batch)) return undefined;
   const idBytes = batch.readUInt16BE(BATCH_HEADER_BYTES);
   const at = BATCH_HEADER_BYTES + 2 + idBytes;
-  assert(at + 12 <= batch.length, 'a producer lies within its batch');
+  assert(at + 12 <= batch.length, 'the producer is within its batch');
   return fromEncodedProducer({
     id: batch.toString('utf8', BATCH_HEADER_BYTES + 2, at),
     epoch: batch.readUInt32BE(at),
@@ -42,7 +42,7 @@ export class BatchCursor {
     this.#timestampMs = readU64(batch, 32);
     this.#left = batch[57] === 0 ? batch.readUInt32BE(48) : 0;
     this.#at = recordsStart(batch);
-    assert(this.#at <= batch.length, 'the records of a batch lie within it');
+    assert(this.#at <= batch.length, 'the records are within their batch');
   }
 
   /** Skips the records below `offset`. */
@@ -77,9 +77,9 @@ export class BatchCursor {
   }
 
   advance(): void {
-    assert(this.#left > 0, 'there is a record to pass over');
+    assert(this.#left > 0, 'there is a record to skip');
     this.#at = this.#payloadStart() + this.#batch.readUInt32BE(this.#at);
-    assert(this.#at <= this.#batch.length, 'a record lies within its batch');
+    assert(this.#at <= this.#batch.length, 'the record is within its batch');
     this.#left--;
   }
 
@@ -92,7 +92,7 @@ export class BatchCursor {
     const tags = this.#tags();
     const payloadStart = this.#payloadStart();
     const payloadEnd = payloadStart + batch.readUInt32BE(start);
-    assert(payloadEnd <= batch.length, 'a record lies within its batch');
+    assert(payloadEnd <= batch.length, 'the record is within its batch');
     const record = {
       offset: this.offset as Offset, // assigned by storage
       timestampMs: this.#timestampMs,

@@ -32,7 +32,7 @@ function tagBytes(tags: readonly string[]): number {
   let bytes = 0;
   for (const tag of tags) {
     const length = Buffer.byteLength(tag);
-    if (length > TAG_BYTES_MAX) throw new StorageError('INVALID_ARGUMENT', `a tag of ${length} bytes, at most 65535`);
+    if (length > TAG_BYTES_MAX) throw new StorageError('INVALID_ARGUMENT', `a tag has ${length} bytes; the maximum is 65535`);
     bytes += 2 + length;
   }
   return bytes;
@@ -56,7 +56,7 @@ export function encodeBody(
     at = encodeRecords(batch, records, { at, delta });
     delta += records.length;
   }
-  assert(at === batch.length, 'a batch is as long as its records said');
+  assert(at === batch.length, 'the batch has the computed size');
   return batch;
 }
 
@@ -64,7 +64,7 @@ export function encodeBody(
 export function encodeProducer(into: Buffer, producer: Producer, start: number): number {
   const { id, epoch, sequence } = toEncodedProducer(producer);
   const idBytes = into.write(id, start + 2, 'utf8');
-  assert(start + idBytes + 14 <= into.length, 'a producer has the room that was counted for it');
+  assert(start + idBytes + 14 <= into.length, 'the producer fits its reserved space');
   into.writeUInt16BE(idBytes, start);
   const at = start + 2 + idBytes;
   into.writeUInt32BE(epoch, at);
@@ -100,7 +100,7 @@ export function encodeRecord(
       at += 2 + length;
     }
   }
-  assert(tags === undefined || tags.length <= TAGS_MAX, 'the number of tags fits its byte: others would be lost');
+  assert(tags === undefined || tags.length <= TAGS_MAX, 'the tag count fits into one byte');
   batch.set(payload, at);
   batch.writeUInt32BE(payload.length, start);
   batch.writeUInt32BE(location.delta, start + 4);

@@ -73,9 +73,9 @@ export type BatchHeaderFields = Omit<BatchHeader, 'bodyBytes' | 'bodyCrc' | 'hea
 
 /** Writes the header into the first 64 bytes of `batch`. The body must be complete. */
 export function writeBatchHeader(batch: Buffer, fields: BatchHeaderFields): void {
-  assert(batch.length >= BATCH_HEADER_BYTES, 'a batch has room for its header');
+  assert(batch.length >= BATCH_HEADER_BYTES, 'the batch has space for its header');
   assert(fields.offsetSpan >= fields.recordCount, 'a batch covers an offset for each of its records');
-  assert(fields.kind === 'records' || fields.offsetSpan === 0, 'an opening covers no offset');
+  assert(fields.kind === 'records' || fields.offsetSpan === 0, 'an opening batch covers no offsets');
   const body = batch.subarray(BATCH_HEADER_BYTES);
   batch.writeUInt32BE(BATCH_MAGIC, 0);
   batch.writeUInt32BE(crc32(body), 8);
@@ -99,7 +99,7 @@ export function writeBatchHeader(batch: Buffer, fields: BatchHeaderFields): void
  * location.
  */
 export function relocateBatch(batch: Buffer, { epoch, position }: Pick<BatchHeader, 'epoch' | 'position'>): Buffer {
-  assert(batch.readUInt32BE(0) === BATCH_MAGIC, 'what moves is a sealed batch');
+  assert(batch.readUInt32BE(0) === BATCH_MAGIC, 'a relocated batch has a header');
   const moved = Buffer.from(batch);
   moved.writeUInt32BE(epoch, 20);
   writeU64(moved, position, 40);
@@ -149,7 +149,7 @@ export function bodyIsIntact(batch: Buffer): boolean {
 
 /** Adds a batch to a segment digest. Hashing the header is enough, because it contains the body checksum. */
 export function extendDigest(digest: number, batch: Buffer): number {
-  assert(batch.length >= BATCH_HEADER_BYTES, 'a digest goes over whole headers');
+  assert(batch.length >= BATCH_HEADER_BYTES, 'a digest covers complete headers');
   return crc32(batch.subarray(0, BATCH_HEADER_BYTES), digest);
 }
 

@@ -38,7 +38,7 @@ export class Slab {
   }
 
   giveBack(): void {
-    assert(this.#users > 0, 'memory is given back once');
+    assert(this.#users > 0, 'a slab reference is released once');
     this.#users--;
     if (this.#users === 0) this.#onFree(this);
   }
@@ -58,13 +58,13 @@ export class BatchMemory {
 
   /** Allocates from a slab and takes a reference for the caller. Returns undefined if the batch is too large. */
   take(bytes: number): { readonly buffer: Buffer; readonly slab: Slab } | undefined {
-    assert(bytes > 0, 'a batch has bytes');
+    assert(bytes > 0, 'a batch is not empty');
     if (bytes * BATCHES_PER_SLAB_MIN > this.#slabBytesMax) return undefined;
     let slab = this.#filling;
     if (slab === undefined || this.#used + bytes > slab.bytes.length) slab = this.#next(bytes);
     const from = this.#used;
     this.#used += bytes;
-    assert(this.#used <= slab.bytes.length, 'a part lies within its slab');
+    assert(this.#used <= slab.bytes.length, 'the allocation is within its slab');
     slab.hold();
     return { buffer: slab.bytes.subarray(from, this.#used), slab };
   }
@@ -80,12 +80,12 @@ export class BatchMemory {
     if (before?.isFree && before.bytes.length === this.#slabBytesMax) return before;
     const size = Math.max((before?.bytes.length ?? FIRST_SLAB_BYTES / 2) * 2, bytes * BATCHES_PER_SLAB_MIN);
     this.#filling = this.#free.pop() ?? new Slab(Math.min(size, this.#slabBytesMax), (slab) => this.#onFree(slab));
-    assert(this.#filling.bytes.length >= bytes, 'a slab has room for the batch that it is for');
+    assert(this.#filling.bytes.length >= bytes, 'the new slab fits the batch');
     return this.#filling;
   }
 
   #onFree(slab: Slab): void {
-    assert(slab.isFree, 'memory is written again when nobody uses it');
+    assert(slab.isFree, 'a slab is reused only when it has no references');
     const isWorthKeeping = slab !== this.#filling && slab.bytes.length === this.#slabBytesMax;
     if (isWorthKeeping && this.#free.length < FREE_SLABS_MAX) this.#free.push(slab);
   }

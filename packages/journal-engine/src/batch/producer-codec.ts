@@ -22,7 +22,7 @@ export function toEncodedProducer(producer: Producer): Producer {
   const upper = Math.floor(epoch / LOW_EPOCHS)
     .toString(16)
     .padStart(UPPER_DIGITS, '0');
-  assert(upper.length === UPPER_DIGITS, 'what stands behind an id has the length by which it is found', upper);
+  assert(upper.length === UPPER_DIGITS, 'the epoch suffix has a fixed length', upper);
   return { id: `${id}\0e${upper}`, epoch: epoch % LOW_EPOCHS, sequence };
 }
 
@@ -44,11 +44,11 @@ export function assertProducer(producer: Producer): void {
   if (!isCount(epoch) || !isCount(sequence))
     throw new StorageError(
       'INVALID_ARGUMENT',
-      `producer ${id} of epoch ${epoch}, sequence ${sequence}: both are whole numbers from 0 to 2^53 - 1`,
+      `producer ${id} has epoch ${epoch} and sequence ${sequence}; both must be integers from 0 to 2^53 - 1`,
     );
   const bytes = Buffer.byteLength(toEncodedProducer(producer).id);
   if (bytes > ID_BYTES_MAX)
-    throw new StorageError('INVALID_ARGUMENT', `a producer's id of ${bytes} bytes, at most ${ID_BYTES_MAX}`);
+    throw new StorageError('INVALID_ARGUMENT', `a producer id has ${bytes} bytes; the maximum is ${ID_BYTES_MAX}`);
 }
 
 const isCount = (value: number) => Number.isSafeInteger(value) && value >= 0;

@@ -38,7 +38,7 @@ export class StoredProducers extends ProducerTable {
     const writer = new ByteWriter(64 + this.size * 64).u32(this.size);
     for (const [producerId, { epoch: producerEpoch, batches }] of this.entries()) {
       const { id, epoch } = toEncodedProducer({ id: producerId, epoch: producerEpoch, sequence: 0 });
-      assert(batches.length <= 255, 'a producer is remembered by its last few batches', batches.length);
+      assert(batches.length <= 255, 'the batch count of a producer fits into one byte', batches.length);
       writer.string(id).u32(epoch).u8(batches.length);
       for (const { sequence, records, firstOffset } of batches) writer.u64(sequence).u32(records).u64(firstOffset);
     }
@@ -47,7 +47,7 @@ export class StoredProducers extends ProducerTable {
 
   /** Returns a snapshot as of `offset`, which must not be below the committed end. */
   encodeAt(offset: number): Buffer {
-    assert(offset >= 0, 'a table is asked for at an offset');
+    assert(offset >= 0, 'the snapshot offset is not negative');
     const table = new StoredProducers(this.#producersMax);
     table.load(this.entries());
     table.forgetFrom(offset);

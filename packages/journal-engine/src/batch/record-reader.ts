@@ -54,7 +54,7 @@ export class RecordReader {
 
   #take(bytes: number): number {
     const at = this.#at;
-    if (at + bytes > this.#end) throw new RangeError(`a record goes on ${at + bytes - this.#end} bytes behind its end`);
+    if (at + bytes > this.#end) throw new RangeError(`a record extends ${at + bytes - this.#end} bytes beyond the end of the input`);
     this.#at = at + bytes;
     return at;
   }

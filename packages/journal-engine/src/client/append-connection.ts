@@ -109,9 +109,9 @@ export class AppendConnection {
   }
 
   send(queue: ConnectedQueue, group: AppendGroup): void {
-    assert(this.isUp, 'appends are given to a stream that was welcomed');
-    assert(group.producer !== undefined, 'what is sent can be sent again, and counts once');
-    assert(!this.#outgoing.has(group), 'a group waits once to be written');
+    assert(this.isUp, 'appends are sent only after the welcome message');
+    assert(group.producer !== undefined, 'a sent group has a producer, so that retries are idempotent');
+    assert(!this.#outgoing.has(group), 'a group is queued once');
     const bytes = group.framedBytes;
     this.#outgoing.set(group, { queue, group, attempt: group.attempt, bytes });
     this.#outgoingBytes += bytes;
@@ -128,7 +128,7 @@ export class AppendConnection {
       this.#outgoing.delete(group);
       this.#outgoingBytes -= pending.bytes;
     }
-    assert(this.#outgoingBytes >= 0, 'what waits to be sent is counted');
+    assert(this.#outgoingBytes >= 0, 'the outgoing byte count is not negative');
     if (this.#outgoing.size > 0) this.#scheduleFlush(); // the next group may be small enough for the window
   }
 
@@ -197,10 +197,10 @@ export class AppendConnection {
         if (group.ifEnd !== undefined && !this.#supportsIfEnd)
           throw new StorageError('NOT_SUPPORTED', this.#oldVersionMessage());
         const end = writeAppend(message, group, { ordinal: this.#ordinal + 1, at });
-        assert(end === at + pending.bytes, 'an append is as long as it said');
+        assert(end === at + pending.bytes, 'the append has the computed size');
         at = end;
       } catch (cause) {
-        const text = `an append to shard ${group.shard} cannot be written: ${errorMessage(cause)}`;
+        const text = `cannot encode an append to shard ${group.shard}: ${errorMessage(cause)}`;
         const code = cause instanceof StorageError ? cause.code : 'INVALID_ARGUMENT';
         const error = new StorageError(code, text, { cause });
         // the other appends are still sent
@@ -216,7 +216,7 @@ export class AppendConnection {
   }
 
   #oldVersionMessage(): string {
-    return `${this.#init.where()} runs an earlier version, which takes no appends that depend on the end: upgrade it`;
+    return `${this.#init.where()} runs an earlier version that does not support conditional appends; upgrade it`;
   }
 
   #take(): PendingGroup[] {
@@ -229,9 +229,9 @@ export class AppendConnection {
       taken.push(pending);
       this.#outgoing.delete(pending.group);
     }
-    assert(taken.length > 0, 'a message takes an append along, or the writing would never end');
+    assert(taken.length > 0, 'every message carries at least one append');
     this.#outgoingBytes -= bytes;
-    assert(this.#outgoingBytes >= 0, 'what waits to be sent is counted');
+    assert(this.#outgoingBytes >= 0, 'the outgoing byte count is not negative');
     return taken;
   }
 
@@ -252,11 +252,11 @@ export class AppendConnection {
 
   #onOutcome(outcome: Exclude<Outcome, { kind: 'welcome' }>): void {
     const pending = this.#inFlight.get(outcome.ordinal);
-    if (!pending) throw new RangeError(`an outcome for append ${outcome.ordinal}, which nobody waits for`);
+    if (!pending) throw new RangeError(`received an outcome for unknown append ${outcome.ordinal}`);
     this.#inFlight.delete(outcome.ordinal);
     this.#inFlightBytes -= pending.bytes;
-    assert(this.#inFlightBytes >= 0, 'an append is answered once');
-    assert(this.#inFlight.size > 0 || this.#inFlightBytes === 0, 'where nothing is unanswered the window is free');
+    assert(this.#inFlightBytes >= 0, 'an append gets one outcome');
+    assert(this.#inFlight.size > 0 || this.#inFlightBytes === 0, 'the window is empty when no append is in flight');
     const { queue, group, attempt } = pending;
     if (outcome.kind === 'done') queue.settled(group, attempt, outcome);
     else queue.settled(group, attempt, { kind: 'refused', error: storageError(outcome.code, outcome.message) });

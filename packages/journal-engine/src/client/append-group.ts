@@ -62,7 +62,7 @@ export class AppendGroup {
 
   add(append: WaitingAppend, recordBytes: number): void {
     const isFree = this.origin === 'gathered' ? this.producer === undefined : this.appends.length === 0;
-    assert(isFree, 'a group that has its sequence takes nothing more');
+    assert(isFree, 'a group does not grow after it has a sequence');
     this.appends.push(append);
     this.recordCount += append.records.length;
     this.recordBytes += recordBytes;

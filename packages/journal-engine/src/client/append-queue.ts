@@ -77,7 +77,7 @@ export class AppendQueue {
   /** The age of the oldest pending append and the last known reason for the delay. */
   get waiting(): { readonly sinceMs: number; readonly why: string } | undefined {
     const oldest = this.#sent[0] ?? this.#waiting[0];
-    return oldest && { sinceMs: oldest.createdMs, why: this.#lastError?.message ?? 'its journal node does not answer' };
+    return oldest && { sinceMs: oldest.createdMs, why: this.#lastError?.message ?? 'its journal node does not respond' };
   }
 
   /**
@@ -138,8 +138,8 @@ export class AppendQueue {
     }
     group.attempt++;
     this.#sent.push(group);
-    assert(this.#sent.length <= IN_FLIGHT_MAX, 'the journal remembers what may come again');
-    assert(this.#sent.length <= this.#inFlightMax, 'until the journal has kept one of an epoch, one is under way');
+    assert(this.#sent.length <= IN_FLIGHT_MAX, 'the journal can deduplicate all in-flight groups');
+    assert(this.#sent.length <= this.#inFlightMax, 'only one group is in flight until the epoch is established');
     connection.send(this, group);
   }
 
@@ -199,7 +199,7 @@ export class AppendQueue {
    * Starts a new epoch once no append is in flight. Queued groups lose their old sequence and get a new one when sent.
    */
   #startEpoch(): void {
-    assert(this.#sent.length === 0, 'an epoch ends when nothing of it is under way');
+    assert(this.#sent.length === 0, 'an epoch ends with no append in flight');
     this.#refusal = undefined;
     this.#epoch++;
     this.#sequence = 0;
@@ -278,7 +278,7 @@ export class AppendQueue {
 
   #timeOut(group: AppendGroup, giveUpMs: number): void {
     const why = this.#lastError ? `: ${this.#lastError.message}` : '';
-    const text = `shard ${this.shard} was not answered for ${giveUpMs} ms${why}`;
+    const text = `an append to shard ${this.shard} timed out after ${giveUpMs} ms${why}`;
     this.#reject(group, new StorageError('UNAVAILABLE', text, { cause: this.#lastError }));
   }
 
@@ -295,7 +295,7 @@ export class AppendQueue {
   #reject(group: AppendGroup, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
     const isUnknown = group.fate === 'written' && error.code !== 'SHARD_NOT_FOUND';
-    const text = `${error.message}; the append may have been done`;
+    const text = `${error.message}; the append may have been stored`;
     group.reject(isUnknown ? new StorageError('UNKNOWN_OUTCOME', text, { cause: error }) : error);
   }
 
@@ -310,7 +310,7 @@ export class AppendQueue {
   close(): void {
     if (this.#writer.kind === 'waiting') this.#writer.timer.cancel();
     this.#rejectAll(new StorageError('CLOSED', 'the storage is closed'));
-    assert(this.isIdle, 'nothing waits in a queue that is closed');
+    assert(this.isIdle, 'a closed queue is empty');
   }
 
   #notifyIdle(): void {

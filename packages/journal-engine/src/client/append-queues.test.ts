@@ -28,12 +28,12 @@ it('says within seconds which shard takes nothing, and why, and when that is ove
   for (let second = 0; second < 2; second++) await clock.advance(1_000);
   expect(queues.trouble).toBeUndefined();
   for (let second = 0; second < 3; second++) await clock.advance(1_000);
-  expect(queues.trouble).toMatch(/shard a has taken nothing for 5 s: journal node 3 is not registered/);
-  expect(said).toEqual([expect.stringMatching(/^appends wait: shard a/)]);
+  expect(queues.trouble).toMatch(/shard a has been stalled for 5 s: journal node 3 is not registered/);
+  expect(said).toEqual([expect.stringMatching(/^appends are stalled: shard a/)]);
   for (let minute = 0; minute < 5; minute++) await clock.advance(60_000);
   expect(await refused).toBe('UNAVAILABLE');
   expect(queues.trouble).toBeUndefined();
-  expect(said.at(-1)).toBe('no appends wait any more');
+  expect(said.at(-1)).toBe('appends are no longer stalled');
 });
 
 it('leaves a node that cannot be connected to as soon as another one writes the shard', async () => {

@@ -31,7 +31,7 @@ const BACKOFF = { firstMs: 20, longestMs: 250 };
 
 /** After this long without a response, the client checks in the metadata whether the shard has moved. */
 const SILENT_MS = 1_000;
-assert(SILENT_MS < STALLED_MS, 'another writer is looked for before a shard is said to take nothing');
+assert(SILENT_MS < STALLED_MS, 'the writer is rechecked before a shard is reported as stalled');
 /** Maximum number of shards checked at a time. A hung node may be the writer of thousands. */
 const MOVE_CHECKS_MAX = 64;
 
@@ -80,8 +80,8 @@ export class AppendQueues {
     });
     const [first] = stalled.sort((a, b) => b.waitedMs - a.waitedMs);
     if (!first) return undefined;
-    const others = stalled.length > 1 ? `, and so do ${stalled.length - 1} others` : '';
-    return `shard ${first.shard} has taken nothing for ${Math.round(first.waitedMs / 1000)} s${others}: ${first.why}`;
+    const others = stalled.length > 1 ? `, as have ${stalled.length - 1} other shards` : '';
+    return `shard ${first.shard} has been stalled for ${Math.round(first.waitedMs / 1000)} s${others}: ${first.why}`;
   }
 
   append(shard: ShardId, records: readonly AppendRecord[], options: AppendOptions): Promise<AppendResult> {
@@ -117,17 +117,17 @@ export class AppendQueues {
     await Promise.all([...this.#queues.values()].map((queue) => queue.drain()));
     this.#expiry?.cancel();
     for (const queue of this.#queues.values()) queue.close();
-    assert(this.#pendingBytes === 0, 'everything that was accepted is settled');
+    assert(this.#pendingBytes === 0, 'all accepted appends have settled');
   }
 
   #refusalOf(bytes: number): StorageError | undefined {
     if (bytes > RPC_LIMITS.appendBytesMax)
-      return new StorageError('RECORD_TOO_LARGE', `an append of ${bytes} bytes, at most ${RPC_LIMITS.appendBytesMax}`);
+      return new StorageError('RECORD_TOO_LARGE', `an append has ${bytes} bytes; the maximum is ${RPC_LIMITS.appendBytesMax}`);
     const { pendingBytesMax } = this.#options;
     if (this.#pendingBytes === 0 || this.#pendingBytes + bytes <= pendingBytesMax) return undefined;
     return new StorageError(
       'OVERLOADED',
-      `${this.#pendingBytes} bytes wait for the journal's nodes, at most ${pendingBytesMax}`,
+      `${this.#pendingBytes} bytes are pending for the journal nodes; the maximum is ${pendingBytesMax}`,
     );
   }
 
@@ -180,7 +180,7 @@ export class AppendQueues {
     });
     for (const { queue, node } of silent.slice(0, MOVE_CHECKS_MAX))
       void this.#deps.hasMoved(queue.shard, node).then((hasMoved) => {
-        const text = `the node that wrote shard ${queue.shard} does not answer, and another one writes it now`;
+        const text = `the previous writer of shard ${queue.shard} does not respond, and the shard has moved to another node`;
         if (hasMoved && queue.silentSince(beforeMs) === node) queue.lost(new StorageError('UNAVAILABLE', text));
       });
   }
@@ -190,7 +190,7 @@ export class AppendQueues {
     const now = trouble === undefined ? 'all are written' : 'some are not';
     if (now === this.#logged) return;
     this.#logged = now;
-    if (trouble === undefined) this.#deps.logger.info('no appends wait any more');
-    else this.#deps.logger.warn(`appends wait: ${trouble}`);
+    if (trouble === undefined) this.#deps.logger.info('appends are no longer stalled');
+    else this.#deps.logger.warn(`appends are stalled: ${trouble}`);
   }
 }

@@ -73,7 +73,7 @@ export class LogEndWatch {
     try {
       const { tail } = await this.#deps.findWriter(shard);
       if (this.#isStopped(watched)) return;
-      assert(watched.subscription === undefined, 'a shard is asked for once at a time');
+      assert(watched.subscription === undefined, 'a shard has one subscription at a time');
       const id = tail.subscribe({
         shard,
         onEnd: (end) => this.grew(shard, end),

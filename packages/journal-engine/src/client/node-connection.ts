@@ -89,7 +89,7 @@ export class NodeConnection {
         answered,
       );
       const timer = this.#clock.setTimer(timeoutMs, () => {
-        const text = `${this.where} did not answer within ${Math.round(timeoutMs)} ms`;
+        const text = `${this.where} did not respond within ${Math.round(timeoutMs)} ms`;
         reject({ error: new StorageError('UNAVAILABLE', text), fate: 'lost' });
         call.cancel();
       });

@@ -54,7 +54,7 @@ export class NodeConnections {
     if (open?.append.isUp) return open;
     await this.#refresh();
     const found = this.#known.find((known) => known.node === node);
-    if (!found) throw new StorageError('UNAVAILABLE', `journal node ${node} is not registered: is it started?`);
+    if (!found) throw new StorageError('UNAVAILABLE', `journal node ${node} is not registered; check that it is running`);
     return this.#open(found);
   }
 
@@ -62,14 +62,14 @@ export class NodeConnections {
   async any(attempt = 0): Promise<NodeConnection> {
     await this.#refresh();
     const found = this.#known[attempt % Math.max(1, this.#known.length)];
-    if (!found) throw new StorageError('UNAVAILABLE', 'no node with the role journal is registered: start one');
+    if (!found) throw new StorageError('UNAVAILABLE', 'no node with the journal role is registered; start one');
     return this.#open(found);
   }
 
   /** Returns connections to all nodes. Throws UNAVAILABLE if there are none. */
   async all(): Promise<readonly NodeConnection[]> {
     await this.#refresh();
-    if (this.#known.length === 0) throw new StorageError('UNAVAILABLE', 'no node with the role journal is registered');
+    if (this.#known.length === 0) throw new StorageError('UNAVAILABLE', 'no node with the journal role is registered');
     return this.#known.map((found) => this.#open(found));
   }
 
@@ -147,7 +147,7 @@ export class NodeConnections {
     try {
       await this.#refreshing;
     } catch (error) {
-      const text = `the journal nodes cannot be found in the metadata: ${error instanceof Error ? error.message : String(error)}`;
+      const text = `cannot look up the journal nodes in the metadata: ${error instanceof Error ? error.message : String(error)}`;
       throw new StorageError('UNAVAILABLE', text, { cause: error });
     }
   }

@@ -61,7 +61,7 @@ export class ReconnectingStream<Request, Response> {
 
   /** Sends a message. Requires `isUp`. Calls `taken` when the connection has accepted the message. */
   write(request: Request, taken: () => void): void {
-    assert(this.#phase.kind === 'up', 'what is written to a stream that broke would be lost without a word');
+    assert(this.#phase.kind === 'up', 'writes go only to an open stream');
     this.#phase.call.write(request, taken);
   }
 
@@ -77,7 +77,7 @@ export class ReconnectingStream<Request, Response> {
     const { clock, connectTimeoutMs, where } = this.#init;
     const call = this.#init.open();
     const late = () =>
-      this.#lost(call, new StorageError('UNAVAILABLE', `${where()} said nothing for ${connectTimeoutMs} ms`));
+      this.#lost(call, new StorageError('UNAVAILABLE', `${where()} did not respond within ${connectTimeoutMs} ms`));
     this.#phase = { kind: 'connecting', call, timer: clock.setTimer(connectTimeoutMs, late) };
     call.on('data', (response) => this.#onData(call, response));
     call.on('error', (failure) => this.#lost(call, fromRpcFailure(failure, where()).error));
@@ -95,7 +95,7 @@ export class ReconnectingStream<Request, Response> {
     try {
       this.#init.onMessage(response);
     } catch (error) {
-      const text = `${this.#init.where()} said something that cannot be read`;
+      const text = `${this.#init.where()} sent a malformed message`;
       this.#lost(call, new StorageError('UNAVAILABLE', text, { cause: error }));
     }
   }

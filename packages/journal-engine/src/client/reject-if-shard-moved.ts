@@ -23,7 +23,7 @@ export function rejectIfMoved<Response>(
     const check = async () => {
       const moved = await hasMoved();
       if (state === 'over') return;
-      if (moved) reject(new StorageError('UNAVAILABLE', 'the node does not answer, and another one writes the shard'));
+      if (moved) reject(new StorageError('UNAVAILABLE', 'the node does not respond, and the shard has moved to another node'));
       else scheduleCheck();
     };
     scheduleCheck();

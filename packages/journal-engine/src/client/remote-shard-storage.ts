@@ -191,15 +191,15 @@ export class RemoteShardStorage extends ShardStorage {
 
   #register(metrics: MetricsRegistry): void {
     metrics.gauge(
-      { name: 'journal_remote_pending_bytes', help: 'Appends accepted and not settled.' },
+      { name: 'journal_remote_pending_bytes', help: 'Bytes of appends to remote journal nodes that are accepted but not yet settled.' },
       () => this.#queues.pendingBytes,
     );
     metrics.gauge(
-      { name: 'journal_remote_unanswered_bytes', help: 'Appends sent to journal nodes and not answered.' },
+      { name: 'journal_remote_unanswered_bytes', help: 'Bytes of appends in flight to remote journal nodes.' },
       () => [...this.#nodes.connections].reduce((sum, connection) => sum + connection.append.unansweredBytes, 0),
     );
     metrics.counter(
-      { name: 'journal_remote_repeated_calls_total', help: 'Calls that were repeated.' },
+      { name: 'journal_remote_repeated_calls_total', help: 'Retried calls to remote journal nodes.' },
       () => this.#calls.repeated,
     );
   }

@@ -66,7 +66,7 @@ export class TailConnection {
   }
 
   credit(id: number, creditBytes: number): void {
-    assert(creditBytes > 0, 'credit is given back for what was taken');
+    assert(creditBytes > 0, 'returned credit is positive');
     if (this.#listeners.has(id)) this.#write({ $case: 'credit', value: { subscription: id, creditBytes } });
   }
 

@@ -39,7 +39,7 @@ const LEASE_MS = 15_000;
 
 assert(
   FAILED_PROBES_MIN * PROBE_INTERVAL_MS > PROBE_TIMEOUT_MS,
-  'after a standstill one of the questions is a new one',
+  'at least one probe starts after a process pause',
 );
 
 export class UnreachableNodes {
@@ -84,7 +84,7 @@ export class UnreachableNodes {
     const wasReported = lease.id !== undefined;
     await lease.revoke().catch(() => {}); // it expires by itself
     if (wasReported && !this.#closed.signal.aborted)
-      logger.info({ otherNode: node }, 'this node reaches a journal node again');
+      logger.info({ otherNode: node }, 'a journal node is reachable again');
   }
 
   async #report(node: number, renewer: LeaseRenewer): Promise<void> {
@@ -92,7 +92,7 @@ export class UnreachableNodes {
     if (!(await this.#reachesMostWithout(node))) return;
     const lease = await renewer.acquire();
     await meta.put(JOURNAL_KEYS.unreachedBy(node, client), Buffer.from(`${nodeId ?? ''}`), { lease });
-    logger.warn({ otherNode: node }, 'this node does not reach a journal node: others are to write its shards');
+    logger.warn({ otherNode: node }, 'a journal node is unreachable from this node; its shards will move to other nodes');
   }
 
   /** Returns whether this client reaches a majority of the nodes, without probing the silent one again. */

@@ -36,9 +36,9 @@ export class CrashDetector {
     if (this.#state !== 'idle' || !this.#deps.transport.isDown) return;
     this.#state = 'looking';
     void this.#probeAll()
-      .catch((error: unknown) => this.#deps.logger.debug(`nodes were not looked after: ${errorMessage(error)}`))
+      .catch((error: unknown) => this.#deps.logger.debug(`cannot check for crashed journal nodes: ${errorMessage(error)}`))
       .then(() => {
-        assert(this.#state !== 'idle', 'one look is under way at a time');
+        assert(this.#state !== 'idle', 'one probe runs at a time');
         const isDue = this.#state === 'looking, and once more';
         if (this.#state !== 'stopped') this.#state = 'idle';
         if (isDue) this.probe();
@@ -53,7 +53,7 @@ export class CrashDetector {
       kvs.map(async ({ key, lease }) => {
         const node = Number(key.slice(JOURNAL_KEYS.live.length));
         if (node === self || lease === undefined || !(await transport.isDown?.(node))) return;
-        logger.warn({ node }, 'the process of a journal node is gone');
+        logger.warn({ node }, 'the process of a journal node has exited');
         await meta.revokeLease(lease);
       }),
     );

@@ -27,7 +27,7 @@ interface Failure {
 const DAMAGED_PAUSE_MS = 60_000;
 
 const ADVICE =
-  'start the nodes that are away, or put the file of a backup in its place on one of these while it is stopped';
+  'start the nodes that are down, or stop one of these nodes and restore the file from a backup';
 
 export class FailedRepairs {
   readonly #deps: { readonly clock: Clock; readonly logger: Logger };
@@ -58,7 +58,7 @@ export class FailedRepairs {
     if (isLogged) return;
     const { logger } = this.#deps;
     const where = { shard, file, nodes: sources.map(({ node }) => node) };
-    if (reason === 'damaged') logger.error(where, `a segment is damaged on every disk that answers; ${ADVICE}`);
+    if (reason === 'damaged') logger.error(where, `a segment is corrupt on every reachable disk; ${ADVICE}`);
     else logger.warn({ ...where, answer: reason }, 'a segment could not be copied');
   }
 

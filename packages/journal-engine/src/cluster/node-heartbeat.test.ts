@@ -59,7 +59,7 @@ it('says once that the metadata does not answer, and once that it does again', a
   expect(logger.warn.mock.calls).toEqual([[expect.stringContaining('there is no majority')]]);
   grant.mockRestore();
   for (let beats = 0; beats < 5; beats++) await clock.advanceAndSettle(750);
-  expect(logger.info.mock.calls).toEqual([[expect.stringContaining('gets on again')]]);
+  expect(logger.info.mock.calls).toEqual([[expect.stringContaining('has recovered')]]);
   await rounds.stop();
   await meta.close();
 });

@@ -60,7 +60,7 @@ const ROUNDS_BETWEEN_SWEEPS = 800;
 /** Takeover requests deleted concurrently, so that they share the syncs of the metadata service. */
 const DELETE_CONCURRENCY = 128;
 /** The name of the heartbeat in log messages. */
-const ROUND = "this node's round with meta";
+const ROUND = "the journal heartbeat";
 const LOCAL_READ = { consistency: 'serializable' } as const;
 
 export class NodeHeartbeat {
@@ -130,7 +130,7 @@ export class NodeHeartbeat {
 
   /** Starts the heartbeat and resolves after the first round, even if that fails. */
   async start(): Promise<void> {
-    assert(this.#rounds === 0, 'the rounds of a node begin once');
+    assert(this.#rounds === 0, 'the heartbeat starts once');
     for (const watch of this.#watches) watch.start();
     this.#startRound();
     await this.#round;
@@ -190,13 +190,13 @@ export class NodeHeartbeat {
   }
 
   #onTaskSuccess(work: string): void {
-    if (this.#failingTasks.delete(work)) this.#deps.logger.info(`${work} gets on again`);
+    if (this.#failingTasks.delete(work)) this.#deps.logger.info(`${work} has recovered`);
   }
 
   #onTaskFailure(work: string, error: unknown): void {
     if (this.#stopped || this.#failingTasks.has(work)) return;
     this.#failingTasks.add(work);
-    this.#deps.logger.warn(`${work} was given up, and is tried until it gets on: ${errorMessage(error)}`);
+    this.#deps.logger.warn(`${work} failed and will be retried: ${errorMessage(error)}`);
   }
 
   /**
@@ -213,7 +213,7 @@ export class NodeHeartbeat {
     this.#fullNodes.update(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
       this.#inBackground('removal', () => this.#deps.removal.removeTombstoned());
-      this.#inBackground('look at own shards', () => this.#deps.lookAfterOwn());
+      this.#inBackground('shard reconciliation', () => this.#deps.lookAfterOwn());
     }
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
@@ -248,7 +248,7 @@ export class NodeHeartbeat {
   /** Registers again after the lease has expired. Never rejects. */
   async #rejoin(): Promise<void> {
     this.#published = undefined;
-    this.#inBackground('look for shards that others took over', () => this.#resignOvertaken());
+    this.#inBackground('the check for lost shards', () => this.#resignOvertaken());
     await this.#publishing?.catch(() => {}); // a write in flight belongs to the expired lease
     await this.#publish().catch((error: unknown) => this.#roundFailed(error));
   }

@@ -82,7 +82,7 @@ export class NodeReplicaServer implements ReplicaService {
       case 'fetch':
         if (await this.#mayCopy(disk, { ...request.record, shardUid: request.shardUid }))
           return await copier.fetch({ ...request, sources: [request.source] });
-        return { kind: 'failed', reason: 'the segment is gone, or another disk of this node has it' };
+        return { kind: 'failed', reason: 'the segment was deleted, or another disk of this node has it' };
       case 'verify':
         return await copier.verify(request);
     }

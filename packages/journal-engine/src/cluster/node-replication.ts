@@ -255,7 +255,7 @@ export class NodeReplication {
     if (!replicas)
       throw new StorageError(
         'UNAVAILABLE',
-        `a shard needs ${ackQuorum(count)} journal nodes that are alive; retry when there are so many`,
+        `a shard needs a quorum of ${ackQuorum(count)} live journal nodes; retry when enough nodes are up`,
       );
     return { replicas, writer: { node, token: this.newToken() } };
   }
@@ -320,7 +320,7 @@ export class NodeReplication {
     if (this.replicator.lead(handle, taken.open.replicas) === 'deposed') return;
     const { log } = handle;
     const { epoch } = taken.open;
-    logger.info({ shard: log.id, epoch, end: log.committedEnd, disk: disk.directory }, 'this node writes the shard');
+    logger.info({ shard: log.id, epoch, end: log.committedEnd, disk: disk.directory }, 'this node is now the writer of the shard');
     if (disk.state.failed) this.replicator.resign(log);
   }
 }

@@ -18,7 +18,9 @@ it('the others say once that the disks of a node are full, and once that it take
   nodes.update([{ ...disk(2, 'b', true), hangs: 'now' }]);
   expect(lines).toEqual([
     expect.stringMatching(/^\{"node":2\} the disk of another node is full/),
-    expect.stringMatching(/^\{"node":2\} another node whose disk was full or hung takes records again/),
-    expect.stringMatching(/^\{"node":2\} the disk of another node hangs, or did just now: others write in its place/),
+    expect.stringMatching(/^\{"node":2\} a peer whose disk was full or hung accepts records again/),
+    expect.stringMatching(
+      /^\{"node":2\} the disk of a peer is hung or was hung recently: other nodes take over its writes/,
+    ),
   ]);
 });

@@ -21,12 +21,12 @@ export class PeerDiskWarnings {
         this.#full.add(node);
         const hangs = live.some((view) => view.replica.node === node && view.hangs);
         const what = hangs
-          ? 'the disk of another node hangs, or did just now: others'
-          : 'the disk of another node is full: those with space';
-        this.#logger.warn({ node }, `${what} write in its place`);
+          ? 'the disk of a peer is hung or was hung recently: other nodes'
+          : 'the disk of a peer is full: nodes with free space';
+        this.#logger.warn({ node }, `${what} take over its writes`);
       } else {
         this.#full.delete(node);
-        this.#logger.info({ node }, 'another node whose disk was full or hung takes records again');
+        this.#logger.info({ node }, 'a peer whose disk was full or hung accepts records again');
       }
     }
   }

@@ -136,7 +136,7 @@ export class Auditor {
       const to = selectWriter(record, loaded.segments.get(record.uid)?.at(-1), nodes);
       return to === undefined ? [] : [{ record, to }];
     });
-    if ((await this.#requestTakeovers(moves, 'a shard gets another writer')) === 'refused') return 'not asked';
+    if ((await this.#requestTakeovers(moves, 'assigning a new writer to a shard')) === 'refused') return 'not asked';
     return pending.size + moves.length > 0 ? 'some move' : 'all stay';
   }
 
@@ -147,7 +147,7 @@ export class Auditor {
     for (let at = 0; at < moves.length; at += OPERATIONS_MAX) {
       const together = moves.slice(at, at + OPERATIONS_MAX);
       const puts = together.map(({ record: { name, writer }, to: { node } }) => {
-        assert(node !== writer?.node, 'a shard is taken over by another node than the one that writes it');
+        assert(node !== writer?.node, 'a shard moves to a different node');
         return { put: { key: JOURNAL_KEYS.takeOvers(node) + name, value: Buffer.from(writer?.token ?? '') } };
       });
       const { succeeded } = await meta.transact({
@@ -162,7 +162,7 @@ export class Auditor {
 
   /** Moves shards to less loaded nodes, for example after a node has joined or restarted. */
   async #balanceWriters(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<void> {
-    await this.#requestTakeovers(planBalance(loaded, nodes), 'a shard moves to a node that writes fewer');
+    await this.#requestTakeovers(planBalance(loaded, nodes), 'moving a shard to a less loaded node');
   }
 
   /** Creates the replicas that the last round found missing, sequentially and throttled. Throws metadata errors. */
@@ -220,7 +220,7 @@ export class Auditor {
       isSameRecord(found.record, segment) &&
       (await this.#deps.registry.copies.swap(uid, found, { replicas: [] }))
     )
-      this.#deps.logger.warn({ shard: name, epoch: segment.epoch }, 'only the object store has this segment now');
+      this.#deps.logger.warn({ shard: name, epoch: segment.epoch }, 'all replicas of a segment are lost; it remains in the object store');
   }
 
   /** Removes replicas from draining nodes if the replica target has dropped since those replicas were created. */
@@ -238,7 +238,7 @@ export class Auditor {
   async #copy(lacking: UnderReplicated): Promise<'copied' | 'failed' | 'later'> {
     const { access, registry, clock } = this.#deps;
     const { file, shardUid: uid, segment, kept, sources, target } = lacking;
-    assert(!kept.some(({ node }) => node === target.node), 'a node has one copy of a segment');
+    assert(!kept.some(({ node }) => node === target.node), 'a node holds at most one replica of a segment');
     const life = await registry.copies.instanceOf(target.node);
     let answer: ReplicaAnswer | undefined;
     let isDamaged = true;
@@ -307,7 +307,7 @@ const REPAIR_BURST_MS = 1_000;
  */
 function withNewReplica({ kept, sources, target, replication }: UnderReplicated): readonly Replica[] {
   const counted = [...kept, target];
-  assert(counted.length <= replication, 'a segment that has enough copies gets no more');
+  assert(counted.length <= replication, 'a fully replicated segment gets no further replica');
   const isSpare = ({ node }: Replica) => !counted.some((replica) => replica.node === node);
   return [...counted, ...sources.filter(isSpare).slice(0, replication - counted.length)];
 }

@@ -22,7 +22,7 @@ it('waits for nobody when the metadata has no majority, and says so', async () =
   await left;
   expect([rounds, ...log]).toEqual([
     'stopped',
-    'this node stops before others write its shards: the metadata does not answer',
+    'stopping without a shard handover: the metadata service does not respond',
   ]);
   expect(clock.pendingTimers).toBe(0);
 });

@@ -58,7 +58,7 @@ export class Handover {
     queue.stop();
     const answer = directory.load().catch(() => {}); // errors are logged below
     if ((await waitAtMost(clock, META_TIMEOUT_MS, answer)) === 'late') {
-      logger.warn('this node stops before others write its shards: the metadata does not answer');
+      logger.warn('stopping without a shard handover: the metadata service does not respond');
       await rounds.stop();
       return;
     }
@@ -73,7 +73,7 @@ export class Handover {
     try {
       while (!isLate() && (await this.#isNeeded(removed()))) await pause(clock, POLL_MS);
     } catch (error) {
-      logger.warn(`this node stops before others write its shards: ${errorMessage(error)}`);
+      logger.warn(`stopping without a shard handover: ${errorMessage(error)}`);
     }
   }
 

@@ -88,7 +88,7 @@ export class TakeoverQueue {
         if (outcome === 'again' && !this.#stopped) this.#waiting.push(next);
         else this.#known.delete(next.name);
         const isCounted = this.#stopped || this.#known.size === this.#waiting.length + this.#running;
-        assert(isCounted, 'a shard is known while it waits for an attempt or has one, and no longer');
+        assert(isCounted, 'every known shard is queued or has a running attempt');
         if (!this.#known.has(next.name)) this.#requeueIfRequested(next.name);
         this.#next();
       });
@@ -115,7 +115,7 @@ export class TakeoverQueue {
       return 'over';
     } catch (error) {
       const reason = errorMessage(error);
-      if (reason !== wanted.reason) logger.warn({ shard: name }, `taking over waits: ${reason}`);
+      if (reason !== wanted.reason) logger.warn({ shard: name }, `a takeover failed and will be retried: ${reason}`);
       wanted.reason = reason;
     }
     await pause(clock, backoff.nextDelayMs());

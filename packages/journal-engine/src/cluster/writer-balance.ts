@@ -55,7 +55,7 @@ export function planBalance(loaded: LoadedRegistry, nodes: readonly NodeView[]):
         most.shards.splice(at, 1);
         most.count--;
         load.count++;
-        assert(load.count <= most.count, 'a move makes nothing more uneven');
+        assert(load.count <= most.count, 'a move does not increase the imbalance');
         return { record, to };
       }
     }

@@ -74,7 +74,7 @@ export class Flusher {
 
   /** Schedules a flush for a segment with unwritten batches. */
   onUnwritten(segment: Segment): void {
-    assert(segment.unwritten.length > 0, 'a segment is to be written when it has batches that are not');
+    assert(segment.unwritten.length > 0, 'a dirty segment has unwritten batches');
     this.#dirty.add(segment);
     if (this.#deps.writer.budget.unwrittenBytes >= this.#options.flushBytes) this.#schedule();
     else this.#timer ??= this.#deps.clock.setTimer(this.#options.flushIntervalMs, () => this.#schedule());
@@ -198,7 +198,7 @@ export class Flusher {
     if (firstNeeded === wal.firstSequence && this.#dirty.size === 0) return;
     const unwritten = [...this.#dirty].map((segment) => ({ segment, bytes: segment.bytes }));
     await this.#flush();
-    assert(unwritten.every(isWritten), 'the log is released of what the segment files have');
+    assert(unwritten.every(isWritten), 'the WAL is released only after its batches are in segment files');
     await this.#writeSidecars();
     await files.syncAll();
     await wal.appendDurably(WAL_KIND.checkpoint, [encodeCheckpointState(durable)]);
@@ -289,11 +289,11 @@ function runEnd(batches: readonly UnwrittenBatch[], from: number): number {
     const batch = at(batches, to);
     const before = batches[to - 1];
     const isNext = to === from || batch.position === (before?.position ?? 0) + (before?.buffer.length ?? 0);
-    assert(isNext, 'batches that are written together follow each other');
+    assert(isNext, 'the batches of one write are contiguous');
     if (to > from && bytes + batch.buffer.length > WRITE_BYTES_MAX) break;
     bytes += batch.buffer.length;
     to++;
   }
-  assert(to > from, 'each write takes a batch, or a flush would never end');
+  assert(to > from, 'every write includes at least one batch');
   return to;
 }

@@ -50,12 +50,12 @@ export class FreeSpace {
 
   /** Deletes the ballast if there is not enough space for startup. Must be called before the first write. */
   async makeRoom(): Promise<void> {
-    assert(this.#timer === undefined, 'the ballast is given up before the disk is written to');
+    assert(this.#timer === undefined, 'the ballast is released before the first write');
     await this.check();
     const ballast = this.#ballast;
     if (!ballast || this.freeBytes >= ballast.bytes) return;
     const { directory } = this.#options;
-    this.#deps.logger.warn({ directory, bytes: ballast.bytes }, 'the disk is full: its ballast is given up');
+    this.#deps.logger.warn({ directory, bytes: ballast.bytes }, 'the disk is full; deleting the ballast file');
     await ballast.giveUp(); // also deletes a partially written ballast
   }
 
@@ -78,7 +78,7 @@ export class FreeSpace {
     try {
       this.freeBytes = Math.min(await disk.freeBytes(directory), Number.MAX_SAFE_INTEGER);
     } catch (error) {
-      this.#failures.say({}, `cannot tell the free space of ${directory}: ${errorMessage(error)}`);
+      this.#failures.say({}, `cannot determine the free space of ${directory}: ${errorMessage(error)}`);
       return;
     }
     const lackingBytes = diskReserveBytes * RESUME_FACTOR - this.freeBytes;

@@ -80,6 +80,6 @@ export class HangDetector implements WriteWatch {
   #reason(beganMs: number): string {
     const atMs = this.#clock.wallTime() - (this.#clock.now() - beganMs);
     const at = new Date(atMs).toISOString();
-    return `a write that began at ${at} has not returned; check the disk, or the volume and its network`;
+    return `a write that started at ${at} has not completed; check the disk, or the volume and its network`;
   }
 }

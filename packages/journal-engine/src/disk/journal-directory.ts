@@ -63,12 +63,12 @@ export async function readIdentity(disk: Disk, directory: string, identity: Iden
   if (stored.format !== FORMAT)
     throw new JournalError(
       'FORMAT_UNSUPPORTED',
-      `${path} has format ${stored.format}, this version reads ${FORMAT}: start the version that wrote it`,
+      `${path} has format ${stored.format}, but this version reads format ${FORMAT}; start the version that wrote it`,
     );
   if (stored.cluster !== identity.clusterName || stored.node !== identity.nodeId)
     throw new JournalError(
       'DIRECTORY_FOREIGN',
-      `${directory} belongs to node ${stored.node} of cluster "${stored.cluster}", this is node ${identity.nodeId} of "${identity.clusterName}": use another directory or correct the name`,
+      `${directory} belongs to node ${stored.node} of cluster "${stored.cluster}", but this is node ${identity.nodeId} of "${identity.clusterName}"; use another directory or correct the name`,
     );
   return stored.incarnation;
 }
@@ -86,9 +86,9 @@ function parseIdentity(bytes: Buffer, path: string): StoredIdentity {
     // The caller checks the format.
     if (typeof stored.format === 'number' && typeof stored.incarnation === 'string') return stored as StoredIdentity;
   } catch (cause) {
-    throw new JournalError('CORRUPT', `${path} cannot be read; restore it from a copy`, { cause });
+    throw new JournalError('CORRUPT', `${path} cannot be read; restore it from a backup`, { cause });
   }
-  throw new JournalError('CORRUPT', `${path} is not what this program wrote; restore it from a copy`);
+  throw new JournalError('CORRUPT', `${path} has unexpected content; restore it from a backup`);
 }
 
 /** Writes the identity file atomically: write a temporary file, sync it, rename it. */

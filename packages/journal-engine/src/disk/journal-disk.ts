@@ -106,7 +106,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
   }
 
   get open(): number {
-    assert(this.coming >= 0, 'a shard comes once');
+    assert(this.coming >= 0, 'the pending shard count is not negative');
     let open = this.coming;
     for (const { log } of this.shards()) if (!log.isReplicated) open++;
     for (const _copy of this.store.unfinished()) open++;
@@ -139,7 +139,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
       await this.flusher.writeLastSidecars();
     } catch (error) {
       const why = errorMessage(error);
-      this.#logger.warn({ directory }, `the last checkpoint was given up; the next start replays the WAL: ${why}`);
+      this.#logger.warn({ directory }, `the final checkpoint failed, so the next startup replays the WAL: ${why}`);
     } finally {
       await this.#opened.guard.stop();
       this.flusher.stop();

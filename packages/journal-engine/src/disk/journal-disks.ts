@@ -33,7 +33,7 @@ export class JournalDisks {
   readonly #isComplete: boolean;
 
   constructor(all: readonly JournalDisk[], { failed, isComplete }: MissingDisks) {
-    assert(new Set(all.map(({ replica }) => replica.incarnation)).size === all.length, 'each disk is there once');
+    assert(new Set(all.map(({ replica }) => replica.incarnation)).size === all.length, 'the disks are distinct');
     this.all = all;
     this.#failed = failed;
     this.#isComplete = isComplete;

@@ -71,7 +71,7 @@ export class MultiDiskFiles implements SegmentFiles {
   /** Throws if no disk has the file. Retention or compaction may have deleted it. */
   #of(name: string): DirectoryFiles {
     const files = this.#holderOf(name);
-    if (!files) throw new JournalError('CORRUPT', `no disk has ${name}; restore it from a copy`);
+    if (!files) throw new JournalError('CORRUPT', `no disk has ${name}; restore it from a backup`);
     return files;
   }
 

@@ -22,7 +22,7 @@ export async function findDirectories(options: ResolvedJournalOptions, disk: Dis
   const targets = options.directories.map((directory) => ({ directory }));
   const open = async ({ directory }: { readonly directory: string }) => {
     if (options.missingDirectories === 'refused' && !(await disk.exists(directory)))
-      throw new JournalError('DISK_MISSING', `${directory} does not exist: mount its disk, or create it for a new one`);
+      throw new JournalError('DISK_MISSING', `${directory} does not exist: mount its disk, or create the directory for a new disk`);
     return await openJournalDirectory(disk, directory, options);
   };
   const { opened: directories, failed } = await openEach(targets, open, ({ lock }) => lock.release());
@@ -33,7 +33,7 @@ export async function findDirectories(options: ResolvedJournalOptions, disk: Dis
   for (const { lock } of directories) await lock.release();
   throw new JournalError(
     'DIRECTORY_FOREIGN',
-    `${twin.directory} is a copy of another directory of this node: remove it, or name only one of them`,
+    `${twin.directory} is a copy of another directory of this node: remove it, or configure only one of them`,
   );
 }
 

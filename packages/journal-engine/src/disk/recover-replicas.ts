@@ -36,7 +36,7 @@ export async function recoverReplicas(
   const found: LocalReplica[] = [];
   const present = new Set(await context.files.list());
   for (const [index, { record }] of loaded.shards.entries()) {
-    context.onProgress?.(`the copies of messages are looked at, ${index} of ${loaded.shards.length} shards so far`);
+    context.onProgress?.(`checking the replicas on this disk, ${index} of ${loaded.shards.length} shards so far`);
     if ((record.replication ?? 1) === 1) continue;
     for (const segment of loaded.segments.get(record.uid) ?? []) {
       if (!segment.replicas.some((replica) => isSameDisk(replica, context.replica))) continue;

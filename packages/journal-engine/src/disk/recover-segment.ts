@@ -43,7 +43,7 @@ export async function recoverSegment(
   const mustReach = firstReplayed?.baseOffset ?? floor?.endOffset ?? segment.baseOffset;
   segment.startIndex(evidence.indexIntervalBytes);
   if (mustHold > 0) await recoverFile(files, segment, { mustHold, mustReach, ...evidence });
-  assert(segment.bytes <= mustHold, 'no more is taken of a file than it has to hold: the rest is in the log');
+  assert(segment.bytes <= mustHold, 'recovery reads the file only up to its durable end');
   segment.goOnAt({ bytes: mustHold, endOffset: segment.endOffset });
   segment.noteWritten(mustHold);
   if (replayed.length === 0 && mustHold === 0) return;
@@ -62,7 +62,7 @@ export async function recoverSegment(
     onWritten(bytes);
   }
   segment.noteWritten(segment.bytes);
-  assert(segment.bytes >= mustHold && segment.endOffset >= mustReach, 'what was durable is never shortened');
+  assert(segment.bytes >= mustHold && segment.endOffset >= mustReach, 'recovery never shortens durable data');
 }
 
 /** Returns the batches that start at or after `position`, which is usually all of them. */

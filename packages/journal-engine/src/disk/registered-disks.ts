@@ -61,7 +61,7 @@ export async function assertRegistered(
     if (segments.length === 0) continue;
     throw new JournalError(
       'DISK_UNREGISTERED',
-      `${directory} holds ${segments.length} segment files, and the metadata does not know node ${nodeId}. If the node was taken off the list (\`journal forget\`), empty this directory, and leave the rest of data_path as it is. Otherwise bring the old metadata back`,
+      `${directory} holds ${segments.length} segment files, but node ${nodeId} is not registered in the metadata. If the node was unregistered (\`journal forget\`), empty this directory and leave the rest of data_path unchanged. Otherwise restore the old metadata`,
     );
   }
 }
@@ -79,13 +79,13 @@ export function reportDisks(
   for (const { directory, cause } of failed)
     logger.error(
       { directory, error: cause },
-      `the journal starts without ${directory}, which cannot be used: ${errorMessage(cause)}. Others have what it held`,
+      `the journal starts without ${directory}, which cannot be used: ${errorMessage(cause)}. Its data has other replicas`,
     );
   for (const { incarnation, directory } of loaded.node ? disksOf(loaded.node) : [])
     if (!registered.some((disk) => disk.incarnation === incarnation))
       logger.warn(
         { directory, disk: incarnation },
-        'a disk of this node was replaced or taken away: copies are made anew',
+        'a disk of this node was replaced or removed; its replicas will be re-created',
       );
 }
 
@@ -112,7 +112,7 @@ function missing(
   const known = away.find((disk) => disk.incarnation === incarnation);
   const where = known ? `, last seen in ${known.directory}` : '';
   const what = `shard ${shard} has records on disk ${incarnation}${where}, and nowhere else`;
-  const orGiveUp = `or give up what only it holds (lostDisks, journal.lost_disks)`;
+  const orGiveUp = `or declare the disk lost and discard those records (lostDisks, journal.lost_disks)`;
   if (broken)
     return new JournalError(
       'DISK_MISSING',
@@ -121,6 +121,6 @@ function missing(
     );
   return new JournalError(
     'DISK_REPLACED',
-    `${what}; no directory of this node is that disk: bring the old directory back, ${orGiveUp}`,
+    `${what}; that disk is not among the directories of this node: restore the old directory, ${orGiveUp}`,
   );
 }

@@ -16,7 +16,7 @@ export async function explainStartupError(
 ): Promise<unknown> {
   if (!isOutOfSpace(error)) return error;
   const lines = await Promise.all(directories.map((directory) => describe(directory, disk)));
-  const message = `no space is left to open the journal: ${lines.join('; ')}. Free that much, then start again; nothing is lost`;
+  const message = `not enough disk space to open the journal: ${lines.join('; ')}. Free that much and restart; no data is lost`;
   return new JournalError('DISK_FULL', message, { cause: error });
 }
 

@@ -114,7 +114,7 @@ export async function assertNotGivenUp(meta: MetaClient, directory: string, inca
   const since = new Date(atMs).toISOString();
   throw new JournalError(
     'DISK_GIVEN_UP',
-    `${directory} is a disk of node ${node} that was given up on ${since}: the cluster went on without it. Empty the directory, and the node is welcome`,
+    `${directory} is a disk of node ${node} that was declared lost on ${since}, and the cluster has continued without it. Empty the directory to let the node rejoin`,
   );
 }
 
@@ -178,11 +178,11 @@ async function removeNodesFromShard(
     const records = segments.map(({ record }) => record);
     const change = planNodeLoss(shard.record, records, given);
     if (!change) return false;
-    assert(change.shard.epoch >= shard.record.epoch, 'the epoch of a shard never falls');
+    assert(change.shard.epoch >= shard.record.epoch, 'the epoch of a shard never decreases');
     const planned = { shard, segments, change };
     if ((await changeClosed(meta, planned)) && (await changeOpen(meta, planned, given.token))) return true;
   }
-  throw new JournalError('UNAVAILABLE', `shard ${name} changes all the time; try again`);
+  throw new JournalError('UNAVAILABLE', `shard ${name} keeps changing concurrently; try again`);
 }
 
 /**
@@ -250,7 +250,7 @@ async function transact(
     unchanged(JOURNAL_KEYS.shard(name), shard.revision),
     ...touched.map(({ record, revision }) => unchanged(JOURNAL_KEYS.segment(uid, record.epoch), revision)),
   ];
-  assert(then.length <= OPERATIONS_MAX, 'a transaction has no more operations than etcd takes', then.length);
+  assert(then.length <= OPERATIONS_MAX, 'a transaction is within the operation limit of etcd', then.length);
   return (await withMetaErrors(() => meta.transact({ when, then }))).succeeded;
 }
 

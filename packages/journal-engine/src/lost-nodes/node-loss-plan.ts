@@ -37,7 +37,7 @@ export function planNodeLoss(
   segments: readonly SegmentRecord[],
   { nodes, disks, home, token, nowMs }: LostNodes,
 ): NodeLossPlan | undefined {
-  assert(!nodes.has(home.node), 'what has no disk left goes on on a node that stays');
+  assert(!nodes.has(home.node), 'the fallback disk is on a surviving node');
   const put: SegmentRecord[] = [];
   const lost: LostRange[] = [];
   let end = shard.logStart;
@@ -89,6 +89,6 @@ export function holeOf(
   { epoch, generation }: Pick<SegmentRecord, 'epoch' | 'generation'>,
   { base, end }: { readonly base: number; readonly end: number },
 ): SegmentRecord {
-  assert(end >= base, 'a hole does not end before it begins');
+  assert(end >= base, 'a hole does not end before it starts');
   return { epoch, generation, state: 'closed', base, end, bytes: 0, digest: 0, replicas: [] };
 }

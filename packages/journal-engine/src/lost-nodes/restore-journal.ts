@@ -207,7 +207,7 @@ class ShardRestorer {
     const epoch = holeEpoch + 1;
     assert(
       segments.every((segment) => segment.epoch < holeEpoch),
-      'the epochs of segments rise',
+      'segment epochs increase',
     );
     const logStart = Math.max(old.logStart, segments[0]?.base ?? base);
     if (segments.length > 0) segments.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: foundEnd, end: base }));
@@ -232,7 +232,7 @@ class ShardRestorer {
     let lastTimestampMs = 0;
     const flush = async () => {
       const bytes = parts.reduce((sum, { length }) => sum + length, 0);
-      assert(parts.length === 0 || written + bytes === position, 'what is written together lies side by side');
+      assert(parts.length === 0 || written + bytes === position, 'the batches of one write are contiguous');
       if (parts.length > 0) await this.#files.write(file, parts, written);
       parts = [];
     };

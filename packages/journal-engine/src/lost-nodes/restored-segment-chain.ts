@@ -31,7 +31,7 @@ export function restoredChain(found: readonly OldSegment[]): readonly ChainSegme
   for (const segment of sorted) if (segment.name.epoch > (chain.at(-1)?.name.epoch ?? 0)) chain.push(segment);
   assert(
     chain.every(({ base }, at) => base <= (chain[at + 1]?.base ?? base)),
-    'offsets rise along the chain',
+    'offsets increase along the chain',
   );
   return chain.map((segment, at) => ({
     segment,

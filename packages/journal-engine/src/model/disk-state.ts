@@ -46,7 +46,7 @@ export class DiskState {
       case 'writable':
         return undefined;
       case 'read-only':
-        return new StorageError('DISK_FULL', `the journal takes no records: ${this.#status.reason}`);
+        return new StorageError('DISK_FULL', `the journal is read-only: ${this.#status.reason}`);
       case 'failed':
         return this.#failure(this.#status.cause);
     }
@@ -72,25 +72,25 @@ export class DiskState {
   becomeWritable(): void {
     if (this.#status.kind !== 'read-only') return; // failure is permanent
     this.#status = { kind: 'writable' };
-    this.#logger.info({ directory: this.#directory }, 'journal takes records again: there is space');
+    this.#logger.info({ directory: this.#directory }, 'journal is writable again: there is enough free space');
   }
 
   hang(reason: string): void {
     this.#hanging = reason;
-    const effect = 'Other nodes write in its place where they can; otherwise messages wait for it';
-    this.#logger.error({ directory: this.#directory }, `the disk of the journal hangs: ${reason}. ${effect}`);
+    const effect = 'Other nodes take over its writes if they can; otherwise messages wait for the disk';
+    this.#logger.error({ directory: this.#directory }, `the journal disk is hung: ${reason}. ${effect}`);
   }
 
   /** Called when the hung write has returned, with or without an error. */
   endHang(tookMs: number): void {
     this.#hanging = undefined;
     const seconds = Math.round(tookMs / 1000);
-    this.#logger.warn({ directory: this.#directory }, `the disk of the journal answers again, after ${seconds} s`);
+    this.#logger.warn({ directory: this.#directory }, `the journal disk is responding again after ${seconds} s`);
   }
 
   #failure(cause: unknown): StorageError {
     const what = `the journal in ${this.#directory} failed (${errorMessage(cause)})`;
-    return new StorageError('FAILED', `${what}; what was acknowledged is safe, check the disk and restart to go on`, {
+    return new StorageError('FAILED', `${what}; acknowledged records are safe. Check the disk and restart the node`, {
       cause,
     });
   }

@@ -1,33 +1,33 @@
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robustmq/stdx/coded-error';
 
 export const JOURNAL_ERRORS = {
-  INVALID_OPTION: { next: 'never', when: 'an option is out of its legal range' },
+  INVALID_OPTION: { next: 'never', when: 'an option is outside its valid range' },
   DIRECTORY_FOREIGN: { next: 'never', when: 'the data directory belongs to another cluster or another node' },
   FORMAT_UNSUPPORTED: { next: 'never', when: 'the data directory was written in a format this version cannot read' },
   DISK_REPLACED: {
     next: 'never',
-    when: 'the only copy of some records is on a disk that no data directory is: an empty or restored directory, or one that is not named',
+    when: 'the only replica of some records is on a disk that is not among the data directories: a directory was emptied, restored or removed from the configuration',
   },
   DISK_MISSING: {
     next: 'never',
-    when: 'the only copy of some records is on a disk that is not there, and a data directory cannot be used: not mounted, or broken',
+    when: 'the only replica of some records is on a missing disk, and a data directory is unusable (not mounted, or broken)',
   },
   DISK_UNREGISTERED: {
     next: 'never',
-    when: 'the data directory holds segments but meta knows nothing of this disk: the meta data was lost or replaced',
+    when: 'the data directory holds segments, but the disk is not registered: the metadata was lost or replaced',
   },
   DISK_GIVEN_UP: {
     next: 'never',
-    when: 'the data directory is a disk that was given up for good: the cluster went on without it',
+    when: 'the data directory is a disk that was declared lost, and the cluster has continued without it',
   },
   DISK_FULL: {
     next: 'later',
-    when: 'a data directory has no room for what a start has to write; it says how much that is',
+    when: 'a data directory lacks the space that startup needs; the message gives the amount',
   },
-  CORRUPT: { next: 'never', when: 'stored bytes differ from what was written; the range is named' },
+  CORRUPT: { next: 'never', when: 'stored data is corrupt; the message gives the range' },
   FENCED: { next: 'elsewhere', when: 'another writer has taken the shard over with a higher epoch' },
   UNAVAILABLE: { next: 'later', when: 'the metadata service cannot be reached' },
-  FAILED: { next: 'unknown', when: 'a write or sync failed for good; nothing more is accepted until a restart' },
+  FAILED: { next: 'unknown', when: 'a write or sync failed permanently; nothing is accepted until a restart' },
 } as const satisfies ErrorCatalogue;
 
 export type JournalErrorCode = keyof typeof JOURNAL_ERRORS;

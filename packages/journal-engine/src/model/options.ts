@@ -247,17 +247,17 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
 // The defaults must be consistent with each other.
 const R = RANGES;
 assert(R.batchBytes.standard < R.compactSegmentBytes.standard, 'a segment holds many batches');
-assert(R.compactSegmentBytes.standard < R.segmentBytes.standard, 'what is rewritten again and again is smaller');
+assert(R.compactSegmentBytes.standard < R.segmentBytes.standard, 'compacted shards have smaller segments');
 assert(
   R.flushBytes.standard < R.unwrittenBytesMax.standard,
-  'records are written to their files before any is refused',
+  'a flush starts before appends are rejected',
 );
-assert(R.flushIntervalMs.standard < R.checkpointIntervalMs.standard, 'a checkpoint finds records in their files');
-assert(R.walFileBytes.standard <= R.checkpointBytes.standard, 'a checkpoint lets a file of the WAL go');
-assert(R.followerBytesMax.standard <= R.replicaBytesMax.standard, 'a disk has room for what one writer owes it');
-assert(R.tendIntervalMs.standard < R.followerSilenceMs.standard, 'a follower that is silent is noticed in time');
-assert(R.followerSilenceMs.standard < R.degradedMs.standard, 'a segment does without a follower before it moves');
-assert(R.livenessMs.standard < R.repairGraceMs.standard, 'a shard has another writer before its copies are made anew');
+assert(R.flushIntervalMs.standard < R.checkpointIntervalMs.standard, 'flushes are more frequent than checkpoints');
+assert(R.walFileBytes.standard <= R.checkpointBytes.standard, 'a checkpoint releases at least one WAL file');
+assert(R.followerBytesMax.standard <= R.replicaBytesMax.standard, 'a follower can buffer the backlog of one writer');
+assert(R.tendIntervalMs.standard < R.followerSilenceMs.standard, 'followers are checked more often than they time out');
+assert(R.followerSilenceMs.standard < R.degradedMs.standard, 'a follower is dropped before its segment rolls');
+assert(R.livenessMs.standard < R.repairGraceMs.standard, 'a shard gets a new writer before its replicas are re-created');
 
 /** Applies the defaults. Throws INVALID_OPTION for a value that is out of range. */
 export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOptions {
@@ -265,9 +265,9 @@ export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOpt
   const directories = [given.directory].flat().map((directory) => (directory === '' ? '' : resolve(directory)));
   if (directories.length === 0 || directories.includes('')) throw invalid('directory', 'must not be empty');
   const twice = directories.find((directory, at) => directories.indexOf(directory) !== at);
-  if (twice !== undefined) throw invalid('directory', `names ${twice} twice`);
+  if (twice !== undefined) throw invalid('directory', `lists ${twice} twice`);
   if (clusterName === '') throw invalid('clusterName', 'must not be empty');
-  if (!Number.isSafeInteger(nodeId) || nodeId < 0) throw invalid('nodeId', 'must be a whole number');
+  if (!Number.isSafeInteger(nodeId) || nodeId < 0) throw invalid('nodeId', 'must be an integer');
   const resolved = resolveRanges(RANGES, given, refused);
   const missingDirectories = typeof given.directory === 'string' ? 'created' : 'refused';
   return { directories, missingDirectories, lostDisks, clusterName, nodeId, leftAlone, ...resolved };

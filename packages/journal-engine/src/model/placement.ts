@@ -54,14 +54,14 @@ export function placeSegment(
   nodes: readonly NodeView[],
   count: number,
 ): readonly Replica[] | undefined {
-  assert(count > 0, 'a segment lies on a disk');
+  assert(count > 0, 'a segment has at least one replica');
   const isOther = ({ replica, standing }: NodeView) => replica.node !== writer.node && standing === 'live';
   const others = onePerNode(nodes.filter(isOther)).sort(byFitness); // never two replicas on one node
   const needed = ackQuorum(count) - 1;
   const chosen = others.slice(0, count - 1).filter(({ mode, full }, at) => (mode === 'serves' && !full) || at < needed);
   if (chosen.length < needed) return undefined; // too few for a quorum
   const set = [writer, ...chosen.map(({ replica }) => replica)];
-  assert(countNodes(set) === set.length, 'no node has two disks of a set');
+  assert(countNodes(set) === set.length, 'the replicas are on distinct nodes');
   return set;
 }
 
@@ -109,7 +109,7 @@ export function placeAdded(
     count,
   }: { readonly chosen: readonly Replica[]; readonly known: readonly NodeView[]; readonly count: number },
 ): readonly Replica[] {
-  assert(set.length <= count, 'a set has no more disks than it should');
+  assert(set.length <= count, 'a replica set does not exceed its target size');
   const onNodeOf = ({ node }: Replica) => set.filter((replica) => replica.node === node);
   const isNew = (replica: Replica) => onNodeOf(replica).length === 0;
   const fit = chosen.filter((replica) => countLive(onNodeOf(replica), known) === 0);

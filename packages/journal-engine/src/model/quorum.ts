@@ -6,14 +6,14 @@ import { at } from '@robustmq/stdx/at';
 
 /** Returns the number of durable replicas required to acknowledge an append (Qa). */
 export function ackQuorum(replicas: number): number {
-  assert(replicas > 0, 'a set has a disk');
+  assert(replicas > 0, 'a replica set is not empty');
   return Math.floor(replicas / 2) + 1;
 }
 
 /** Returns the number of fenced replicas required to determine a segment's end (R - Qa + 1). */
 export function fenceQuorum(replicas: number): number {
   const fenced = replicas - ackQuorum(replicas) + 1;
-  assert(fenced + ackQuorum(replicas) > replicas, 'what is fenced meets every set that acknowledges');
+  assert(fenced + ackQuorum(replicas) > replicas, 'the fence quorum overlaps every acknowledgement quorum');
   return fenced;
 }
 
@@ -22,7 +22,7 @@ export function fenceQuorum(replicas: number): number {
  * the `quorum` of the full set.
  */
 export function committedOf(durable: readonly number[], quorum = ackQuorum(durable.length)): number {
-  assert(durable.length >= quorum, 'a segment has as many replicas as acknowledge');
+  assert(durable.length >= quorum, 'a replica set is at least as large as its quorum');
   // Fast paths for the common sizes. Sorting would allocate an array for every acknowledgement.
   const [a, b, c] = durable as readonly [number, number, number]; // only the elements within its length are read
   switch (durable.length) {

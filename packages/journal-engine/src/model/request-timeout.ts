@@ -11,6 +11,6 @@ const SLOWEST_BYTES_PER_MS = 2_097;
 
 /** Returns the base timeout `ms` plus the transfer time for `bytes`, which is capped at the maximum record size. */
 export function timeoutFor(ms: number, bytes: number): number {
-  assert(ms >= 0 && bytes >= 0, 'a timeout is for an answer to come');
+  assert(ms >= 0 && bytes >= 0, 'the timeout and the size are not negative');
   return ms + Math.min(bytes, STORAGE_LIMITS.recordBytesMax) / SLOWEST_BYTES_PER_MS;
 }

@@ -32,7 +32,7 @@ export async function assembleShard(taken: TakenShard, deps: AssemblyDeps): Prom
   const open = new Segment({ shardUid: record.uid, epoch: taken.open.epoch, generation: 0 }, taken.open.base);
   const producers = new StoredProducers(deps.producersMax);
   const last = closed.at(-1);
-  assert(last === undefined || last.endOffset <= open.baseOffset, 'no offset lies in two segments');
+  assert(last === undefined || last.endOffset <= open.baseOffset, 'segments do not overlap');
   // After a hole the producer table is unknown, so each producer's next batch is treated as its first.
   if (last && !isHole(last)) await loadProducers(last, producers, deps);
   return {

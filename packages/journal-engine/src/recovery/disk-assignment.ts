@@ -36,7 +36,7 @@ export function assignDisks<Disk extends NextDisk>(
     const best = withMostSpace(capacities);
     const own = capacities.find(({ disk }) => disk === home);
     const next = own && (!best || spacePerSegment(best) <= MOVE_FACTOR * spacePerSegment(own)) ? own : best;
-    assert(next, 'a node that starts has a disk');
+    assert(next, 'a starting node has a disk');
     const { disk } = next;
     grow(disk, 1);
     return disk;

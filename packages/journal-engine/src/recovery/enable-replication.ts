@@ -48,7 +48,7 @@ export async function enableReplication(found: StartedShards, deps: EnableReplic
   const live = countNodes(others.filter(({ standing }) => standing === 'live').map(({ replica }) => replica));
   if (live + 1 < ackQuorum(options.replicationFactor)) return found;
   const shards = await registry.changeAll(shared.map((shard) => changeOf(shard, options)));
-  logger.info({ shards: shards.length }, 'shards that only this node had get copies on other nodes');
+  logger.info({ shards: shards.length }, 'enabled replication for unreplicated shards');
   const loaded = await registry.load(options.onProgress);
   const withCopies = found.disks.map(async (disk) => {
     const copies = await recoverReplicas({ ...options, ...disk }, { ...loaded, shards }, disk.replayed);

@@ -83,7 +83,7 @@ export async function recoverShards(context: RecoveryContext, loaded: LoadedRegi
   const chains = await mapConcurrently(owned, async (registered) => {
     const records = loaded.segments.get(registered.record.uid) ?? [];
     const chain = await recoverChain(context, { registered, records, present });
-    context.onProgress(`the messages on this disk are recovered, ${++done} of ${owned.length} shards so far`);
+    context.onProgress(`recovering the messages on this disk, ${++done} of ${owned.length} shards so far`);
     return chain;
   });
   await context.files.syncAll(); // before the ends are recorded in the metadata
@@ -145,7 +145,7 @@ async function recoverChain(
     } else if (home) {
       await recoverOpen(context, chain, { segment, record, home });
     }
-    assert(segment.endOffset >= segment.baseOffset, 'a segment does not end before it begins');
+    assert(segment.endOffset >= segment.baseOffset, 'a segment does not end before it starts');
     end = segment.endOffset;
   }
   if (chain.reopened.every((segment) => segment.isEmpty)) await loadProducers(context, chain);
@@ -176,7 +176,7 @@ function replaceWithHole(
   chain.closed.push(segment);
   if (record.replicas.length === 0) return segment; // already a hole
   chain.holes.push(hole);
-  logger.error({ shard, from: base, to: end }, 'records are lost: the disk that had them was given up');
+  logger.error({ shard, from: base, to: end }, 'records are lost: their disk was declared lost');
   return segment;
 }
 
@@ -200,7 +200,7 @@ async function recoverClosed(
     if (written.endOffset !== record.end || written.bytes !== record.bytes)
       throw new JournalError(
         'CORRUPT',
-        `${written.fileName} ends at ${written.endOffset}, meta closed it at ${record.end}: restore the data directory`,
+        `${written.fileName} ends at ${written.endOffset}, but the metadata closed it at ${record.end}: restore the data directory`,
       );
     await writeSidecar(home.files, written, producers.encode());
     written.close(record);
@@ -226,7 +226,7 @@ async function recoverOpen(
   chain.reopened.push(segment);
   if (segment.isEmpty) return;
   for (const { from, to } of segment.corrupt)
-    context.logger.error({ file: segment.fileName, from, to }, 'records cannot be read: their bytes are damaged');
+    context.logger.error({ file: segment.fileName, from, to }, 'records cannot be read: their data is corrupt');
   if (segment.sidecarBytes < segment.bytes) await writeSidecar(files, segment, chain.producers.encode());
 }
 
@@ -251,7 +251,7 @@ async function loadProducers(context: RecoveryContext, chain: Chain): Promise<vo
 /** Returns the change that closes non-empty segments, drops empty ones and opens the next epoch. */
 function changeOf({ registered, reopened, dropped, holes, end }: Chain, replica: Replica): ShardChange {
   const { record } = registered;
-  assert(dropped.length === reopened.length, 'each segment that was open has a record, which is replaced');
+  assert(dropped.length === reopened.length, 'every reopened segment has a record to replace');
   const closed = reopened.flatMap((segment) => {
     const home = dropped.find(({ epoch }) => epoch === segment.epoch)?.replicas[0];
     return home && !segment.isEmpty ? closedRecord(segment, home) : [];
@@ -276,7 +276,7 @@ function stateOf(
   for (const segment of kept) segment.close();
   assert(
     [...closed, ...kept].every((segment) => segment.epoch < epoch),
-    'a restart never goes on in a segment of an earlier life',
+    'a restart never appends to an existing segment',
   );
   const next = new Segment({ shardUid: uid, epoch, generation: 0 }, end);
   const segments = [...closed, ...kept, next];
@@ -336,6 +336,6 @@ function reportUnknownFiles({ logger }: RecoveryContext, loaded: LoadedRegistry,
   if (unknown.length > 0)
     logger.warn(
       { files: unknown.slice(0, 10), count: unknown.length },
-      'segment files are kept whose shard the metadata does not know: it was deleted while this node was away, or the metadata is older. Remove them when no messages are missing',
+      'found segment files of a shard that is not in the metadata: the shard was deleted while this node was down, or the metadata is outdated. Delete the files if no messages are missing',
     );
 }

@@ -46,7 +46,7 @@ export interface ClosingRules {
 
 export function decideEnd(votes: Votes, rules: ClosingRules = {}): RecoveryDecision {
   const { disks = ackQuorum(votes.length) } = rules;
-  assert(votes.length > 0 && disks > 0, 'an open segment lies on a disk');
+  assert(votes.length > 0 && disks > 0, 'an open segment has at least one replica');
   const given = votes.flatMap((vote, at) => (vote ? [{ at, vote }] : []));
   const needed = rules.votes === 'all' ? votes.length : fenceQuorum(votes.length);
   if (given.length < needed) return { kind: 'wait', votes: given.length, needed };
@@ -64,6 +64,6 @@ export function decideEnd(votes: Votes, rules: ClosingRules = {}): RecoveryDecis
  * at most `present`, the number of its replicas that are not permanently lost.
  */
 export function disksToClose(present: number, wanted: number): number {
-  assert(wanted > 0, 'a segment lies on a disk');
+  assert(wanted > 0, 'a segment has at least one replica');
   return Math.max(1, Math.min(ackQuorum(wanted), present));
 }

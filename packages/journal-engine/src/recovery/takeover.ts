@@ -128,7 +128,7 @@ export class Takeover {
     if (bumped?.record.writer?.token !== this.#writer.token) return undefined;
     const segments = (await registry.segmentsOf(bumped.record.uid)).map(({ record }) => record);
     const last = segments.at(-1);
-    if (last?.state !== 'open') throw new JournalError('CORRUPT', `shard ${this.#name} has no open segment in meta`);
+    if (last?.state !== 'open') throw new JournalError('CORRUPT', `shard ${this.#name} has no open segment in the metadata`);
     const closing = { bumped, segments, last, present: last.replicas.length };
     return last.replicas.length < (bumped.record.replication ?? 1) ? await this.#widen(closing) : closing;
   }
@@ -147,7 +147,7 @@ export class Takeover {
     const canGrow = last.replicas.length >= ackQuorum(replication) && last.votes !== 'all';
     const added = canGrow ? placeAdded(last.replicas, { chosen, known, count: replication }) : [];
     const replicas = [...last.replicas, ...added];
-    assert(added.length === 0 || replicas.length <= replication, 'those that are fenced meet those that acknowledged');
+    assert(added.length === 0 || replicas.length <= replication, 'the fence quorum overlaps the acknowledgement quorum');
     const present = countRegistered(replicas, known);
     if (added.length === 0) return { ...closing, present };
     const wide = { ...last, replicas };
@@ -214,7 +214,7 @@ export class Takeover {
         answers.push(answer);
         if (answer?.kind === 'vote') votes[at] = answer;
         left--;
-        assert(left >= 0, 'a disk is asked once in a round');
+        assert(left >= 0, 'a replica is queried once per round');
         if (left === 0) end();
         else if (!grace && decideEnd(votes, rules).kind !== 'wait') grace = clock.setTimer(this.#deps.retryMs, end);
       };
@@ -277,7 +277,7 @@ export class Takeover {
     const { record } = bumped;
     const replicas = await this.#place(record.replication ?? 1);
     const end = closed.end ?? closed.base;
-    assert(record.epoch > closed.epoch, 'a shard that is taken over goes on in a segment of its own');
+    assert(record.epoch > closed.epoch, 'a takeover opens a new segment');
     const isEmpty = end === closed.base;
     const ended = isEmpty ? [] : [closed];
     const holeEpoch = closed.epoch + 1;
@@ -314,7 +314,7 @@ export class Takeover {
    */
   #ownDisk(): Replica {
     const disk = this.#deps.ownDisk();
-    if (!disk) throw new JournalError('FAILED', 'no disk of this node works; check them and restart it');
+    if (!disk) throw new JournalError('FAILED', 'all disks of this node have failed; check them and restart the node');
     return disk;
   }
 
@@ -337,15 +337,15 @@ export class Takeover {
   async #pause(): Promise<void> {
     await pause(this.#deps.clock, this.#deps.retryMs);
     if (++this.#pauses < PAUSES_MAX || !this.#deps.isBlockingOthers()) return;
-    throw new JournalError('UNAVAILABLE', `shard ${this.#name} waits for disks or nodes; others are taken over first`);
+    throw new JournalError('UNAVAILABLE', `shard ${this.#name} is waiting for disks or nodes; other shards are taken over first`);
   }
 }
 
 function tooFewNodes(name: string, replication: number): JournalError {
-  const why = `shard ${name} needs ${ackQuorum(replication)} journal nodes that are alive`;
-  return new JournalError('UNAVAILABLE', `${why}; it waits for them`);
+  const why = `shard ${name} needs a quorum of ${ackQuorum(replication)} live journal nodes`;
+  return new JournalError('UNAVAILABLE', `${why}; waiting for more nodes`);
 }
 
 function lossOf(name: string, loss: { readonly committedBytes: number; readonly bytes: number }): string {
-  return `shard ${name}: ${loss.committedBytes} bytes of its open segment were committed, and the disks that answer have ${loss.bytes}. Nothing was changed; bring the missing disk back`;
+  return `shard ${name}: ${loss.committedBytes} bytes of its open segment were committed, but the reachable disks have only ${loss.bytes}. Nothing was changed; bring the missing disk back`;
 }

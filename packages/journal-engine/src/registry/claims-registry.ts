@@ -33,7 +33,7 @@ export async function raiseClaim(meta: MetaClient, claim: Claim, by: Claim | und
     if (refusal) throw refusal;
     if (isClaimed(claimed, claim)) return;
     const next = withClaim(claimed, claim);
-    assert(isClaimed(next, claim), 'a claim that is added stands, or it would be added for ever');
+    assert(isClaimed(next, claim), 'an added claim is in effect');
     const { claimedEpoch, claims = {} } = next;
     const epoch = { put: { key: JOURNAL_KEYS.claimedEpoch, value: Buffer.from(String(claimedEpoch)) } };
     const { succeeded } = await meta.transact({

@@ -42,7 +42,7 @@ export class GroupGenerations {
   cache(group: string, known: Known | undefined): void {
     this.#known.delete(group);
     if (!known) return;
-    assert(known.generation >= 0, 'generations are counted from 0');
+    assert(known.generation >= 0, 'a generation is not negative');
     this.#known.set(group, known);
     const [longest] = this.#known.keys();
     if (this.#known.size > CACHED_MAX && longest !== undefined) this.#known.delete(longest);

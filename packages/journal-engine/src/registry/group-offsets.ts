@@ -148,7 +148,7 @@ export class GroupOffsets {
     if (pending) {
       if (generation < pending.generation) throw replaced({ group, generation }, pending.generation);
       this.#pendingChanges -= pending.offsets.size;
-      assert(this.#pendingChanges >= 0, 'what waits for meta is counted');
+      assert(this.#pendingChanges >= 0, 'the pending change count is not negative');
       refuse(pending, replaced(pending, generation));
     }
     const commit = { group, generation, offsets: new Map<ShardId, Offset>(), waiters: [] };
@@ -222,7 +222,7 @@ export class GroupOffsets {
 
   #assertCapacity(changes: number): void {
     if (this.#pendingChanges + changes > PENDING_MAX)
-      throw new StorageError('OVERLOADED', `${this.#pendingChanges} changes of consumer groups wait for meta`);
+      throw new StorageError('OVERLOADED', `${this.#pendingChanges} consumer group changes are waiting for the metadata service`);
   }
 
   #lastStage(): Stage {
@@ -245,7 +245,7 @@ export class GroupOffsets {
   }
 
   #schedule(): void {
-    assert(this.#pending.length > 0, 'a round is written for somebody');
+    assert(this.#pending.length > 0, 'a scheduled round is not empty');
     this.#state = 'waiting';
     const pauseMs = this.#writtenAtMs + this.#intervalMs - this.#clock.now();
     const write = () => {
@@ -267,7 +267,7 @@ export class GroupOffsets {
       this.#schedule();
       return;
     }
-    assert(this.#pendingChanges === 0, 'what is counted as waiting waits');
+    assert(this.#pendingChanges === 0, 'the pending change count is zero when idle');
     this.#state = 'quiet';
     const idle = this.#idle;
     this.#idle = [];
@@ -351,7 +351,7 @@ export class GroupOffsets {
     const { key, value } = this.#marker;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const { when, then, look } = propose();
-      assert(then.length <= OPERATIONS_MAX, 'a transaction has no more operations than etcd takes', then.length);
+      assert(then.length <= OPERATIONS_MAX, 'a transaction is within the operation limit of etcd', then.length);
       if (then.length + when.length === 0) return this.#newest; // all commits were rejected
       const { succeeded, revision, results } = await this.#meta.transact({
         when: [{ key, target: 'modRevision', is: 'equal', than: this.#newest }, ...when],
@@ -362,7 +362,7 @@ export class GroupOffsets {
       if (succeeded) return revision;
       onConflict(results.slice(1));
     }
-    throw new StorageError('UNAVAILABLE', `others changed group offsets ${TRIES_MAX} times meanwhile; retry`);
+    throw new StorageError('UNAVAILABLE', `committing group offsets hit ${TRIES_MAX} conflicts in a row; retry`);
   }
 }
 
@@ -395,7 +395,7 @@ function* partsOf(commits: readonly GroupCommit[]): Generator<readonly CommitPar
       const taken = puts.splice(0, room - own);
       parts.push({ commit, puts: taken });
       room -= taken.length + own;
-      assert(room >= 0, 'a transaction has no more operations than fit');
+      assert(room >= 0, 'a transaction is within the operation limit');
     } while (puts.length > 0);
   }
   if (parts.length > 0) yield parts;

@@ -139,7 +139,7 @@ export class JournalRegistry {
         when: [{ key, target: 'modRevision', is: 'equal', than: node.modRevision }],
         then: [{ put: { key, value: encodeRecord({ ...decodeNode(key, node.value), mode }) } }],
       });
-      if (!succeeded) throw new JournalError('UNAVAILABLE', `node ${this.#nodeId} has just registered anew; retry`);
+      if (!succeeded) throw new JournalError('UNAVAILABLE', `node ${this.#nodeId} has just re-registered; retry`);
       return 'set';
     });
   }
@@ -202,7 +202,7 @@ export class JournalRegistry {
       await this.#reserving;
     }
     const uid = this.#uids.shift();
-    assert(uid !== undefined, 'the loop ends when there is a uid');
+    assert(uid !== undefined, 'a uid is available after the loop');
     return uid;
   }
 
@@ -216,7 +216,7 @@ export class JournalRegistry {
         then: [{ put: { key, value: Buffer.from(String(first + UIDS_RESERVED)) } }],
       });
       if (!succeeded) continue; // another node reserved this block, so try the next
-      assert(Number.isSafeInteger(first) && first > 0, 'the next uid is a whole number');
+      assert(Number.isSafeInteger(first) && first > 0, 'the next uid is a positive integer');
       this.#uids.push(...Array.from({ length: UIDS_RESERVED }, (_, i) => first + i));
       return;
     }
@@ -251,7 +251,7 @@ export class JournalRegistry {
   async changeSegment(change: SegmentChange): Promise<boolean> {
     const { shard, from, to, tombstones } = change;
     assert(from.record.state === 'closed' && to.state === 'closed', 'a closed segment stays closed');
-    assert(from.record.epoch === to.epoch, 'a change is of one segment');
+    assert(from.record.epoch === to.epoch, 'a change applies to one segment');
     const key = JOURNAL_KEYS.segment(shard.record.uid, to.epoch);
     const shardKey = JOURNAL_KEYS.shard(shard.record.name);
     const when: Compare[] = [
@@ -414,14 +414,14 @@ function assertValidChange({ from: { record }, to, put, drop }: ShardChange): vo
   assert(!drop.some(isKept), 'no segment is written and removed in one change');
   assert(
     put.every(({ state, base, end }) => state !== 'closed' || (end !== undefined && end >= base)),
-    'a closed segment has its end, at or behind its beginning',
+    'a closed segment has an end at or after its base',
   );
-  assert(to.uid === record.uid && to.name === record.name, 'a change is of one shard');
-  assert(to.epoch >= record.epoch, 'the epoch of a shard never falls');
-  assert(to.logStart >= record.logStart, 'the beginning of a shard never falls');
+  assert(to.uid === record.uid && to.name === record.name, 'a change applies to one shard');
+  assert(to.epoch >= record.epoch, 'the epoch of a shard never decreases');
+  assert(to.logStart >= record.logStart, 'the log start never decreases');
   assert(
     put.every(({ epoch }) => epoch <= to.epoch),
-    'no segment has an epoch that the shard has not given',
+    'no segment epoch exceeds the shard epoch',
   );
 }
 

@@ -115,7 +115,7 @@ export class NodeDirectory {
       return this.#known;
     } catch (error) {
       if (error instanceof JournalError) throw error;
-      throw new JournalError('UNAVAILABLE', `meta did not say which nodes there are: ${errorMessage(error)}`, {
+      throw new JournalError('UNAVAILABLE', `cannot read the journal nodes from the metadata: ${errorMessage(error)}`, {
         cause: error,
       });
     }

@@ -60,9 +60,9 @@ export class ReplicaSets {
     { replicas, life }: { readonly replicas: readonly Replica[]; readonly life?: NodeInstance },
   ): Promise<boolean> {
     const { record, revision } = from;
-    assert(replicas.length > 0 || record.tier, 'a segment leaves its last disk when the object store has it');
-    assert(!life || replicas.some(({ node }) => node === life.node), 'a node is compared that holds the segment now');
-    assert(record.state === 'closed', 'copies are counted of closed segments');
+    assert(replicas.length > 0 || record.tier, 'only a tiered segment may have no replicas');
+    assert(!life || replicas.some(({ node }) => node === life.node), 'the compared node is in the new replica set');
+    assert(record.state === 'closed', 'only closed segments change their replica set');
     const key = JOURNAL_KEYS.segment(uid, record.epoch);
     const file = segmentFileName({ shardUid: uid, epoch: record.epoch, generation: record.generation });
     const tombstone = (node: number) => JOURNAL_KEYS.tombstones(node) + file;
@@ -88,8 +88,8 @@ export class ReplicaSets {
    */
   async beginGeneration(shard: Registered<ShardRecord>, from: Registered<SegmentRecord>): Promise<number | undefined> {
     const { epoch, generation, begun = generation } = from.record;
-    assert(from.record.state === 'closed', 'a segment that is rewritten does not change any more');
-    assert(begun >= generation, 'a generation is given out before it is there');
+    assert(from.record.state === 'closed', 'only closed segments are rewritten');
+    assert(begun >= generation, 'a generation is allocated before it is used');
     const put = {
       key: JOURNAL_KEYS.segment(shard.record.uid, epoch),
       value: encodeRecord({ ...from.record, begun: begun + 1 }),
@@ -105,14 +105,14 @@ export class ReplicaSets {
    */
   async merge({ shard, gone, merged, lives }: SegmentMerge): Promise<boolean> {
     const last = gone.at(-1)?.record;
-    assert(last?.epoch === merged.epoch, 'what several became has the epoch of the last of them');
-    assert(merged.generation > last.generation, 'a rewritten segment has a generation of its own');
+    assert(last?.epoch === merged.epoch, 'a merged segment has the epoch of its last source');
+    assert(merged.generation > last.generation, 'a rewritten segment has a new generation');
     assert(
       gone.every(({ record }, i) => (gone[i - 1]?.record.epoch ?? -1) < record.epoch),
-      'segments are merged in their order',
+      'segments are merged in order',
     );
-    assert(lives.length === merged.replicas.length, 'each disk that is listed has said that it holds the new segment');
-    assert(merged.state === 'closed', 'closed segments become a closed one');
+    assert(lives.length === merged.replicas.length, 'every listed disk has confirmed the merged segment');
+    assert(merged.state === 'closed', 'a merged segment is closed');
     const { uid } = shard.record;
     const when = [...unchanged(shard, gone), ...lives.map(isAlive)];
     const then: Operation[] = [

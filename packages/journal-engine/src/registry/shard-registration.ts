@@ -53,7 +53,7 @@ export class ShardRegistration {
     if (!change) return true;
     try {
       this.#current = await this.#registry.change({ from, ...change });
-      assert(this.#current.revision >= from.revision, 'the revision of a shard never falls');
+      assert(this.#current.revision >= from.revision, 'the revision of a shard never decreases');
       this.#unconfirmed = [];
       return true;
     } catch (error) {

@@ -67,7 +67,7 @@ export async function surveyDisk(
   const log = await SalvagedLog.read(disk, `${directory}/wal`);
   const files: DamagedFile[] = [...log.damaged];
   if (isDamaged)
-    files.unshift({ path: `${directory}/${IDENTITY}`, why: 'it does not say any more which disk this is' });
+    files.unshift({ path: `${directory}/${IDENTITY}`, why: 'the disk identity is unreadable' });
   const isRefused = files.length > 0;
   const journal = await OldJournal.of(`${directory}/segments`, log.replayed, disk);
   const lost: LostRecords[] = [];
@@ -90,7 +90,7 @@ export async function surveyDisk(
         );
         lost.push(...found.lost);
         if (found.isDamaged)
-          files.push({ path: `${directory}/segments/${found.fileName}`, why: 'records in it are damaged' });
+          files.push({ path: `${directory}/segments/${found.fileName}`, why: 'it contains corrupt records' });
         if (record.state !== 'closed' && found.end.bytes > 0) open.push(found.end);
         const [from, to] = [Math.max(base, shard.logStart), found.end.endOffset];
         if (record.replicas.length === 1 && record.tier === undefined && to > from)
@@ -132,7 +132,7 @@ async function identifyDisk(
     refusal ??
     new JournalError(
       'CORRUPT',
-      `${directory}/${IDENTITY} names a disk that the metadata does not know, and nothing says which one it is`,
+      `${directory}/${IDENTITY} names a disk that is not in the metadata, and the disk cannot be identified otherwise`,
     )
   );
 }

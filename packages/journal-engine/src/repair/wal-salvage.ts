@@ -47,7 +47,7 @@ export class SalvagedLog {
     for await (const step of salvageLog(disk, directory)) {
       if (step.kind === 'frame') log.#take(step.frame);
       else if (step.kind === 'no-checkpoint')
-        log.damaged.push({ path: step.path, why: 'it does not say any more where the log begins' });
+        log.damaged.push({ path: step.path, why: 'the start of the log is unreadable' });
       else if (step.kind === 'cut') {
         log.damaged.push({ path: step.path, why: step.why });
         log.#missed(step.bytesMax);
@@ -84,9 +84,9 @@ export class SalvagedLog {
   #salvage({ places, frames, goneBytesMax }: DamagedFrames, directory: string): void {
     let left = frames;
     let unreadable = goneBytesMax;
-    if (goneBytesMax > 0) this.damaged.push({ path: directory, why: 'a file of the log is gone' });
+    if (goneBytesMax > 0) this.damaged.push({ path: directory, why: 'a log file is missing' });
     for (const { path, position, bytes } of places) {
-      this.damaged.push({ path, why: `damaged from byte ${position} on` });
+      this.damaged.push({ path, why: `corrupt from byte ${position}` });
       for (let at = 0; left > 0 && at < bytes.length; ) {
         const length = payloadLength(bytes, at);
         if (length === undefined) {

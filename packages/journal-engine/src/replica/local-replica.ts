@@ -47,7 +47,7 @@ export class LocalReplica {
   constructor(segment: Segment, producers: StoredProducers, fencedEpoch = segment.epoch) {
     this.segment = segment;
     this.producers = producers;
-    assert(fencedEpoch >= segment.epoch, 'a copy takes nothing of writers before its own');
+    assert(fencedEpoch >= segment.epoch, 'the fence is not below the segment epoch');
     this.fencedEpoch = fencedEpoch;
     this.durableFencedEpoch = fencedEpoch;
     this.nextPosition = segment.bytes;
@@ -74,8 +74,8 @@ export class LocalReplica {
 
   /** Advances the accepted end past a batch that was submitted to the WAL. */
   accept(header: BatchHeader, bytes: number): void {
-    assert(header.position === this.nextPosition, 'a batch is taken where the copy ends');
-    assert(header.baseOffset === this.nextOffset, 'a copy leaves no offset out');
+    assert(header.position === this.nextPosition, 'a batch is accepted only at the end of the replica');
+    assert(header.baseOffset === this.nextOffset, 'a replica has no offset gap');
     this.nextPosition += bytes;
     this.nextOffset = header.baseOffset + header.offsetSpan;
   }
@@ -91,15 +91,15 @@ export class LocalReplica {
 
   /** Calls `settled` when the first `bytes` bytes are durable or are rolled back. Never calls it synchronously. */
   whenDurable(bytes: number, settled: Waiting['settled']): void {
-    assert(bytes <= this.nextPosition, 'only what was accepted is waited for');
-    assert(bytes > this.segment.bytes, 'what is durable is not waited for');
+    assert(bytes <= this.nextPosition, 'a waiter waits for accepted bytes');
+    assert(bytes > this.segment.bytes, 'a waiter waits for bytes that are not yet durable');
     this.#waiting.push({ bytes, settled });
   }
 
   /** Applies a batch that has become durable in the WAL. */
   stored(header: BatchHeader, batch: Buffer): void {
     const { segment, producers } = this;
-    assert(segment.bytes + batch.length <= this.nextPosition, 'what is durable was accepted');
+    assert(segment.bytes + batch.length <= this.nextPosition, 'a durable batch was accepted');
     segment.addUnwritten({ buffer: batch, position: header.position, written: false });
     segment.extend(header, batch);
     producers.take(header, batch);

@@ -35,7 +35,7 @@ export async function* readWholeSegment(segment: Segment, deps: WholeSegmentDeps
     yield placed;
   }
   if (position !== segment.bytes || digest !== segment.digest)
-    throw new JournalError('CORRUPT', `${segment.fileName} is not what it was closed as, from byte ${position} on`);
+    throw new JournalError('CORRUPT', `${segment.fileName} does not match its metadata record from byte ${position}`);
 }
 
 async function* placedBatches(
@@ -71,7 +71,7 @@ async function* storedBatches(segment: Segment, tier: TieredSegments, from: numb
   for await (const step of scanSegment(tier.bytesOf(segment), segment, { from, to: segment.bytes })) {
     if (step.kind === 'damage') {
       tier.distrust(segment);
-      throw new JournalError('CORRUPT', `no disk has ${segment.fileName}, and its objects are damaged; restore them`);
+      throw new JournalError('CORRUPT', `no disk has ${segment.fileName}, and its objects are corrupt; restore them`);
     }
     yield step;
   }

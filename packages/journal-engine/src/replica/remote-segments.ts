@@ -97,7 +97,7 @@ export class RemoteSegments {
               return end(outcome);
             }
             refusals.push(outcome);
-            assert(refusals.length <= holders.length, 'a holder is asked once');
+            assert(refusals.length <= holders.length, 'a holder is queried once');
             if (refusals.length < holders.length) next();
             else end(refusals.every((refusal) => refusal === 'damaged') ? 'damaged' : 'absent');
           })
@@ -126,13 +126,13 @@ function outcomeOf(answer: ReplicaAnswer | undefined, { bytes }: Segment): reado
 function unavailable({ fileName }: Segment): StorageError {
   return new StorageError(
     'UNAVAILABLE',
-    `no disk that answers has ${fileName} intact; retry when those that hold it are all back`,
+    `no reachable disk has ${fileName} intact; retry when all its replicas are back`,
   );
 }
 
 function lost({ fileName }: Segment, from: ReadStart): StorageError {
   const place = 'offset' in from ? `offset ${from.offset} in ${fileName}` : fileName;
-  const message = `${place} is damaged on every disk that holds it; restore the file on one of them`;
+  const message = `${place} is corrupt on every replica; restore the file on one of them`;
   const goOnAt = 'offset' in from ? from.offset + 1 : undefined; // later records may be intact on some replica
   return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), goOnAt });
 }

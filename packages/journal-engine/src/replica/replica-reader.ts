@@ -78,7 +78,7 @@ function isBefore(
 }
 
 function answerOf(list: readonly Buffer[], position: number, bytes: number): ReplicaAnswer {
-  assert(position >= 0 && list.length > 0, 'an answer has a batch, or its reader would ask for the same again');
+  assert(position >= 0 && list.length > 0, 'a response contains at least one batch');
   const [only] = list;
   const batches = list.length === 1 && only ? only : Buffer.concat(list);
   return { kind: 'batches', batches, position, bytes };

@@ -89,9 +89,9 @@ export class ReplicaStore {
    * `writer`. Returns undefined if the segment is already fenced, which means that another node may write the shard.
    */
   lead(segment: Segment): LocalReplica | undefined {
-    assert(segment.bytes === 0, 'a writer has its segment from the beginning');
+    assert(segment.bytes === 0, 'a writer starts with an empty segment');
     const known = this.find(segment);
-    assert(!known || known.fencedEpoch > segment.epoch, 'no epoch is given to two segments of a shard');
+    assert(!known || known.fencedEpoch > segment.epoch, 'the epochs of a shard are unique');
     if (known || segment.epoch < (this.#lowestEpochs.get(segment.shardUid) ?? 0)) return undefined;
     const led = new LocalReplica(segment, new StoredProducers(this.#options.producersMax));
     this.add(led);
@@ -181,7 +181,7 @@ export class ReplicaStore {
       const settled = (error?: unknown) => {
         if (error) return resolve({ kind: 'failed', reason: 'the fence could not be written' });
         replica.durableFencedEpoch = Math.max(replica.durableFencedEpoch, writerEpoch);
-        assert(replica.durableFencedEpoch <= replica.fencedEpoch, 'a fence holds before it is durable');
+        assert(replica.durableFencedEpoch <= replica.fencedEpoch, 'a fence takes effect before it is durable');
         replica.becomeCopy(); // all previously accepted batches are now durable or lost
         if (replica.fencedEpoch > writerEpoch)
           return resolve({ kind: 'higher-epoch', fencedEpoch: replica.fencedEpoch });
@@ -231,7 +231,7 @@ export class ReplicaStore {
       const { parts, lastCrc } = walParts(batch);
       const onDurable = (error?: WalError) => {
         this.#pendingBytes -= batch.length;
-        assert(this.#pendingBytes >= 0, 'what is accepted and not durable is counted');
+        assert(this.#pendingBytes >= 0, 'the pending byte count is not negative');
         if (error) {
           if (error.code !== 'DISK_FULL') this.#deps.state.fail(error);
           replica.takeBack();

@@ -78,7 +78,7 @@ export class SegmentCopier {
   fetch(request: Fetch): Promise<ReplicaAnswer> {
     const { shardUid, record } = request;
     const name = segmentFileName({ ...record, shardUid });
-    if (this.#removing.has(name)) return Promise.resolve({ kind: 'failed', reason: 'the copy is being removed' });
+    if (this.#removing.has(name)) return Promise.resolve({ kind: 'failed', reason: 'the replica is being deleted' });
     const running = this.#running.get(name) ?? this.#fetch(request).finally(() => this.#running.delete(name));
     this.#running.set(name, running);
     return running;
@@ -148,7 +148,7 @@ export class SegmentCopier {
         if (error instanceof JournalError && error.code === 'CORRUPT') return { kind: 'corrupt' };
         return { kind: 'failed', reason: errorMessage(error) };
       }
-      assert(copy.segment.bytes === record.bytes, 'a copy that is whole has all bytes of its segment');
+      assert(copy.segment.bytes === record.bytes, 'a complete copy has the size of its segment');
       this.#replace(known, copy, record);
     }
     this.#confirmed.set(segmentFileName({ ...record, shardUid }), Symbol('word'));
@@ -170,7 +170,7 @@ export class SegmentCopier {
       const run = await this.#read(segment, asked, (record.bytes ?? 0) - segment.bytes);
       const batches = splitBatches(run)?.filter((batch) => (readHeader(batch)?.position ?? 0) < (record.bytes ?? 0));
       if (!batches?.length)
-        throw new JournalError('UNAVAILABLE', `a run of ${segment.fileName} was damaged on its way`);
+        throw new JournalError('UNAVAILABLE', `a chunk of ${segment.fileName} was corrupted in transit`);
       await files.write(draft, batches, segment.bytes);
       for (const batch of batches) extend(segment, producers, batch);
       this.copiedBytes += run.length;
@@ -178,7 +178,7 @@ export class SegmentCopier {
     const drafted: SegmentBytes = { read: (_name, into, position) => files.read(draft, into, position) };
     await files.syncAll();
     if (!(await verifySegment(drafted, segment, record)))
-      throw new JournalError('CORRUPT', `what was copied of ${segment.fileName} is damaged`);
+      throw new JournalError('CORRUPT', `the copy of ${segment.fileName} is corrupt`);
     await files.move(draft, segment.fileName);
     await files.syncAll();
   }
@@ -217,7 +217,7 @@ export class SegmentCopier {
       refusals.push(`node ${source.node}: ${typeof answer === 'object' ? answer.kind : answer}`);
     }
     const code = isDamaged ? 'CORRUPT' : 'UNAVAILABLE'; // a source that did not respond may have it
-    throw new JournalError(code, `nobody has ${fileName} from byte ${bytes} on (${refusals.join(', ')})`);
+    throw new JournalError(code, `no replica has ${fileName} from byte ${bytes} (${refusals.join(', ')})`);
   }
 
   #ask(
@@ -235,7 +235,7 @@ function extend(segment: Segment, producers: StoredProducers, batch: Buffer): vo
   const header = readHeader(batch);
   const isNext = header?.position === segment.bytes && header.baseOffset >= segment.endOffset;
   if (!isNext || header.shardUid !== segment.shardUid || header.epoch !== segment.epoch)
-    throw new JournalError('CORRUPT', `a batch of ${segment.fileName} is not where it belongs`);
+    throw new JournalError('CORRUPT', `a batch of ${segment.fileName} is out of sequence`);
   producers.take(header, batch);
   segment.extend(header, batch);
 }

@@ -46,18 +46,18 @@ export class SegmentDistributor {
    */
   async spread(source: Replica, segment: ClosedSegment, replication: number): Promise<readonly Holder[]> {
     const { copies, directory } = this.#deps;
-    assert(segment.record.state === 'closed', 'others copy what does not change any more');
+    assert(segment.record.state === 'closed', 'only closed segments are distributed');
     const own = { replica: source, life: await copies.instanceOf(source.node) };
     const count = directory.copiesFor(replication);
-    assert(count > 0, 'a segment lies on a disk');
+    assert(count > 0, 'a segment has at least one replica');
     if (count === 1) return [own];
     const placement = placeSegment(source, directory.known, count);
     const others = placement?.filter((replica) => !isSameDisk(replica, source)) ?? [];
     const made = await Promise.all(others.map((replica) => this.#copyTo(replica, { ...segment, source })));
     const holders = [own, ...made.flatMap((holder) => holder ?? [])];
-    assert(holders.length <= count, 'a segment has no more copies than it should');
+    assert(holders.length <= count, 'a replica set does not exceed its target size');
     if (holders.length >= ackQuorum(count)) return holders;
-    throw new JournalError('UNAVAILABLE', `${holders.length} of ${count} disks took a copy, too few to rely on`);
+    throw new JournalError('UNAVAILABLE', `only ${holders.length} of ${count} disks stored a replica, which is not a quorum`);
   }
 
   async #copyTo(replica: Replica, wanted: ClosedSegment & { readonly source: Replica }): Promise<Holder | undefined> {

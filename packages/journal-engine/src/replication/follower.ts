@@ -139,7 +139,7 @@ export class Follower implements PushedSegment {
     this.ackedBytes = bytes;
     this.#busyPauseMs = BUSY_PAUSE_MS;
     this.#sentTo = Math.max(this.#sentTo, bytes);
-    assert(this.#sentTo <= this.#owner.sentBytes, 'no follower has what was not sent');
+    assert(this.#sentTo <= this.#owner.sentBytes, 'a follower acknowledges only sent bytes');
     this.#unackedSinceMs = bytes < this.#owner.sentBytes ? this.#owner.clock.now() : undefined;
     this.#send();
     this.#owner.acknowledged();
@@ -148,7 +148,7 @@ export class Follower implements PushedSegment {
   /** Sends unsent batches, up to the in-flight limit. */
   #send(): void {
     if (!this.isActive || this.#pause || this.#sentTo === this.#owner.sentBytes) return;
-    assert(this.#sentTo >= this.ackedBytes, 'what a follower has was sent to it');
+    assert(this.#sentTo >= this.ackedBytes, 'the sent position is not below the acknowledged position');
     const { messageBytes, largestBytes } = this.#push;
     const sentToMax = this.ackedBytes + largestBytes + MESSAGES_IN_FLIGHT_MAX * messageBytes;
     let batches: Buffer[] = [];
@@ -182,7 +182,7 @@ export class Follower implements PushedSegment {
   }
 
   #resendFrom(position: number): void {
-    assert(position <= this.#sentTo, 'only what was sent is sent again');
+    assert(position <= this.#sentTo, 'only sent bytes are resent');
     this.#sentTo = position;
     this.#send();
   }

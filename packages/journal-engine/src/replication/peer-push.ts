@@ -68,7 +68,7 @@ export class PeerPush {
   /** Adjusts the unacknowledged bytes: positive for a new batch, negative for acknowledged or abandoned bytes. */
   owe(bytes: number): void {
     this.#unackedBytes += bytes;
-    assert(this.#unackedBytes >= 0, 'what a follower owes is counted');
+    assert(this.#unackedBytes >= 0, 'the unacknowledged byte count is not negative');
     this.#largestBytes = this.#unackedBytes > 0 ? Math.max(this.#largestBytes, bytes) : 0;
   }
 
@@ -83,7 +83,7 @@ export class PeerPush {
 
   remove(segment: PushedSegment): void {
     if (this.#segments.get(nameOf(segment.key)) === segment) this.#segments.delete(nameOf(segment.key));
-    assert(this.#segments.size > 0 || this.#unackedBytes === 0, 'nothing is owed for segments that are gone');
+    assert(this.#segments.size > 0 || this.#unackedBytes === 0, 'a stream without segments has no unacknowledged bytes');
   }
 
   send(frame: PushFrame): void {

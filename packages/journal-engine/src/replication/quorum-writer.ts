@@ -134,11 +134,11 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
       this.#reject(waiting, unknownOutcome(this.#log));
       return;
     }
-    assert(batch.segment === this.#segment, 'a batch belongs to the segment that is written');
+    assert(batch.segment === this.#segment, 'the batch belongs to the open segment');
     this.#uncommitted.push({ batch, ...waiting });
     if (this.#state === 'frozen') return; // the batch moves to the next segment
     this.#retained.push(batch);
-    assert(batch.position === this.#sentBytes, 'batches are sent one behind the other');
+    assert(batch.position === this.#sentBytes, 'batches are sent contiguously');
     this.#sentBytes = batch.position + batch.buffer.length;
     this.#deps.writer.write(this.#log, batch, (error) => this.#settledHere(batch, error));
     for (const follower of this.#followers) follower.add(batch);
@@ -246,18 +246,18 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   closedRecord(): SegmentRecord {
     assert(this.#state === 'frozen', 'only a frozen segment has an end');
     const { bytes } = this.#end;
-    assert(this.#segment.bytes >= bytes, 'the writer has all of what it closes');
+    assert(this.#segment.bytes >= bytes, 'the writer has all committed bytes of a closing segment');
     const complete = this.#followers.filter(({ ackedBytes }) => ackedBytes >= bytes).map(({ replica }) => replica);
     const replicas = [this.#deps.self, ...complete];
-    assert(replicas.length >= this.needed, 'a segment is closed on as many disks as acknowledged it');
+    assert(replicas.length >= this.needed, 'a segment is closed on a quorum of disks');
     return closedRecordAt(this.#segment, { ...this.#end, firstTimestampMs: this.#segment.firstTimestampMs }, replicas);
   }
 
   /** Ends the freeze after the metadata has closed the segment and opened the next one. */
   continueIn(local: LocalReplica, replicas: readonly Replica[]): void {
-    assert(this.#state === 'frozen', 'a segment is left when its end is in meta');
-    assert(local.segment.baseOffset === this.#end.endOffset, 'the next segment begins where this one ends');
-    assert(local.segment.epoch > this.#segment.epoch, 'the epochs of segments rise');
+    assert(this.#state === 'frozen', 'the writer is frozen until the next segment is open');
+    assert(local.segment.baseOffset === this.#end.endOffset, 'the next segment starts where this one ends');
+    assert(local.segment.epoch > this.#segment.epoch, 'segment epochs increase');
     const uncommitted = this.#uncommitted;
     const old = this.#local;
     for (const follower of this.#followers) follower.end();
@@ -277,7 +277,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
 
   #follow(): void {
     const others = this.#replicas.filter(({ node }) => node !== this.#deps.self.node);
-    assert(others.length === this.#replicas.length - 1, 'a node has one copy of a segment, and its writer has one');
+    assert(others.length === this.#replicas.length - 1, 'the writer holds exactly one replica');
     this.#followers = others.map((replica) => new Follower(replica, this.#deps.pushTo(replica), this));
   }
 
@@ -299,13 +299,13 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
       [this.#segment.bytes, ...this.#followers.map(({ ackedBytes }) => ackedBytes)],
       this.needed,
     );
-    assert(committed >= this.#end.bytes, 'what is committed stays committed');
-    assert(committed <= this.#sentBytes, 'no disk has what was not sent');
+    assert(committed >= this.#end.bytes, 'the committed size never decreases');
+    assert(committed <= this.#sentBytes, 'only sent bytes are committed');
     while (this.#uncommitted.length > 0) {
       const next = at(this.#uncommitted, 0);
       const { batch } = next;
       if (batch.position + batch.buffer.length > committed) break;
-      assert(batch.position === this.#end.bytes, 'batches are committed one behind the other');
+      assert(batch.position === this.#end.bytes, 'batches are committed contiguously');
       this.#uncommitted.shift();
       this.#end = {
         bytes: batch.position + batch.buffer.length,
@@ -340,6 +340,6 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
 function unknownOutcome({ id }: ShardLog): StorageError {
   return new StorageError(
     'UNKNOWN_OUTCOME',
-    `shard ${id} was taken over by another writer; what was under way may be kept or not. Repeat it with its producer`,
+    `shard ${id} was taken over by another writer, so the outcome of in-flight appends is unknown. Retry them with the same producer`,
   );
 }

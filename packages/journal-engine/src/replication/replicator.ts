@@ -134,7 +134,7 @@ export class Replicator {
     const { replication = replicas.length } = registration.current.record;
     assert(
       replicas.some((replica) => isSameDisk(replica, disk.replica)),
-      'who writes a segment has a copy of it',
+      'the writer holds a replica of its segment',
     );
     const local = disk.store.lead(log.active);
     if (!local) {
@@ -185,7 +185,7 @@ export class Replicator {
       const replicas = await this.#deps.directory.place(handle.disk.replica, quorum.replication);
       if (replicas && isWorthIt(quorum, replicas)) await this.#rollTo(handle, quorum, replicas);
     } catch (error) {
-      this.#logDelay(quorum, handle.log, `the next segment waits: ${errorMessage(error)}`);
+      this.#logDelay(quorum, handle.log, `a segment roll is delayed: ${errorMessage(error)}`);
     } finally {
       this.#rolling.delete(quorum);
     }
@@ -265,7 +265,7 @@ export class Replicator {
         return quorum.state === 'frozen' ? open : undefined; // the writer may have been deposed meanwhile
       } catch (error) {
         if (error instanceof JournalError && error.code === 'FENCED') quorum.depose();
-        else this.#logDelay(quorum, log, `a segment waits for meta to close it: ${errorMessage(error)}`);
+        else this.#logDelay(quorum, log, `closing a segment is waiting for the metadata service: ${errorMessage(error)}`);
       }
       await pause(this.#deps.clock, backoff.nextDelayMs());
     }
@@ -314,7 +314,7 @@ export class Replicator {
   }
 
   #moveNext(): void {
-    assert(this.#moving >= 0, 'a shard leaves its segment once');
+    assert(this.#moving >= 0, 'the count of running rolls is not negative');
     while (this.#moving < MOVES_MAX && !this.#stopped) {
       const next = this.#toMove.shift();
       if (!next) return;

@@ -56,7 +56,7 @@ export interface RollInput {
 }
 
 export function shouldRoll({ followers, quorum, placeableLive, now }: RollInput, limits: RollLimits): boolean {
-  assert(quorum > 0, 'the writer itself acknowledges');
+  assert(quorum > 0, 'the quorum is at least one');
   const { nowMs } = now;
   const failing = followers.filter(
     (follower) => follower.droppedSinceMs !== undefined || isOverdue(follower, limits, now),

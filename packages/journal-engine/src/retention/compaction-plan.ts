@@ -41,7 +41,7 @@ export function compactionRun(
   segments: readonly CompactableSegment[],
   { nowMs, tombstoneMs }: CompactionTimes,
 ): CompactionRun | undefined {
-  assert(tombstoneMs >= 0, 'a tombstone is kept for a time');
+  assert(tombstoneMs >= 0, 'the tombstone retention is not negative');
   const idleBeforeMs = nowMs - tombstoneMs * IDLE_FACTOR;
   const lastIdle = segments.findLastIndex(
     ({ lastTimestampMs, oldestTombstoneMs = nowMs }, at) =>

@@ -73,7 +73,7 @@ export class Compactor {
     if (!run) return;
     const running = this.#compact(handle, run)
       .catch((error: unknown) =>
-        this.#failures.say({ shard: log.id }, `compaction was given up: ${errorMessage(error)}`),
+        this.#failures.say({ shard: log.id }, `compaction failed: ${errorMessage(error)}`),
       )
       .finally(() => this.#running.delete(log.uid));
     this.#running.set(log.uid, running);
@@ -118,7 +118,7 @@ export class Compactor {
     const name = await this.#newName(handle, at(run.segments, run.segments.length - 1));
     if (!name) return;
     const disk = this.#deps.disks.next;
-    if (!disk) throw new JournalError('FAILED', 'no disk of this node works');
+    if (!disk) throw new JournalError('FAILED', 'all disks of this node have failed');
     const made = await this.#writeMerged(handle, { name, disk }, run);
     const outcome = await this.#replace(handle, run.segments, made);
     if (outcome === 'changed') return await discard(made);

@@ -56,7 +56,7 @@ export class RetentionScheduler {
   }
 
   #failed({ log }: ShardHandle, error: unknown): void {
-    this.#failures.say({ shard: log.id }, `retention waits: ${errorMessage(error)}`);
+    this.#failures.say({ shard: log.id }, `retention failed and will be retried: ${errorMessage(error)}`);
   }
 
   async #runOnce(): Promise<void> {

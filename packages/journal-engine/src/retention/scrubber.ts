@@ -105,7 +105,7 @@ export class Scrubber {
     } catch (error) {
       // Retention or compaction deleted the file, or the disk cannot be read. In that case the next reader gets the
       // error.
-      this.#failures.say({ file: segment.fileName }, `a segment could not be checked: ${errorMessage(error)}`);
+      this.#failures.say({ file: segment.fileName }, `a segment could not be verified: ${errorMessage(error)}`);
     }
   }
 

@@ -61,7 +61,7 @@ export class SegmentMerger {
     const { indexIntervalBytes } = this.#deps;
     const [first, last] = [at(segments, 0), at(segments, segments.length - 1)];
     const isNext = (segment: Segment, i: number) => i === 0 || segment.baseOffset >= at(segments, i - 1).endOffset;
-    assert(segments.every(isNext), 'segments are merged in their order');
+    assert(segments.every(isNext), 'segments are merged in order');
     const { newest, producers } = await this.#survey(segments);
     const merged = new Segment(name, first.baseOffset);
     merged.startIndex(indexIntervalBytes);
@@ -74,8 +74,8 @@ export class SegmentMerger {
     await output.finish();
     await files.syncAll();
     await files.move(tempFileName(merged.fileName), merged.fileName);
-    assert(merged.writtenBytes === merged.bytes, 'a new segment is in its file before it counts');
-    assert(merged.endOffset <= last.endOffset, 'what segments become ends no later than the last of them');
+    assert(merged.writtenBytes === merged.bytes, 'a merged segment is fully written before it is used');
+    assert(merged.endOffset <= last.endOffset, 'a merged segment ends no later than its last source');
     const lastTimestampMs = Math.max(...segments.map((segment) => segment.lastTimestampMs));
     merged.close({ end: last.endOffset, lastTimestampMs });
     await writeSidecar(files, merged, producers);
@@ -98,7 +98,7 @@ export class SegmentMerger {
 
   async *#batchesOf(segment: Segment): ReturnType<typeof readWholeSegment> {
     for await (const placed of readWholeSegment(segment, this.#deps)) {
-      if (this.#deps.isStopped()) throw new JournalError('UNAVAILABLE', 'the journal closes');
+      if (this.#deps.isStopped()) throw new JournalError('UNAVAILABLE', 'the journal is closing');
       yield placed;
     }
   }
@@ -148,14 +148,14 @@ class SegmentOutput {
   async add(header: BatchHeader, { records, hasTombstone }: LiveRecords): Promise<void> {
     if (records.length === 0) return; // leaves an offset gap
     if (hasTombstone) this.#segment.noteTombstone(header.timestampMs);
-    assert(records.length <= header.recordCount, 'nothing is added to what is rewritten');
+    assert(records.length <= header.recordCount, 'compaction adds no records');
     const batch = Buffer.concat([Buffer.alloc(BATCH_HEADER_BYTES), ...records]);
     await this.#put(batch, { ...header, recordCount: records.length });
   }
 
   async finish(): Promise<void> {
     if (this.#parts.length === 0) return;
-    assert(this.#segment.bytes >= this.#partBytes, 'what is about to be written is a part of the segment');
+    assert(this.#segment.bytes >= this.#partBytes, 'the buffered bytes are part of the segment');
     await this.#files.write(tempFileName(this.#segment.fileName), this.#parts, this.#segment.bytes - this.#partBytes);
     this.#segment.noteWritten(this.#segment.bytes);
     this.#parts = [];

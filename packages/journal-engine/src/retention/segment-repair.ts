@@ -73,12 +73,12 @@ export class SegmentRepair {
       const outcome = await repair(segment);
       if (outcome === 'repaired') {
         this.repaired++;
-        logger.warn({ file, ranges: corrupt.slice(0, 10) }, 'a damaged segment was replaced by a copy of another disk');
+        logger.warn({ file, ranges: corrupt.slice(0, 10) }, 'a corrupt segment was replaced from another replica');
       }
       this.#recordLoss(segment, outcome);
     } catch (error) {
       // Retention or compaction deleted the file, or the metadata service is unavailable. The next round retries.
-      this.#failures.say({ file }, `a damaged segment could not be repaired: ${errorMessage(error)}`);
+      this.#failures.say({ file }, `a corrupt segment could not be repaired: ${errorMessage(error)}`);
     }
   }
 
@@ -91,7 +91,7 @@ export class SegmentRepair {
     this.#lost.add(segment);
     const { fileName: file, corrupt } = segment;
     const ranges = corrupt.slice(0, 10);
-    this.#deps.logger.error({ file, ranges }, 'records are damaged, and no disk that answers has them intact');
+    this.#deps.logger.error({ file, ranges }, 'records are corrupt, and no reachable disk has them intact');
   }
 
   #damaged(): Segment[] {

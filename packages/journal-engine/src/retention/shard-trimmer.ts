@@ -86,7 +86,7 @@ export class ShardTrimmer {
       if (record.logStart < before) assertClaim(record, by);
       const ended = this.#leadingClosed(log, (segment) => segment.endOffset <= before);
       gone = ended.slice(0, countPerTransaction(ended.map(({ holders }) => holders.length + 1)));
-      assert(gone.length > 0 || ended.length === 0, 'a trim goes on as long as segments have to go');
+      assert(gone.length > 0 || ended.length === 0, 'a trim step makes progress');
       to = gone.length < ended.length ? (gone.at(-1)?.endOffset ?? before) : before;
       return {
         to: { ...record, logStart: Math.max(record.logStart, to) },
@@ -96,7 +96,7 @@ export class ShardTrimmer {
         tombstonesElsewhere: gone.flatMap(({ fileName: file, holders }) => holders.map(({ node }) => ({ node, file }))),
       };
     });
-    assert(to <= before, 'nothing goes that was not to go');
+    assert(to <= before, 'a trim does not pass the requested offset');
     log.trimTo(to, gone);
     await this.removeFiles(gone);
     this.#deps.tier.remove(gone);
@@ -150,7 +150,7 @@ export class ShardTrimmer {
       await files.remove(names.flatMap(filesOfSegment));
       if (disks.isWhole) await registry.clearTombstones(names);
     } catch (error) {
-      logger.warn({ files: names }, `segment files wait for the next start to be removed: ${errorMessage(error)}`);
+      logger.warn({ files: names }, `segment files could not be deleted and remain until the next startup: ${errorMessage(error)}`);
     }
   }
 

@@ -78,7 +78,7 @@ export class LabelIndex {
   add({ offset, key, tags, payload }: StoredRecord): void {
     assert(offset >= this.#upTo, 'records are added in order');
     if (this.#blocks.length === 0 || this.#blockBytes >= BLOCK_BYTES || this.#blockRecords >= BLOCK_RECORDS) {
-      assert(this.#blocks.length < BLOCKS_MAX, 'a segment has fewer blocks than an entry can name');
+      assert(this.#blocks.length < BLOCKS_MAX, 'the block number fits into an index entry');
       this.#blocks.push(offset);
       this.#blockBytes = 0;
       this.#blockRecords = 0;
@@ -106,7 +106,7 @@ export class LabelIndex {
     }
     for (const block of this.#recent.get(hash) ?? []) {
       const range = this.#rangeOf(block);
-      assert(range.from >= (ranges.at(-1)?.from ?? 0), 'blocks are named oldest first');
+      assert(range.from >= (ranges.at(-1)?.from ?? 0), 'ranges are returned oldest first');
       if (range.from !== ranges.at(-1)?.from) ranges.push(range); // a block can be in both #sorted and #recent
     }
     return ranges;
@@ -114,7 +114,7 @@ export class LabelIndex {
 
   /** Encodes the index file. The segment must be closed and fully indexed. */
   encode(segment: Segment): Buffer {
-    assert(segment.state === 'closed' && this.#upTo === segment.endOffset, 'what is kept is complete');
+    assert(segment.state === 'closed' && this.#upTo === segment.endOffset, 'only a complete index is saved');
     this.#merge();
     const writer = new ByteWriter(HEADER_BYTES + (this.#blocks.length + this.#sorted.length) * 8 + 4);
     writer.u32(MAGIC).u32(0).u8(VERSION).u8(0).u16(0);
@@ -170,7 +170,7 @@ export class LabelIndex {
 
   #rangeOf(block: number): OffsetRange {
     const from = this.#blocks[block];
-    assert(from !== undefined, 'an entry names a block');
+    assert(from !== undefined, 'an entry refers to an existing block');
     return { from, to: this.#blocks[block + 1] ?? this.#upTo };
   }
 }

@@ -80,7 +80,7 @@ export class LabelIndexes {
       const page = await reader.read(log, { from: index.upTo as Offset, ...PAGE }, { to });
       for (const record of page.records) index.add(record);
       index.coverTo(page.next);
-      assert(index.upTo > upTo, 'a page below the end brings its reader forward');
+      assert(index.upTo > upTo, 'a read below the end makes progress');
       if (index.upTo < to) await new Promise<void>((resolve) => clock.setImmediate(resolve));
     }
   }
@@ -99,7 +99,7 @@ export class LabelIndexes {
     } catch (error) {
       logger.warn(
         { file: name },
-        `the keys and tags of a segment are read again after a restart: ${errorMessage(error)}`,
+        `cannot save the key and tag index of a segment, so it will be rebuilt after a restart: ${errorMessage(error)}`,
       );
     }
   }
@@ -111,7 +111,7 @@ export class LabelIndexes {
       if (bytes <= this.#bytesMax) return;
       if (segment === used || !index) continue;
       bytes -= index.memoryBytes;
-      assert(bytes >= 0, 'what the indexes take is counted');
+      assert(bytes >= 0, 'the index memory count is not negative');
       this.#cache.delete(segment);
     }
   }

@@ -55,7 +55,7 @@ export class LabelReader {
         const found = await this.#reader.read(log, { from: begin as Offset, ...left }, { wanted, to });
         for (const record of found.records) bytes += record.payload.length;
         records.push(...found.records);
-        assert(records.length <= maxRecords, 'no more records are found than were asked for');
+        assert(records.length <= maxRecords, 'the result does not exceed maxRecords');
         if (found.next < to) return page(records, found.next, log);
       }
     }

@@ -20,8 +20,8 @@ export function closedRecordAt(
   { endOffset: end, bytes, digest, firstTimestampMs, lastTimestampMs, oldestTombstoneMs }: SegmentEnd,
   replicas: readonly Replica[],
 ): SegmentRecord {
-  assert(replicas.length > 0, 'a closed segment lies on a disk');
-  assert(end >= base, 'a segment does not end before it begins');
+  assert(replicas.length > 0, 'a closed segment has at least one replica');
+  assert(end >= base, 'a segment does not end before it starts');
   return {
     epoch,
     state: 'closed',

@@ -32,7 +32,7 @@ export class SegmentIndexes {
     this.#loaded.set(segment, loading);
     loading.catch(() => this.#loaded.delete(segment));
     if (this.#loaded.size > LOADED_MAX) this.#forgetOldest();
-    assert(this.#loaded.size <= LOADED_MAX, 'no more indexes are kept than that');
+    assert(this.#loaded.size <= LOADED_MAX, 'the index cache is within its limit');
     return await loading;
   }
 
@@ -49,7 +49,7 @@ export class SegmentIndexes {
     if (sidecar && matchesSegment(sidecar, segment)) return sidecar.index;
     if (isTiered) return await this.#rebuild(segment, this.#tier.bytesOf(segment));
     if (await this.#files.exists(segment.fileName)) return await this.#rebuild(segment, this.#files);
-    throw new JournalError('CORRUPT', `segment file ${segment.fileName} is missing; restore it from a copy`);
+    throw new JournalError('CORRUPT', `segment file ${segment.fileName} is missing; restore it from a backup`);
   }
 
   /** Rebuilds the index by scanning the segment, if the sidecar is missing or corrupt. */

@@ -36,7 +36,7 @@ export interface Sidecar {
 }
 
 export function encodeSidecar(segment: Segment, index: SparseIndex, producers: Buffer): Buffer {
-  assert(segment.endOffset >= segment.baseOffset, 'a segment does not end before it begins');
+  assert(segment.endOffset >= segment.baseOffset, 'a segment does not end before it starts');
   const writer = new ByteWriter(128 + index.count * 24 + producers.length);
   writer.u32(MAGIC).u32(0).u8(VERSION).u8(0).u16(0);
   writer.u32(segment.shardUid).u32(segment.epoch).u32(segment.generation);

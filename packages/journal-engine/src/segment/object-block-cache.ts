@@ -25,7 +25,7 @@ export class ObjectBlockCache {
   fetchedBytes = 0;
 
   constructor(store: ObjectStore, { blockBytes, cacheBytes }: ObjectBlockCacheOptions) {
-    assert(blockBytes > 0, 'a block has bytes');
+    assert(blockBytes > 0, 'a block is not empty');
     this.#store = store;
     this.#blockBytes = blockBytes;
     this.#blocksMax = Math.max(1, Math.floor(cacheBytes / blockBytes));
@@ -45,7 +45,7 @@ export class ObjectBlockCache {
       const found = block.subarray(at - from, at - from + into.length - filled);
       into.set(found, filled);
       filled += found.length;
-      assert(filled <= into.length, 'no more is read than was asked for');
+      assert(filled <= into.length, 'a read does not exceed its buffer');
       const isShort = from + block.length < partBytes && block.length < this.#blockBytes;
       if (isShort || found.length === 0) break;
     }
@@ -58,7 +58,7 @@ export class ObjectBlockCache {
   }
 
   async #block(key: string, from: number, bytes: number): Promise<Buffer> {
-    assert(bytes > 0, 'a block has bytes');
+    assert(bytes > 0, 'a block is not empty');
     const name = `${key}@${from}`;
     const block = this.#blocks.get(name) ?? this.#fetch(key, from, bytes);
     this.#blocks.delete(name);
@@ -73,10 +73,10 @@ export class ObjectBlockCache {
 
   async #fetch(key: string, from: number, bytes: number): Promise<Buffer> {
     const found = await this.#store.read(key, { from, bytes }).catch((cause: unknown) => {
-      throw new StorageError('UNAVAILABLE', `the object store does not give ${key}: ${errorMessage(cause)}`, { cause });
+      throw new StorageError('UNAVAILABLE', `cannot read ${key} from the object store: ${errorMessage(cause)}`, { cause });
     });
     if (!found)
-      throw new JournalError('CORRUPT', `the object ${key} is missing in the object store; restore it from a copy`);
+      throw new JournalError('CORRUPT', `the object ${key} is missing in the object store; restore it from a backup`);
     this.fetchedBytes += found.length;
     return found;
   }

@@ -139,7 +139,7 @@ export class DirectoryFiles implements SegmentFiles {
 
   /** Renames a file over an existing one. Running reads continue on the old file. Durable after syncAll(). */
   async move(from: string, to: string): Promise<void> {
-    assert(from !== to, 'a file takes the place of another one');
+    assert(from !== to, 'the source and the target differ');
     await this.#forget(from);
     await this.#forget(to);
     await this.#disk.rename(this.#path(from), this.#path(to));
@@ -220,7 +220,7 @@ export class DirectoryFiles implements SegmentFiles {
       return await act(file);
     } finally {
       open.users--;
-      assert(open.users >= 0, 'a file has as many users as took it');
+      assert(open.users >= 0, 'the use count of a file is not negative');
       if (open.removed && open.users === 0) await open.file.then((file) => file.close()).catch(() => {});
       else await this.#closeIdle(effect);
     }
@@ -281,7 +281,7 @@ export class DirectoryFiles implements SegmentFiles {
     } finally {
       open.syncing = undefined;
       open.users--;
-      assert(open.users >= 0, 'a file has as many users as took it');
+      assert(open.users >= 0, 'the use count of a file is not negative');
     }
   }
 

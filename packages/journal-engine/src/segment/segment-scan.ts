@@ -38,7 +38,7 @@ export async function* scanSegment(
 ): AsyncGenerator<ScanStep> {
   const window = new FileWindow(files, segment.fileName, { to, chunkBytes });
   let position = from;
-  assert(from >= 0, 'a segment is read from a place in it');
+  assert(from >= 0, 'the scan position is not negative');
   while (position < to) {
     const batch = await batchAt(window, segment, position);
     if (batch) {
@@ -168,7 +168,7 @@ class FileWindow {
 
   /** Reads a chunk into a new buffer, because batches returned earlier still reference the old one. */
   async #load(position: number, wanted: number): Promise<void> {
-    assert(position < this.to, 'nothing behind the end is read');
+    assert(position < this.to, 'a read starts before the end');
     const chunk = Buffer.allocUnsafe(Math.min(wanted, this.to - position));
     const read = await this.#files.read(this.#name, chunk, position);
     assert(read <= chunk.length, 'a read fills no more than its buffer');

@@ -76,7 +76,7 @@ export class Segment {
   #discarded = false;
 
   constructor(name: SegmentName, baseOffset: number) {
-    assert(baseOffset >= 0, 'a segment begins at an offset');
+    assert(baseOffset >= 0, 'the base offset is not negative');
     this.shardUid = name.shardUid;
     this.epoch = name.epoch;
     this.generation = name.generation;
@@ -90,7 +90,7 @@ export class Segment {
    */
   static closed(shardUid: number, record: SegmentRecord): Segment {
     const { epoch, generation, base, bytes = 0, end = base } = record;
-    assert(record.state === 'closed', 'only of a closed segment meta knows the end');
+    assert(record.state === 'closed', 'the segment record is closed');
     const segment = new Segment({ shardUid, epoch, generation }, base);
     segment.goOnAt({ bytes, endOffset: end });
     segment.close(record);
@@ -193,9 +193,9 @@ export class Segment {
   /** Appends the next batch. */
   extend(header: Pick<BatchHeader, 'position' | 'baseOffset' | 'offsetSpan' | 'timestampMs'>, batch: Buffer): void {
     const { position, baseOffset, offsetSpan, timestampMs } = header;
-    assert(this.#state === 'open', 'a closed segment takes no more batches');
-    assert(position === this.#bytes, 'a batch begins where the one before it ends');
-    assert(baseOffset >= this.#endOffset, 'no offset is in two batches');
+    assert(this.#state === 'open', 'a closed segment accepts no batches');
+    assert(position === this.#bytes, 'a batch starts where the previous one ends');
+    assert(baseOffset >= this.#endOffset, 'batches do not overlap');
     this.#bytes += batch.length;
     this.#digest = extendDigest(this.#digest, batch);
     this.#endOffset = baseOffset + offsetSpan;
@@ -217,7 +217,7 @@ export class Segment {
   /** Queues a batch that is durable in the WAL for writing to the file. */
   addUnwritten(batch: UnwrittenBatch): void {
     const last = this.#unwritten.at(-1);
-    assert(last === undefined || last.position < batch.position, 'batches wait for the file in its order');
+    assert(last === undefined || last.position < batch.position, 'unwritten batches are in position order');
     this.#unwritten.push(batch);
   }
 
@@ -232,8 +232,8 @@ export class Segment {
     endOffset,
     digest = this.#digest,
   }: Omit<SegmentExtent, 'digest'> & { readonly digest?: number }): void {
-    assert(this.#state === 'open', 'a closed segment takes no more batches');
-    assert(bytes >= this.#bytes && endOffset >= this.#endOffset, 'a segment grows');
+    assert(this.#state === 'open', 'a closed segment accepts no batches');
+    assert(bytes >= this.#bytes && endOffset >= this.#endOffset, 'a segment never shrinks');
     this.#bytes = bytes;
     this.#endOffset = endOffset;
     this.#digest = digest;
@@ -241,7 +241,7 @@ export class Segment {
 
   /** Restores the state of the file prefix that a sidecar covers. */
   restore(sidecar: SegmentExtent & Pick<Segment, 'firstTimestampMs' | 'lastTimestampMs' | 'index'>): void {
-    assert(this.#bytes === 0, 'a sidecar is about the beginning of a segment');
+    assert(this.#bytes === 0, 'a sidecar is restored into an empty segment');
     this.goOnAt(sidecar);
     this.#firstTimestampMs = sidecar.firstTimestampMs;
     this.#lastTimestampMs = sidecar.lastTimestampMs;
@@ -296,7 +296,7 @@ export class Segment {
 
   /** Marks the segment as stored only in the object store. */
   leaveToTier(): void {
-    assert(this.#tier !== undefined, 'a file goes when the object store has its segment');
+    assert(this.#tier !== undefined, 'a file is dropped only after its segment is tiered');
     this.#isLocal = false;
     this.#holders = [];
     this.#corrupt = [];
@@ -307,7 +307,7 @@ export class Segment {
 
   /** Seals the segment at `end`, with the producer table as of that offset. */
   seal(end: number, producers: Buffer): void {
-    assert(end >= this.baseOffset, 'a segment does not end before it begins');
+    assert(end >= this.baseOffset, 'a segment does not end before it starts');
     this.#sealEnd = end;
     this.#producersAtEnd = producers;
     this.#freeIfInSidecar();
@@ -319,8 +319,8 @@ export class Segment {
    */
   close(final: ClosedEnd = {}, producersAtEnd = this.#producersAtEnd): void {
     const { bytes = this.#bytes, end = this.#endOffset, digest = this.#digest } = final;
-    assert(bytes <= this.#bytes, 'a segment is cut where it has bytes');
-    assert(end >= this.baseOffset, 'a segment does not end before it begins');
+    assert(bytes <= this.#bytes, 'a segment is truncated within its size');
+    assert(end >= this.baseOffset, 'a segment does not end before it starts');
     if (bytes < this.#bytes) {
       this.#index = undefined; // it covers truncated batches; a reader rebuilds it
       this.#sidecarBytes = bytes;
@@ -356,7 +356,7 @@ export class Segment {
 
   /** Adds a corrupt range, unless it is already known. */
   markCorrupt(from: number, to: number): void {
-    assert(from <= to, 'a damaged range does not end before it begins');
+    assert(from <= to, 'a corrupt range does not end before it starts');
     if (this.#corrupt.some((known) => known.from <= from && to <= known.to)) return;
     this.#corrupt = [...this.#corrupt, { from, to }];
   }

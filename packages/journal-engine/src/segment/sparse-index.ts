@@ -46,13 +46,13 @@ export class SparseIndex {
   /** Indexes one batch per interval. Call it for every batch, in order. */
   add(offset: number, position: number, timestampMs: number): void {
     if (this.#count > 0 && position - this.#field(this.#count - 1, 1) < this.#intervalBytes) return;
-    assert(this.#count === 0 || offset >= this.#field(this.#count - 1, 0), 'index offsets never fall');
+    assert(this.#count === 0 || offset >= this.#field(this.#count - 1, 0), 'index offsets never decrease');
     this.put({ offset, position, timestampMs });
   }
 
   /** Adds an entry regardless of the interval. Used when loading a sidecar. */
   put({ offset, position, timestampMs }: IndexEntry): void {
-    assert(this.#count === 0 || position > this.#field(this.#count - 1, 1), 'index positions rise');
+    assert(this.#count === 0 || position > this.#field(this.#count - 1, 1), 'index positions increase');
     const base = this.#count * FIELDS;
     if (base === this.#entries.length) this.#grow();
     this.#entries[base] = offset;

@@ -23,7 +23,7 @@ export interface UploadAttempt {
 export function tierObjects({ shardUid, epoch, generation }: SegmentName, by: UploadAttempt): string {
   const segment = `${digits(epoch, 10)}-${digits(generation, 4)}`;
   const objects = `${TIER_PREFIX}${digits(shardUid, 10)}/${segment}/${digits(by.writerEpoch, 10)}-${digits(by.attempt, 4)}`;
-  assert(parseTierKey(indexKey(objects))?.objects === objects, 'the collector of orphans knows objects by their names');
+  assert(parseTierKey(indexKey(objects))?.objects === objects, 'the orphan collector can parse the object keys');
   return objects;
 }
 
@@ -33,7 +33,7 @@ export const indexKey = (objects: string): string => `${objects}/index`;
 
 /** Returns the keys of all objects of a tiered segment. */
 export function keysOf({ objects, partBytes }: TierLocation, bytes: number): string[] {
-  assert(partBytes > 0, 'an object has bytes');
+  assert(partBytes > 0, 'an object is not empty');
   const parts = Array.from({ length: Math.ceil(bytes / partBytes) }, (_, part) => partKey(objects, part));
   return [...parts, indexKey(objects)];
 }

@@ -46,7 +46,7 @@ export class TieredSegments {
     if (!this.#store) throw notConfigured(segment);
     const key = indexKey(this.#locationOf(segment).objects);
     return await this.#store.read(key).catch((cause: unknown) => {
-      throw new StorageError('UNAVAILABLE', `the object store does not give ${key}: ${errorMessage(cause)}`, { cause });
+      throw new StorageError('UNAVAILABLE', `cannot read ${key} from the object store: ${errorMessage(cause)}`, { cause });
     });
   }
 
@@ -64,7 +64,7 @@ export class TieredSegments {
     if (this.#removals >= REMOVALS_MAX) {
       this.#logger.warn(
         { segments: tiered.length },
-        'objects of removed segments are left to the collector of orphans',
+        'too many pending deletions; leaving the objects of removed segments to the orphan collector',
       );
       return;
     }
@@ -83,7 +83,7 @@ export class TieredSegments {
       for (let at = 0; at < keys.length; at += DELETE_BATCH_KEYS)
         await store.delete(keys.slice(at, at + DELETE_BATCH_KEYS));
     } catch (error) {
-      this.#logger.warn({ objects: keys.length }, `objects wait for the collector of orphans: ${errorMessage(error)}`);
+      this.#logger.warn({ objects: keys.length }, `cannot delete objects; leaving them to the orphan collector: ${errorMessage(error)}`);
     }
   }
 
@@ -101,6 +101,6 @@ export function isReadFromTier({ tier, isLocal, corrupt }: Segment): boolean {
 function notConfigured({ baseOffset, endOffset }: Segment): StorageError {
   return new StorageError(
     'UNAVAILABLE',
-    `offsets ${baseOffset} to ${endOffset - 1} are in an object store and this node has none: set journal.tier as it was`,
+    `offsets ${baseOffset} to ${endOffset - 1} are in an object store, but this node has none configured: restore the journal.tier setting`,
   );
 }

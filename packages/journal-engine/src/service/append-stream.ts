@@ -75,13 +75,13 @@ export class AppendStream {
     const { storage, windowBytes } = this.#deps;
     // An empty window accepts any size. Otherwise an append larger than the window could never be sent.
     if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > windowBytes) {
-      this.#fail(status.RESOURCE_EXHAUSTED, `more than ${windowBytes} bytes are unanswered`);
+      this.#fail(status.RESOURCE_EXHAUSTED, `more than ${windowBytes} bytes are in flight`);
       return;
     }
     this.#inFlightBytes += bytes;
     const settled = (outcome: Outcome) => {
       this.#inFlightBytes -= bytes;
-      assert(this.#inFlightBytes >= 0, 'what is not answered is counted');
+      assert(this.#inFlightBytes >= 0, 'the in-flight byte count is not negative');
       this.#respond(outcome);
       this.#endIfIdle();
     };
@@ -105,7 +105,7 @@ export class AppendStream {
     this.#outcomes = undefined;
     // No backpressure is needed, because the window bounds the number of outcomes.
     if (!outcomes || this.#state === 'over') return;
-    assert(outcomes.count > 0, 'a message is written for an outcome');
+    assert(outcomes.count > 0, 'a message contains at least one outcome');
     this.#call.write(sealMessage(outcomes.finish()));
   }
 

@@ -126,7 +126,7 @@ class ServedJournal implements JournalService {
     const gauge = (name: string, help: string, read: () => number) => metrics?.gauge({ name, help }, read);
     gauge('journal_rpc_append_streams', 'Clients that append over gRPC.', () => this.#appends.size);
     gauge('journal_rpc_tail_streams', 'Clients that follow shards over gRPC.', () => this.#tails.size);
-    gauge('journal_rpc_unanswered_bytes', 'Appends over gRPC that are not answered yet.', () =>
+    gauge('journal_rpc_unanswered_bytes', 'Bytes of in-flight appends received over gRPC.', () =>
       [...this.#appends].reduce((sum, stream) => sum + stream.inFlightBytes, 0),
     );
   }
@@ -222,13 +222,13 @@ class ServedJournal implements JournalService {
   #refuses(call: { readonly metadata: Metadata; emit(event: 'error', refusal: object): boolean }, open: number) {
     const refusal =
       checkCall(call.metadata, this.#options) ??
-      (open >= STREAMS_MAX ? toRpcFailure(new StorageError('OVERLOADED', `${open} streams are the limit`)) : undefined);
+      (open >= STREAMS_MAX ? toRpcFailure(new StorageError('OVERLOADED', `the limit of ${open} streams is reached`)) : undefined);
     if (refusal) call.emit('error', refusal);
     return refusal !== undefined;
   }
 }
 
-const nothingToClaim = () => new StorageError('NOT_SUPPORTED', 'there is nothing to claim');
+const nothingToClaim = () => new StorageError('NOT_SUPPORTED', 'this storage does not support claims, or the call has none');
 
 function track<Stream>(
   streams: Set<Stream>,

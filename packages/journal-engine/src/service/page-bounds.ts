@@ -26,7 +26,7 @@ export interface Page {
 /** Encodes as many records as fit into a page. The read limited only the payload bytes, not the keys and tags. */
 export function pageOf({ records, next, end }: ReadResult): Page {
   const fitting = fit(records);
-  assert(fitting.length > 0 || records.length === 0, 'a page has a record when there is one');
+  assert(fitting.length > 0 || records.length === 0, 'a page holds at least one available record');
   const cut = records[fitting.length];
   return { page: encodePage(fitting), next: cut ? cut.offset : next, end };
 }

@@ -20,7 +20,7 @@ export class PageCache {
 
   /** Returns a page. Throws StorageError. */
   read(shard: ShardId, { from, maxBytes }: { readonly from: number; readonly maxBytes: number }): Promise<Page> {
-    assert(maxBytes > 0, 'a page is read for who has credit');
+    assert(maxBytes > 0, 'a page is read only with credit');
     const key = `${from} ${maxBytes} ${shard}`;
     const known = this.#pages.get(key);
     if (known !== undefined) return known;

@@ -113,7 +113,7 @@ export class TailStream {
     if (this.#subscriptions.has(id))
       throw new StorageError('INVALID_ARGUMENT', `subscription ${id} exists on this stream`);
     if (this.#subscriptions.size >= RPC_LIMITS.subscriptionsMax)
-      throw new StorageError('OVERLOADED', `${this.#subscriptions.size} subscriptions on one stream are the limit`);
+      throw new StorageError('OVERLOADED', `the limit of ${this.#subscriptions.size} subscriptions per stream is reached`);
     const shard = parseShardId(name);
     const subscription: Subscription = {
       id,
@@ -131,7 +131,7 @@ export class TailStream {
     const { end } = await this.#storage.describeShard(shard);
     if (this.#subscriptions.get(id) !== subscription) return; // unsubscribed meanwhile
     if (from !== undefined && from > end)
-      throw new StorageError('NOT_YET', `offset ${from} of shard ${shard}, which ends at ${end} here`);
+      throw new StorageError('NOT_YET', `offset ${from} of shard ${shard} is beyond the log end ${end} on this node`);
     this.#grew(subscription, end);
   }
 
@@ -158,7 +158,7 @@ export class TailStream {
       .then((page) => {
         subscription.reading = 'idle';
         if (this.#subscriptions.get(subscription.id) !== subscription) return;
-        assert(page.next >= next, 'records are sent in the order of offsets');
+        assert(page.next >= next, 'records are sent in offset order');
         subscription.next = page.next;
         if (page.next === page.end) this.#gather(subscription);
         subscription.creditBytes -= page.page.length;
@@ -170,7 +170,7 @@ export class TailStream {
   }
 
   #gather(subscription: Subscription): void {
-    assert(subscription.gathering === undefined, 'a subscription waits for one timer');
+    assert(subscription.gathering === undefined, 'a subscription has one timer');
     subscription.gathering = this.#clock.setTimer(GATHER_MS, () => {
       subscription.gathering = undefined;
       this.#push(subscription);
@@ -208,7 +208,7 @@ export class TailStream {
     const response = this.#response;
     this.#response = emptyResponse();
     for (const subscription of this.#moved) {
-      assert(subscription.reported < subscription.end, 'ends of a subscription rise');
+      assert(subscription.reported < subscription.end, 'the ends of a subscription increase');
       subscription.reported = subscription.end;
       response.ends.push({ subscription: subscription.id, end: subscription.end });
     }
@@ -222,7 +222,7 @@ export class TailStream {
   }
 
   #resume(): void {
-    assert(this.#flush === 'blocked', 'a connection that takes more had taken none');
+    assert(this.#flush === 'blocked', 'a drain follows backpressure');
     this.#flush = 'idle';
     if (this.#moved.size > 0 || this.#response.failures.length > 0 || this.#response.records.length > 0)
       this.#schedule();

@@ -39,7 +39,7 @@ export class AppendAccumulator {
   }
 
   take(): TakenAppends {
-    assert(this.#appends.length > 0 || this.#bytes === 0, 'bytes are counted of appends that wait');
+    assert(this.#appends.length > 0 || this.#bytes === 0, 'an empty accumulator has no bytes');
     const taken = { appends: this.#appends, bytes: this.#bytes, records: this.#records };
     this.#appends = [];
     this.#bytes = 0;

@@ -71,7 +71,7 @@ export class BatchCommits<Log extends CommittingLog> {
 
   /** Sets the quorum writer of a replicated shard. Call it before the first batch. */
   replicateBy(replication: BatchReplication): void {
-    assert(this.#replication === undefined, 'a shard keeps the writer of its replicas');
+    assert(this.#replication === undefined, 'the quorum writer is set once');
     this.#replication = replication;
   }
 
@@ -109,7 +109,7 @@ export class BatchCommits<Log extends CommittingLog> {
       return;
     }
     const { segment, buffer } = batch;
-    assert(batch.position === segment.bytes && batch.baseOffset === segment.endOffset, 'batches follow each other');
+    assert(batch.position === segment.bytes && batch.baseOffset === segment.endOffset, 'batches are contiguous');
     store(batch);
     this.#deps.writer.stored(segment, buffer.length);
   }
@@ -122,7 +122,7 @@ export class BatchCommits<Log extends CommittingLog> {
       return;
     }
     assert(batch.baseOffset === this.#end, 'a quorum commits in order');
-    assert(batch.endOffset >= batch.baseOffset, 'a batch does not end before it begins');
+    assert(batch.endOffset >= batch.baseOffset, 'a batch does not end before it starts');
     this.#end = batch.endOffset;
     this.#deps.writer.committed(batch);
     this.#acknowledge(appends);
@@ -135,14 +135,14 @@ export class BatchCommits<Log extends CommittingLog> {
 
   /** Resolves when all accepted appends below `end` are committed or rejected. */
   async settled(end: number): Promise<void> {
-    assert(end >= this.#end, 'what is committed was accepted');
+    assert(end >= this.#end, 'the committed end does not exceed the accepted end');
     if (end === this.#end) return;
     await this.#repeated.wait(resultOf(end - 1, 1)).catch(() => {}); // a rejection also settles the appends
   }
 
   /** Called when a segment is sealed. Notifies the writer once its last batch is durable. */
   seal(segment: StoredBatch['segment']): void {
-    assert(segment.sealEnd !== undefined, 'a segment that takes no more batches has its end');
+    assert(segment.sealEnd !== undefined, 'a sealed segment has its end');
     if (segment.endOffset !== segment.sealEnd) return;
     if (this.hasUnsynced) this.submitUnsynced();
     else this.#deps.writer.sealed(this.#deps.log, segment);
@@ -207,14 +207,14 @@ export class BatchCommits<Log extends CommittingLog> {
   }
 
   #commit(batch: StoredBatch, appends: readonly PendingAppend[], rollbacks: number): void {
-    assert(rollbacks === this.#rollbacks, 'no batch becomes durable behind a refused one');
+    assert(rollbacks === this.#rollbacks, 'no batch becomes durable after a rejected one');
     if (this.#isDeleted) {
       this.#rejectDeleted(appends);
       return;
     }
     const { segment, buffer } = batch;
-    assert(batch.position === segment.bytes && batch.baseOffset === segment.endOffset, 'batches follow each other');
-    assert(batch.baseOffset === this.#end, 'a shard commits in the order of offsets');
+    assert(batch.position === segment.bytes && batch.baseOffset === segment.endOffset, 'batches are contiguous');
+    assert(batch.baseOffset === this.#end, 'a shard commits in offset order');
     const { writer, log } = this.#deps;
     store(batch);
     this.#end = batch.endOffset;

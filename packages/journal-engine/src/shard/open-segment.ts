@@ -47,8 +47,8 @@ export class OpenSegment {
 
   /** Switches to a new, empty segment. */
   begin(segment: Segment): void {
-    assert(segment.bytes === 0, 'a shard goes on in an empty segment');
-    assert(segment.state === 'open', 'a shard goes on in an open segment');
+    assert(segment.bytes === 0, 'a shard continues in an empty segment');
+    assert(segment.state === 'open', 'a shard continues in an open segment');
     segment.startIndex(this.#deps.indexIntervalBytes);
     segment.noteOpened(this.#deps.clock.now());
     this.#segment = segment;
@@ -57,7 +57,7 @@ export class OpenSegment {
 
   /** Resets the position to the durable end after a rollback. */
   takeBack(): void {
-    assert(this.#segment.bytes <= this.#position, 'what is durable had a place');
+    assert(this.#segment.bytes <= this.#position, 'the durable size does not exceed the write position');
     this.#position = this.#segment.bytes;
   }
 
@@ -84,9 +84,9 @@ export class OpenSegment {
 
   /** Moves an uncommitted batch from the previous segment, keeping its offsets. */
   addMoved(batch: StoredBatch): StoredBatch {
-    assert(batch.baseOffset >= this.#segment.baseOffset, 'a batch moves to a segment that has its offsets');
+    assert(batch.baseOffset >= this.#segment.baseOffset, 'a moved batch is within the offsets of its new segment');
     const position = this.#position;
-    assert(position > 0, 'the opening of a segment stands before what moves there');
+    assert(position > 0, 'the opening batch precedes moved batches');
     const buffer = relocateBatch(batch.buffer, { epoch: this.#segment.epoch, position });
     this.#position += buffer.length;
     return { ...batch, segment: this.#segment, buffer, slab: undefined, position, written: false };
@@ -97,8 +97,8 @@ export class OpenSegment {
     const { shardUid, epoch, generation } = segment;
     const position = this.#position;
     const { baseOffset, recordCount: offsetSpan, timestampMs } = content;
-    assert((position === 0) === (content.kind === 'opening'), 'a segment begins with its one opening');
-    assert(baseOffset >= segment.baseOffset, 'a batch has offsets of its segment');
+    assert((position === 0) === (content.kind === 'opening'), 'a segment starts with its only opening batch');
+    assert(baseOffset >= segment.baseOffset, 'a batch is within the offsets of its segment');
     writeBatchHeader(buffer, { offsetSpan, shardUid, epoch, generation, position, ...content });
     this.#position += buffer.length;
     const endOffset = baseOffset + offsetSpan;

@@ -48,7 +48,7 @@ export class Page {
         return 'full';
       }
       const record = cursor.next();
-      assert(record.offset >= this.#next, 'records are read in the order of offsets');
+      assert(record.offset >= this.#next, 'records are read in offset order');
       this.#next = record.offset + 1;
       if (this.#wanted && !this.#wanted(record)) continue;
       this.#records.push(record);
@@ -89,5 +89,5 @@ function copyPayloads(records: StoredRecord[], first: number, bytes: number): vo
     to += record.payload.copy(copy, from);
     records[i] = { ...record, payload: copy.subarray(from, to) };
   }
-  assert(to === bytes, 'all of the copy was written: the rest would be what was in memory before');
+  assert(to === bytes, 'the uninitialized buffer is completely overwritten');
 }

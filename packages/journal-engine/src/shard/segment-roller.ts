@@ -85,7 +85,7 @@ export class Roller {
     const handle = this.#deps.shards.handleOf(log);
     const next = log.segments[log.segments.indexOf(segment) + 1];
     if (!handle || !next) return;
-    assert(next.baseOffset === segment.endOffset, 'segments tile the offsets of a shard');
+    assert(next.baseOffset === segment.endOffset, 'the segments of a shard are contiguous');
     const { replica } = handle.disk;
     const put = [closedRecord(segment, replica), openRecord(next, replica)];
     const outcome = await this.untilDone(handle, () =>
@@ -111,7 +111,7 @@ export class Roller {
           log.fence(error);
           return 'given up';
         }
-        this.#failures.say({ shard: log.id }, `segment change waits for meta: ${errorMessage(error)}`);
+        this.#failures.say({ shard: log.id }, `a segment change is waiting for the metadata service: ${errorMessage(error)}`);
       }
       await pause(this.#deps.clock, backoff.nextDelayMs(), signal);
     }

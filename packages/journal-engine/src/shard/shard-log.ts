@@ -90,7 +90,7 @@ export class ShardLog implements BatchSource {
     this.#options = options;
     this.#writer = deps.writer;
     const last = state.segments.at(-1);
-    assert(last?.state === 'open' && last.bytes === 0, 'a shard goes on in an open segment of its own');
+    assert(last?.state === 'open' && last.bytes === 0, 'a shard starts with an empty, open segment');
     const lastTimestampMs = Math.max(0, ...state.segments.map((segment) => segment.lastTimestampMs));
     this.#open = new OpenSegment(last, lastTimestampMs, { ...options, clock: deps.clock, tail: this.tail });
     const { durability } = state.config;
@@ -127,7 +127,7 @@ export class ShardLog implements BatchSource {
 
   /** Applies a new configuration. The segment size also applies to the open segment. */
   configure(config: ShardConfig, segmentBytes: number): void {
-    assert(segmentBytes > 0, 'a segment has a size');
+    assert(segmentBytes > 0, 'the segment size is positive');
     this.config = config;
     this.commits.durability = config.durability;
     this.#options = { ...this.#options, segmentBytes };
@@ -165,7 +165,7 @@ export class ShardLog implements BatchSource {
     const buffer = this.#encoded(gathered, producer, memory?.buffer ?? this.#writer.memory.takeForGood(size));
     if (!buffer) return;
     const baseOffset = at(appends, 0).firstOffset;
-    assert(baseOffset + recordCount === this.#nextOffset, 'a batch has the newest offsets, and none is left out');
+    assert(baseOffset + recordCount === this.#nextOffset, 'a batch covers the newest offsets without a gap');
     const records = { baseOffset, recordCount, hasProducer: producer !== undefined };
     const batch = this.#open.add(buffer, records, memory?.slab);
     this.commits.send(batch, { appends, bytes });
@@ -184,11 +184,11 @@ export class ShardLog implements BatchSource {
       return encodeBody(appends, bytes + producerBytes(producer), producer, into);
     } catch (error) {
       this.#nextOffset -= records; // no later append has been accepted yet
-      assert(this.#nextOffset >= this.committedEnd, 'what is committed was accepted');
+      assert(this.#nextOffset >= this.committedEnd, 'the committed end does not exceed the accepted end');
       this.producers.forgetFrom(this.#nextOffset);
       this.#writer.budget.release(bytes);
       if (appends.length === 1) {
-        const text = `an append to shard ${this.id} cannot be written: ${errorMessage(error)}`;
+        const text = `cannot encode an append to shard ${this.id}: ${errorMessage(error)}`;
         appends[0]?.reject(new StorageError('INVALID_ARGUMENT', text, { cause: error }));
         return undefined;
       }
@@ -208,7 +208,7 @@ export class ShardLog implements BatchSource {
 
   /** Records that the next segment is registered in the metadata. */
   notePrepared(epoch: number): void {
-    assert(epoch > this.active.epoch, 'the epochs of segments rise');
+    assert(epoch > this.active.epoch, 'segment epochs increase');
     this.#preparedEpoch = epoch;
   }
 
@@ -219,7 +219,7 @@ export class ShardLog implements BatchSource {
   #beginNext(end: number): void {
     const old = this.active;
     if (this.#preparedEpoch === undefined || end === old.baseOffset) return;
-    assert(end >= old.endOffset, 'a segment is cut behind what is durable');
+    assert(end >= old.endOffset, 'a segment is sealed at or after its durable end');
     old.seal(end, this.producers.encode());
     const name = { shardUid: this.uid, epoch: this.#preparedEpoch, generation: 0 };
     const next = new Segment(name, end);
@@ -252,7 +252,7 @@ export class ShardLog implements BatchSource {
   moveTo(next: Segment, uncommitted: readonly (WaitingAppends & { readonly batch: StoredBatch })[]): void {
     assert(next.baseOffset === this.committedEnd, 'segments tile');
     const old = this.active;
-    assert(next.epoch > old.epoch, 'the epochs of segments rise');
+    assert(next.epoch > old.epoch, 'segment epochs increase');
     const producers = this.producers.encodeAt(next.baseOffset);
     old.seal(next.baseOffset, producers);
     this.#open.begin(next);
@@ -267,20 +267,20 @@ export class ShardLog implements BatchSource {
 
   /** Advances logStart to `offset` and drops the given segments. */
   trimTo(offset: number, gone: readonly Segment[]): void {
-    assert(offset <= this.committedEnd, 'a shard begins at or before its end');
-    assert(!gone.includes(this.active), 'the segment that takes appends stays');
+    assert(offset <= this.committedEnd, 'the log start does not exceed the log end');
+    assert(!gone.includes(this.active), 'the active segment is not trimmed');
     this.#logStart = Math.max(this.#logStart, offset);
     this.#segments = this.#segments.filter((segment) => !gone.includes(segment));
   }
 
   /** Replaces closed segments with the result of their compaction. */
   replaceSegments(gone: readonly Segment[], merged: Segment): void {
-    assert(gone[0]?.baseOffset === merged.baseOffset, 'what was merged begins where the first of them did');
-    assert(gone.at(-1)?.endOffset === merged.endOffset, 'and ends where the last of them did');
+    assert(gone[0]?.baseOffset === merged.baseOffset, 'a merged segment starts where its first source did');
+    assert(gone.at(-1)?.endOffset === merged.endOffset, 'a merged segment ends where its last source did');
     const others = this.segments.filter((segment) => !gone.includes(segment));
     // the open segment always matches
     const next = others.findIndex(({ baseOffset }) => baseOffset >= merged.endOffset);
-    assert(next >= 0 && others.length + gone.length === this.segments.length, 'segments of this shard were merged');
+    assert(next >= 0 && others.length + gone.length === this.segments.length, 'the merged segments belong to this shard');
     this.#segments = [...others.slice(0, next), merged, ...others.slice(next)];
     this.tail.dropBefore(merged.endOffset);
   }
@@ -313,7 +313,7 @@ export class ShardLog implements BatchSource {
     if (this.#open.position > Math.max(this.#options.segmentBytes * OVERRUN_FACTOR, OVERRUN_BYTES_MIN))
       return new StorageError(
         'UNAVAILABLE',
-        `shard ${this.id} cannot open its next segment: meta does not answer; retry when it does`,
+        `shard ${this.id} cannot open its next segment because the metadata service does not respond; retry later`,
       );
     return undefined;
   }
@@ -350,7 +350,7 @@ export class ShardLog implements BatchSource {
   #beginBatch(): void {
     this.#rollIfFull();
     if (this.#open.position === 0) this.#sendOpening(this.producers.encode());
-    assert(this.#open.position > 0, 'a batch stands behind the opening of its segment');
+    assert(this.#open.position > 0, 'a batch follows the opening batch of its segment');
   }
 
   #rollIfFull(): void {
@@ -366,7 +366,7 @@ export class ShardLog implements BatchSource {
   takeBack(error: StorageError): void {
     const { committedEnd } = this;
     if (this.#nextOffset === committedEnd && this.#open.position === this.active.bytes) return;
-    assert(this.#nextOffset >= committedEnd, 'what is committed was accepted');
+    assert(this.#nextOffset >= committedEnd, 'the committed end does not exceed the accepted end');
     this.#writer.budget.release(this.#gathered.reject(error));
     this.commits.takeBack(error);
     this.#nextOffset = committedEnd;
@@ -379,7 +379,7 @@ export class ShardLog implements BatchSource {
   #rebaseActive(): void {
     const { active: old, committedEnd } = this;
     if (old.bytes > 0 || old.baseOffset === committedEnd) return;
-    assert(committedEnd < old.baseOffset, 'a segment begins lower when what was before it is taken back');
+    assert(committedEnd < old.baseOffset, 'a rollback lowers the base of the active segment');
     const next = new Segment(old, committedEnd);
     this.#open.begin(next);
     this.#segments = [...this.segments.slice(0, -1), next];

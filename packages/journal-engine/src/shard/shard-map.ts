@@ -34,7 +34,7 @@ export class ShardMap {
   }
 
   add(handle: ShardHandle): void {
-    assert(!this.#byId.has(handle.log.id), 'a shard is written in one place of this node');
+    assert(!this.#byId.has(handle.log.id), 'a shard is open at most once on a node');
     this.#byId.set(handle.log.id, handle);
     this.#byLog.set(handle.log, handle);
   }
@@ -42,7 +42,7 @@ export class ShardMap {
   remove(handle: ShardHandle): void {
     if (this.#byId.get(handle.log.id) === handle) this.#byId.delete(handle.log.id);
     this.#byLog.delete(handle.log);
-    assert(this.#byId.size === this.#byLog.size, 'a shard is known by its name and by its log, or by neither');
+    assert(this.#byId.size === this.#byLog.size, 'both maps hold the same shards');
   }
 
   find(id: ShardId): ShardHandle | undefined {

@@ -76,7 +76,7 @@ export class ShardMover {
       try {
         await this.#move(handle, to);
       } catch (error) {
-        this.#failures.say({ shard: log.id }, `a shard waits to go on on another disk: ${errorMessage(error)}`);
+        this.#failures.say({ shard: log.id }, `moving a shard to another disk failed and will be retried: ${errorMessage(error)}`);
       }
     }
   }
@@ -84,7 +84,7 @@ export class ShardMover {
   async #move(handle: ShardHandle, to: HomeDisk): Promise<void> {
     const { shards, open, logger } = this.#deps;
     const { log, disk, registration } = handle;
-    log.fence(new JournalError('UNAVAILABLE', `shard ${log.id} is about to go on on another disk`));
+    log.fence(new JournalError('UNAVAILABLE', `shard ${log.id} is moving to another disk`));
     disk.writer.makeBatches();
     await disk.writer.idle();
     const registered = await registration.exclusively(() => this.#register(handle, to));
@@ -93,7 +93,7 @@ export class ShardMover {
     shards.remove(handle);
     open(state, registered, to);
     this.moved++;
-    logger.warn({ shard: log.id, end: log.committedEnd, disk: to.directory }, 'a shard goes on on another disk');
+    logger.warn({ shard: log.id, end: log.committedEnd, disk: to.directory }, 'moved a shard to another disk');
   }
 
   /**
@@ -129,7 +129,7 @@ export class ShardMover {
     const producers = new StoredProducers(this.#deps.producersMax);
     producers.restore(log.producers.encodeAt(committedEnd));
     const next = new Segment({ shardUid: uid, epoch, generation: 0 }, committedEnd);
-    assert(epoch > log.active.epoch, 'a shard that moves goes on in a segment of its own');
+    assert(epoch > log.active.epoch, 'a moved shard continues in a new segment');
     const kept = log.segments.filter(({ isEmpty }) => !isEmpty);
     return { id, uid, config, logStart, listeners, segments: [...kept, next], producers };
   }

@@ -58,7 +58,7 @@ export class ShardReader {
     const { committedEnd } = log;
     assertInRange(log, options.from, committedEnd);
     const end = to ?? committedEnd;
-    assert(end <= committedEnd, 'callers ask for committed records only');
+    assert(end <= committedEnd, 'callers request only committed records');
     const page = new Page(options, end, wanted);
     let stalls = 0;
     while (!page.full && page.next < end) {
@@ -211,7 +211,7 @@ function segmentOf(log: ShardLog, offset: number): Segment {
   const next = firstWhere(0, segments.length, (index) => at(segments, index).baseOffset > offset);
   // An empty segment has the same base as its successor, so pick the last segment that starts at or before the offset.
   const found = segments[next - 1];
-  if (!found) throw new StorageError('OFFSET_OUT_OF_RANGE', `offset ${offset} of shard ${log.id} is gone`);
+  if (!found) throw new StorageError('OFFSET_OUT_OF_RANGE', `offset ${offset} of shard ${log.id} has been trimmed`);
   return found;
 }
 
@@ -253,14 +253,14 @@ function unreadable(log: ShardLog, segment: Segment, cause: unknown): StorageErr
 
 function corrupt(log: ShardLog, segment: Segment, offset: number): StorageError {
   const known = segment.corrupt.find(({ from, to }) => offset >= from && offset < to);
-  const range = known ? `offsets ${known.from} to ${known.to - 1}` : `offset ${offset} on`;
-  const advice = known ? `restore the file, or go on reading at ${known.to}` : 'restore the file';
-  const message = `shard ${log.id}: ${range} cannot be read, ${segment.fileName} is damaged; ${advice}`;
+  const range = known ? `offsets ${known.from} to ${known.to - 1}` : `offsets from ${offset}`;
+  const advice = known ? `restore the file, or continue reading at ${known.to}` : 'restore the file';
+  const message = `shard ${log.id}: ${range} cannot be read, ${segment.fileName} is corrupt; ${advice}`;
   return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), goOnAt: known?.to });
 }
 
 function corruptObject(log: ShardLog, { tier }: Segment, { from, to }: CorruptRange): StorageError {
   const location = tier?.objects ?? 'of the segment'; // always set, because the segment was read from there
-  const message = `shard ${log.id}: offsets ${from} to ${to - 1} cannot be read, the objects below ${location} are damaged; restore them, or go on reading at ${to}`;
+  const message = `shard ${log.id}: offsets ${from} to ${to - 1} cannot be read, the objects under ${location} are corrupt; restore them, or continue reading at ${to}`;
   return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message) });
 }

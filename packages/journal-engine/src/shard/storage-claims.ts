@@ -70,7 +70,7 @@ export class StorageClaims {
         const { claimedEpoch, claims, ...rest } = record; // replaced by the new claims
         return { to: { ...rest, ...withClaim(record, claim) }, put: [], drop: [], tombstones: [] };
       });
-    assert(isClaimed(registration.current.record, claim), 'a claim stands in the record of the shard, or a higher one');
+    assert(isClaimed(registration.current.record, claim), 'the shard record holds the claim or a higher one');
     await log.settled();
   }
 

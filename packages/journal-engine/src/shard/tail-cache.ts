@@ -39,7 +39,7 @@ export class ShardTail implements BatchTail {
   }
 
   push(batch: StoredBatch): void {
-    assert((this.#batches.at(-1)?.endOffset ?? 0) <= batch.baseOffset, 'batches come in the order of offsets');
+    assert((this.#batches.at(-1)?.endOffset ?? 0) <= batch.baseOffset, 'batches arrive in offset order');
     this.#batches.push(batch);
   }
 
@@ -102,7 +102,7 @@ export class TailCache {
       if (!oldest?.written) break; // not yet in its segment file
       oldest.tail.shift(oldest);
       this.#bytes -= costOf(oldest);
-      assert(this.#bytes >= 0, 'the bytes in memory are counted');
+      assert(this.#bytes >= 0, 'the cached byte count is not negative');
       // A batch of a discarded segment may still be in a write, so its slab is not released.
       if (!oldest.segment.isDiscarded) oldest.slab?.giveBack();
       this.#fifo[this.#head++] = undefined;

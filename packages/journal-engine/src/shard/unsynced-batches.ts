@@ -52,7 +52,7 @@ export class UnsyncedBatches {
 
   add(batch: StoredBatch, bytes: number): void {
     const last = this.#waiting.at(-1)?.batch;
-    assert(last === undefined || last.endOffset === batch.baseOffset, 'no batch of a relaxed shard is left out');
+    assert(last === undefined || last.endOffset === batch.baseOffset, 'the queued batches are contiguous');
     this.#waiting.push({ batch, bytes });
     this.#waitingBytes += batch.buffer.length;
     this.#schedule();
@@ -63,7 +63,7 @@ export class UnsyncedBatches {
     this.#timer?.cancel();
     this.#timer = undefined;
     if (this.#inFlight > 0 || this.#waiting.length === 0) return;
-    assert(this.#refused === undefined, 'what was refused goes to the WAL before what came behind it');
+    assert(this.#refused === undefined, 'rejected batches are resubmitted before later ones');
     const batches = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -94,7 +94,7 @@ export class UnsyncedBatches {
       this.#refused ??= { batches: [], error };
       this.#refused.batches.push(one);
     } else {
-      assert(!this.#refused, 'nothing becomes durable behind a refused batch');
+      assert(!this.#refused, 'no batch becomes durable after a rejected one');
       this.#deps.onReleased(one.batch, one.bytes);
     }
     this.#inFlight--;
@@ -119,7 +119,7 @@ export class UnsyncedBatches {
 
   /** Submits the queue if it has reached the size limit, and otherwise starts the timer for the age limit. */
   #schedule(): void {
-    assert(this.#waitingBytes > 0, 'a time is set for batches that wait');
+    assert(this.#waitingBytes > 0, 'the timer is set only for a non-empty queue');
     if (this.#waitingBytes >= this.limits.bytes) this.submit();
     else this.#timer ??= this.#deps.clock.setTimer(this.limits.ms, () => this.submit());
   }

@@ -34,43 +34,43 @@ export class WriteBudget {
     const waiting = Math.max(this.#inflightBytes, this.#loggedBytes);
     // An append larger than the whole budget is accepted if nothing else is in flight.
     if (waiting > 0 && waiting + bytes > inflightBytesMax)
-      return overloaded(`${waiting} bytes wait for the WAL, at most ${inflightBytesMax}`);
+      return overloaded(`${waiting} bytes are waiting for the WAL; the maximum is ${inflightBytesMax}`);
     if (this.#unwrittenBytes > 0 && this.#unwrittenBytes + bytes > unwrittenBytesMax)
-      return overloaded(`${this.#unwrittenBytes} bytes wait for their segment file, at most ${unwrittenBytesMax}`);
+      return overloaded(`${this.#unwrittenBytes} bytes are waiting for their segment files; the maximum is ${unwrittenBytesMax}`);
     return undefined;
   }
 
   reserve(bytes: number): void {
-    assert(bytes >= 0, 'what waits for the WAL has bytes');
+    assert(bytes >= 0, 'the reserved size is not negative');
     this.#inflightBytes += bytes;
   }
 
   release(bytes: number): void {
     this.#inflightBytes -= bytes;
-    assert(this.#inflightBytes >= 0, 'what is on its way to the WAL is counted');
+    assert(this.#inflightBytes >= 0, 'the in-flight byte count is not negative');
   }
 
   /** Counts a batch that was submitted to the WAL. */
   addLogged(bytes: number): void {
-    assert(bytes > 0, 'a batch has bytes');
+    assert(bytes > 0, 'a batch is not empty');
     this.#loggedBytes += bytes;
   }
 
   /** Releases a batch that the WAL has stored or rejected. */
   noteSettled(bytes: number): void {
     this.#loggedBytes -= bytes;
-    assert(this.#loggedBytes >= 0, 'the write-ahead log settles what it was handed');
+    assert(this.#loggedBytes >= 0, 'the logged byte count is not negative');
   }
 
   addUnwritten(bytes: number): void {
-    assert(bytes > 0, 'a durable batch has bytes');
+    assert(bytes > 0, 'a durable batch is not empty');
     this.#unwrittenBytes += bytes;
   }
 
   noteWritten(bytes: number): void {
     this.#unwrittenBytes -= bytes;
-    assert(this.#unwrittenBytes >= 0, 'what waits for segment files is counted');
+    assert(this.#unwrittenBytes >= 0, 'the unwritten byte count is not negative');
   }
 }
 
-const overloaded = (what: string) => new StorageError('OVERLOADED', `${what}; retry after a pause`);
+const overloaded = (what: string) => new StorageError('OVERLOADED', `${what}; retry later`);

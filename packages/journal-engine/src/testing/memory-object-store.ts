@@ -44,7 +44,7 @@ export class MemoryObjects {
       if (isCut) this.whenCut();
       this.requests++;
       if (this.state === 'silent') return await new Promise<never>(() => {});
-      if (isCut || this.state === 'away') throw new StorageError('UNAVAILABLE', 'the object store is away');
+      if (isCut || this.state === 'away') throw new StorageError('UNAVAILABLE', 'the object store is unavailable');
       const isLost = this.#prng.between(0, 99) < this.lostPercent;
       if (isLost && this.#prng.chance(0.5)) throw lost(kind);
       const result = act();
@@ -83,6 +83,6 @@ export class MemoryObjects {
 function lost(kind: 'read' | 'write'): StorageError {
   return new StorageError(
     kind === 'read' ? 'UNAVAILABLE' : 'UNKNOWN_OUTCOME',
-    'the answer of the object store was lost',
+    'the response of the object store was lost',
   );
 }

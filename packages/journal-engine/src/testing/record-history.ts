@@ -192,7 +192,7 @@ function checkPolls(polls: readonly PollEvent[], offsets: readonly number[], not
   const lastOf = new Map<string, number>();
   for (const { client, from, records } of polls) {
     let before = from === 'next' ? lastOf.get(client) : from - 1;
-    assert(before !== undefined, `${client} goes on where it never was`);
+    assert(before !== undefined, `${client} continues without a previous poll`);
     for (const { offset } of records) {
       const next = firstAbove(offsets, before);
       if (offset <= before) note('nonmonotonic-poll', `${client} read ${offset} after ${before}`);

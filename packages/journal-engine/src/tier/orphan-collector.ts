@@ -51,7 +51,7 @@ export class OrphanCollector {
       if (gone.length > 0) {
         await store.delete(gone);
         this.removed += gone.length;
-        logger.info({ objects: gone.length }, 'objects that no segment names were removed');
+        logger.info({ objects: gone.length }, 'deleted orphaned objects');
       }
       after = page.at(-1)?.key;
       if (page.length < PAGE_KEYS) return;

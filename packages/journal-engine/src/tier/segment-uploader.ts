@@ -42,7 +42,7 @@ export class SegmentUploader {
   async upload(segment: Segment, location: TierLocation): Promise<'stored' | 'damaged'> {
     const { store } = this.#deps;
     const source = allBytesOf(segment, this.#deps.files);
-    assert(segment.state === 'closed' && location.partBytes > 0, 'only what never changes is uploaded');
+    assert(segment.state === 'closed' && location.partBytes > 0, 'only closed segments are uploaded');
     for (let part = 0; part * location.partBytes < segment.bytes; part++) {
       if (this.#deps.isStopped()) throw new JournalError('UNAVAILABLE', 'the journal is closing');
       const from = part * location.partBytes;
@@ -95,5 +95,5 @@ export class SegmentUploader {
 }
 
 function corruptUpload({ objects }: TierLocation): JournalError {
-  return new JournalError('CORRUPT', `the object store gave back something else than was stored as ${objects}`);
+  return new JournalError('CORRUPT', `the data read back from the object store differs from the upload ${objects}`);
 }

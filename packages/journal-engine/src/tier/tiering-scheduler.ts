@@ -99,7 +99,7 @@ export class TieringScheduler {
       try {
         if (isInLog(handle, segment)) await this.#upload(handle, segment);
         this.pendingBytes -= segment.bytes;
-        assert(this.pendingBytes >= 0, 'what waits for the store is counted');
+        assert(this.pendingBytes >= 0, 'the pending byte count is not negative');
       } catch (error) {
         if (error instanceof StorageError) throw error; // the store is unavailable for the other segments too
         this.failures++;
@@ -121,11 +121,13 @@ export class TieringScheduler {
   async #upload(handle: ShardHandle, segment: Segment): Promise<void> {
     const known = this.#uploads.get(segment);
     const isFresh = known && this.#deps.clock.now() - known.startedMs < UPLOAD_AGE_MAX_MS;
-    const upload = isFresh ? known : { location: this.#newLocation(handle, segment), startedMs: this.#deps.clock.now() };
+    const upload = isFresh
+      ? known
+      : { location: this.#newLocation(handle, segment), startedMs: this.#deps.clock.now() };
     if (!isFresh && (await this.#deps.uploader.upload(segment, upload.location)) === 'damaged') {
       this.#damaged.add(segment);
       this.failures++;
-      this.#deps.logger.error({ file: segment.fileName }, 'a segment is damaged on this disk and is not uploaded');
+      this.#deps.logger.error({ file: segment.fileName }, 'a segment is corrupt on this disk and is not uploaded');
       return;
     }
     this.#uploads.set(segment, upload);
@@ -174,7 +176,7 @@ export class TieringScheduler {
     for (const { handle, segment } of evictable) {
       if (this.rounds.isStopped || bytes - segment.bytes < this.#options.tierKeepLocalBytes) return;
       if (await this.#drop(handle, segment)) bytes -= segment.bytes;
-      assert(bytes >= 0, 'what lies on the disks of this node is counted');
+      assert(bytes >= 0, 'the local byte count is not negative');
     }
   }
 
@@ -196,7 +198,7 @@ export class TieringScheduler {
   /** Switches the segment's readers to the object store. */
   #forgetFile(segment: Segment): void {
     const { store, indexes } = this.#deps;
-    assert(segment.state === 'closed', 'a segment that grows keeps its file');
+    assert(segment.state === 'closed', 'only closed segments drop their file');
     if (store.find(segment)?.segment === segment) store.forget(segment);
     indexes.forget(segment);
     segment.leaveToTier();

@@ -70,12 +70,12 @@ export function framedBytes({ shard, producer, ifEnd, recordBytes }: Omit<Framed
 /** Writes one append, which takes framedBytes() bytes. Returns the end position. */
 export function writeAppend(into: Buffer, append: FramedAppend, target: { ordinal: number; at: number }): number {
   const start = target.at;
-  assert(target.ordinal > 0, 'the appends of a stream are counted from 1');
+  assert(target.ordinal > 0, 'append ordinals start at 1');
   writeU64(into, target.ordinal, start + 8);
   let at = writeName(into, append.shard, start + FIXED_BYTES);
   at = append.producer ? encodeProducer(into, append.producer, at) : into.writeUInt16BE(0, at);
   const { recordCount, ifEnd } = append;
-  assert(recordCount < HAS_IF_END, 'the number of records leaves its highest bit free');
+  assert(recordCount < HAS_IF_END, 'the record count leaves its highest bit free');
   at = into.writeUInt32BE(ifEnd === undefined ? recordCount : HAS_IF_END + recordCount, at);
   if (ifEnd !== undefined) {
     writeU64(into, ifEnd, at);
@@ -86,7 +86,7 @@ export function writeAppend(into: Buffer, append: FramedAppend, target: { ordina
     at = encodeRecords(into, records, { at, delta });
     delta += records.length;
   }
-  assert(delta === append.recordCount, 'an append has as many records as it says');
+  assert(delta === append.recordCount, 'the append has the declared record count');
   into.writeUInt32BE(at - start - 4, start);
   into.writeUInt32BE(crc32(into.subarray(start + CHECKED_FROM, at)), start + 4);
   return at;
@@ -101,11 +101,11 @@ function writeName(into: Buffer, text: string, at: number): number {
 /** Yields the appends of a frame in order. Throws RangeError on malformed input. */
 export function* readAppends(frame: Buffer): Iterable<ReceivedAppend> {
   for (let at = 0; at < frame.length; ) {
-    if (frame.length - at < FIXED_BYTES) throw new RangeError(`${frame.length - at} bytes are no append`);
+    if (frame.length - at < FIXED_BYTES) throw new RangeError(`${frame.length - at} bytes are too few for an append`);
     const end = at + 4 + frame.readUInt32BE(at);
-    if (end > frame.length || end < at + FIXED_BYTES) throw new RangeError('an append goes on behind its frame');
+    if (end > frame.length || end < at + FIXED_BYTES) throw new RangeError('an append extends beyond its frame');
     if (crc32(frame.subarray(at + CHECKED_FROM, end)) !== frame.readUInt32BE(at + 4))
-      throw new RangeError('an append is not what was sent: its checksum differs');
+      throw new RangeError('an append is corrupt: its checksum differs');
     yield readAppend(frame, at, end);
     at = end;
   }
@@ -176,6 +176,6 @@ export function* readOutcomes(frame: Buffer): Iterable<Outcome> {
     if (kind === 0) yield { kind: 'done', ordinal, firstOffset: reader.u64() };
     else if (kind === 1) yield { kind: 'refused', ordinal, code: reader.string(), message: reader.string() };
     else if (kind === 2) yield { kind: 'welcome', windowBytes: reader.u32() };
-    else throw new RangeError(`an outcome of kind ${kind}`);
+    else throw new RangeError(`unknown outcome kind ${kind}`);
   }
 }

@@ -93,7 +93,7 @@ export function checkCall(
   const read = (key: string) => metadata.get(key)[0]?.toString() ?? '';
   const protocol = Number(read(KEYS.protocol));
   if (protocol !== PROTOCOL)
-    return refuse(`speaks protocol ${protocol}, this node ${PROTOCOL}: run the same version on both`);
+    return refuse(`uses protocol ${protocol}, but this node uses ${PROTOCOL}: run the same version on both`);
   const cluster = read(KEYS.cluster);
   if (cluster !== self.clusterName)
     return refuse(`belongs to cluster "${cluster}", this node to "${self.clusterName}"`);

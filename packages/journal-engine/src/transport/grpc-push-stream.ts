@@ -58,7 +58,7 @@ export class GrpcPushStream implements PushStream {
   start(): void {
     assert(this.#phase.kind === 'opening' && this.#timer === undefined, 'a stream is opened once');
     const { clock, open } = this.#init;
-    const late = () => this.#end(new JournalError('UNAVAILABLE', `no stream within ${CONNECT_TIMEOUT_MS} ms`));
+    const late = () => this.#end(new JournalError('UNAVAILABLE', `the stream was not established within ${CONNECT_TIMEOUT_MS} ms`));
     this.#timer = clock.setTimer(CONNECT_TIMEOUT_MS, late);
     open().then(
       (opened) => this.#opened(opened),
@@ -90,7 +90,7 @@ export class GrpcPushStream implements PushStream {
     this.#phase = { kind: 'greeting', open };
     open.call.on('data', (frame: Buffer) => this.#onData(open, frame));
     open.call.on('error', (failure: ServiceError) => this.#end(failure));
-    open.call.on('end', () => this.#end(new JournalError('UNAVAILABLE', 'the other side ended the stream')));
+    open.call.on('end', () => this.#end(new JournalError('UNAVAILABLE', 'the peer ended the stream')));
   }
 
   #onData(open: OpenCall, frame: Buffer): void {
@@ -112,7 +112,7 @@ export class GrpcPushStream implements PushStream {
     call.write(encodePush(frames, bytes), () => {
       if (this.#phase.kind === 'over') return; // the counter has been reset
       this.#bufferedBytes -= bytes;
-      assert(this.#bufferedBytes >= 0, 'what was accepted leaves once');
+      assert(this.#bufferedBytes >= 0, 'the buffered byte count is not negative');
     });
   }
 

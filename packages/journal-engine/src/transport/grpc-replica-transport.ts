@@ -91,7 +91,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
   }
 
   serve(service: ReplicaService | undefined): void {
-    assert(service === undefined || this.#replicas === undefined, 'a node offers its replicas once');
+    assert(service === undefined || this.#replicas === undefined, 'the replica service is registered once');
     this.#replicas = service;
     if (service) return;
     for (const call of this.#served) call.emit('error', { code: status.UNAVAILABLE, details: 'the node is stopping' });
@@ -125,7 +125,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
         else resolve(answerFromWire(response));
       });
       const timer = this.#deps.clock.setTimer(timeoutMs, () => {
-        reject(unavailable(`${where} did not answer "${request.kind}" within ${timeoutMs} ms`));
+        reject(unavailable(`${where} did not respond to "${request.kind}" within ${timeoutMs} ms`));
         call.cancel();
       });
     });
@@ -158,7 +158,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     const found = await this.#deps.addressOf(node).catch((error: unknown) => {
       throw unavailable(`the address of journal node ${node} cannot be found: ${errorMessage(error)}`, error);
     });
-    if (found === undefined) throw unavailable(`journal node ${node} is not registered: is it started?`);
+    if (found === undefined) throw unavailable(`journal node ${node} is not registered; check that it is running`);
     return found;
   }
 

@@ -38,7 +38,7 @@ export function encodePush(frames: readonly PushFrame[], bytes: number): Buffer 
   const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + bytes);
   let at = MESSAGE_HEADER_BYTES;
   for (const frame of frames) at = writeFrame(message, frame, at);
-  assert(at === message.length, 'a message is as long as its frames said');
+  assert(at === message.length, 'the message has the computed size');
   return sealMessage(message);
 }
 
@@ -63,12 +63,12 @@ function writeFrame(into: Buffer, frame: PushFrame, start: number): number {
 export function decodePush(bytes: Buffer): PushFrame[] {
   const frames: PushFrame[] = [];
   for (let at = 0; at < bytes.length; ) {
-    if (bytes.length - at < FRAME_HEADER_BYTES) throw new RangeError(`${bytes.length - at} bytes are no frame`);
+    if (bytes.length - at < FRAME_HEADER_BYTES) throw new RangeError(`${bytes.length - at} bytes are too few for a frame`);
     if (crc32(bytes.subarray(at + 4, at + FRAME_HEADER_BYTES)) !== bytes.readUInt32BE(at))
-      throw new RangeError('the header of a frame is not what was sent: its checksum differs');
+      throw new RangeError('a frame header is corrupt: its checksum differs');
     const from = at + FRAME_HEADER_BYTES;
     const to = from + bytes.readUInt32BE(at + 4);
-    if (to > bytes.length) throw new RangeError('a frame goes on behind its message');
+    if (to > bytes.length) throw new RangeError('a frame extends beyond its message');
     frames.push({
       shardUid: bytes.readUInt32BE(at + 12),
       epoch: bytes.readUInt32BE(at + 16),
@@ -86,7 +86,7 @@ function readBatches(bytes: Buffer, { from, to, count }: { from: number; to: num
   let at = from;
   for (let i = 0; i < count; i++) {
     const end = at + 4 + (to - at < 4 ? 0 : bytes.readUInt32BE(at));
-    if (end > to) throw new RangeError('a batch goes on behind its frame');
+    if (end > to) throw new RangeError('a batch extends beyond its frame');
     batches.push(bytes.subarray(at + 4, end));
     at = end;
   }
@@ -109,7 +109,7 @@ export function encodeAnswers(answers: readonly PushAnswer[]): Buffer {
 
 /** Decodes responses. Throws RangeError on malformed input. */
 export function decodeAnswers(bytes: Buffer): PushAnswer[] {
-  if (bytes.length % ANSWER_BYTES !== 0) throw new RangeError(`${bytes.length} bytes are no answers`);
+  if (bytes.length % ANSWER_BYTES !== 0) throw new RangeError(`${bytes.length} bytes are not a whole number of responses`);
   const answers: PushAnswer[] = [];
   for (let at = 0; at < bytes.length; at += ANSWER_BYTES) {
     const segment = {
@@ -121,7 +121,7 @@ export function decodeAnswers(bytes: Buffer): PushAnswer[] {
     const reason = REASONS[kind - 1];
     if (kind === 0) answers.push({ kind: 'durable', ...segment });
     else if (reason) answers.push({ kind: 'refused', reason, ...segment });
-    else throw new RangeError(`an answer of kind ${kind}`);
+    else throw new RangeError(`unknown response kind ${kind}`);
   }
   return answers;
 }

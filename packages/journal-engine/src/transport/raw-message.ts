@@ -13,14 +13,14 @@ const VARINT_BYTES_MAX = 5;
 
 /** Writes the header into the first bytes of a message. The frame must be complete. */
 export function sealMessage(message: Buffer): Buffer {
-  assert(message.length >= MESSAGE_HEADER_BYTES, 'a message has room for its header');
+  assert(message.length >= MESSAGE_HEADER_BYTES, 'the message has space for its header');
   let length = message.length - MESSAGE_HEADER_BYTES;
   message[0] = FIELD;
   for (let i = 1; i < MESSAGE_HEADER_BYTES; i++) {
     message[i] = (length & 0x7f) | (i === VARINT_BYTES_MAX ? 0 : 0x80);
     length >>>= 7;
   }
-  assert(length === 0, 'the length of a message fits its five bytes');
+  assert(length === 0, 'the message length fits into five bytes');
   return message;
 }
 
@@ -35,5 +35,5 @@ export function openMessage(message: Buffer): Buffer {
     if (message.length - i - 1 !== length) break;
     return message.subarray(i + 1);
   }
-  throw new RangeError('a message that is not one field of bytes');
+  throw new RangeError('the message is not a single bytes field');
 }

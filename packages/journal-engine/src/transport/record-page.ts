@@ -24,7 +24,7 @@ export function encodePage(records: readonly StoredRecord[]): Buffer {
   const page = Buffer.allocUnsafe(runs.length * RUN_BYTES + recordBytes(records));
   let at = 0;
   for (const run of runs) at = writeRun(page, run, at);
-  assert(at === page.length, 'a page is as long as its records said');
+  assert(at === page.length, 'the page has the computed size');
   return page;
 }
 
@@ -60,11 +60,11 @@ function writeRun(page: Buffer, run: readonly StoredRecord[], start: number): nu
 export function decodePage(page: Buffer): StoredRecord[] {
   const records: StoredRecord[] = [];
   for (let at = 0; at < page.length; ) {
-    if (page.length - at < RUN_BYTES) throw new RangeError(`${page.length - at} bytes are no run of records`);
+    if (page.length - at < RUN_BYTES) throw new RangeError(`${page.length - at} bytes are too few for a run of records`);
     const end = at + 4 + page.readUInt32BE(at);
-    if (end > page.length || end < at + RUN_BYTES) throw new RangeError('a run of records goes on behind its page');
+    if (end > page.length || end < at + RUN_BYTES) throw new RangeError('a run of records extends beyond its page');
     if (crc32(page.subarray(at + 8, end)) !== page.readUInt32BE(at + 4))
-      throw new RangeError('a run of records is not what was sent: its checksum differs');
+      throw new RangeError('a run of records is corrupt: its checksum differs');
     readRun(page, { start: at, end }, records);
     at = end;
   }

@@ -57,9 +57,9 @@ function parse(bytes: Buffer, kinds: ReadonlySet<string>): object {
   try {
     value = JSON.parse(bytes.toString());
   } catch (cause) {
-    throw new RangeError('no JSON between journal nodes', { cause });
+    throw new RangeError('a message between journal nodes is not valid JSON', { cause });
   }
   const kind = (value as { kind?: unknown } | null)?.kind; // any JSON value
-  if (typeof kind !== 'string' || !kinds.has(kind)) throw new RangeError(`nothing of this version is of kind ${kind}`);
+  if (typeof kind !== 'string' || !kinds.has(kind)) throw new RangeError(`unknown message kind ${kind}`);
   return value as object; // it has a kind, so it is an object
 }

@@ -32,5 +32,5 @@ assert(LARGEST_RECORD_BYTES < RPC_LIMITS.appendBytesMax, 'the largest record can
 assert(LARGEST_RECORD_BYTES < RPC_LIMITS.pageBytesMax, 'the largest record can be read, with its key and tags');
 assert(
   Math.max(RPC_LIMITS.appendBytesMax, RPC_LIMITS.pageBytesMax) < RPC_LIMITS.messageBytesMax,
-  'what may be appended or read at once fits into a message',
+  'the largest append and the largest page fit into a message',
 );

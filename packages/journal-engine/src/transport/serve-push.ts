@@ -23,7 +23,7 @@ export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServeP
   const flush = () => {
     const answers = gathered;
     gathered = [];
-    assert(answers.length > 0, 'a message carries an answer: an empty one is a welcome');
+    assert(answers.length > 0, 'only the welcome message is empty');
     if (state === 'open') call.write(encodeAnswers(answers));
   };
   const sink = replicas.accept(to, (answers) => {

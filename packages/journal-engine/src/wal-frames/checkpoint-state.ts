@@ -25,7 +25,7 @@ export function encodeCheckpointState(segments: readonly DurableSegment[]): Buff
   const frame = writer.finish();
   assert(
     frame.length === 4 + segments.length * SEGMENT_BYTES,
-    'a segment takes the bytes that its reader counts for it',
+    'the checkpoint frame has the computed size',
   );
   return frame;
 }

@@ -21,7 +21,7 @@ export function encodeFences(fences: readonly ReplicaFence[]): Buffer {
   for (const { shardUid, epoch, fencedEpoch, baseOffset } of fences)
     writer.u32(shardUid).u32(epoch).u32(fencedEpoch).u64(baseOffset);
   const frame = writer.finish();
-  assert(frame.length === 4 + fences.length * FENCE_BYTES, 'a fence takes the bytes that its reader counts for it');
+  assert(frame.length === 4 + fences.length * FENCE_BYTES, 'the fence frame has the computed size');
   return frame;
 }
 

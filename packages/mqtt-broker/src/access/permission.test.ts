@@ -31,7 +31,7 @@ describe('permission from an authorizer that fails', () => {
     await clock.advance(10_000);
     expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
     expect(lines.slice(20)).toEqual([
-      expect.stringContaining('lines were left out'),
+      expect.stringContaining('lines were suppressed'),
       expect.stringContaining('did not answer'),
     ]);
   });

@@ -7,7 +7,7 @@ it('names the package that is missing, and how it gets there', async () => {
   await expect(loading).rejects.toMatchObject({
     code: 'CLIENT_MISSING',
     message:
-      'this storage needs the package ioredis, which is not installed: run `npm install "ioredis@^6"` in the folder of the program or in one above it, and start again',
+      'this storage needs the package ioredis, which is not installed: run `npm install "ioredis@^6"` in the directory of the program or in a parent directory, and restart',
   });
 });
 

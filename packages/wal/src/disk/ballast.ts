@@ -26,7 +26,7 @@ export class Ballast {
   #state: 'unknown' | 'held' | 'zeros' | 'given-up' = 'unknown';
 
   constructor(options: BallastOptions, deps: { readonly disk: Disk; readonly logger: Logger }) {
-    assert(options.bytes >= 0, 'a ballast has a size, which may be 0');
+    assert(options.bytes >= 0, 'the ballast size is not negative');
     this.#options = options;
     this.#deps = deps;
   }
@@ -54,7 +54,7 @@ export class Ballast {
       }
       this.#state = 'held';
     } catch (error) {
-      this.#deps.logger.debug({ path, error: errorMessage(error) }, 'no ballast is held');
+      this.#deps.logger.debug({ path, error: errorMessage(error) }, 'the ballast cannot be allocated');
       await this.giveUp();
     }
   }

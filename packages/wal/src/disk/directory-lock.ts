@@ -64,7 +64,7 @@ export async function contendForDirectory(directory: string): Promise<DiskLock> 
   const start = await startOf(process.pid);
   // Names are never reused, so removing a dead process's file cannot affect a live process.
   const name = `LOCK-${process.pid}-${start === 'gone' ? 0 : start}-${await bootId()}-${count++}`;
-  assert(parseHolder(name)?.pid === process.pid, 'others can read who holds the directory');
+  assert(parseHolder(name)?.pid === process.pid, 'the lock file name can be parsed');
   const release = await makeOwnFile(directory, name);
   const dead: string[] = [];
   try {

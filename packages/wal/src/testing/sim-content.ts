@@ -31,7 +31,7 @@ export class SimContent {
 
   write(bytes: Uint8Array, position: number): void {
     if (bytes.length === 0) return;
-    assert(position >= 0, 'a file begins at 0');
+    assert(position >= 0, 'the write position is not negative');
     const end = position + bytes.length;
     this.#cached = grown(this.#cached, end);
     this.#cached.set(bytes, position);
@@ -40,7 +40,7 @@ export class SimContent {
   }
 
   truncate(bytes: number): void {
-    assert(bytes >= 0, 'a file has no less than 0 bytes');
+    assert(bytes >= 0, 'the file size is not negative');
     this.#cached = grown(this.#cached, bytes);
     if (bytes < this.#cachedBytes) {
       this.#cached.fill(0, bytes, this.#cachedBytes);
@@ -87,7 +87,7 @@ export class SimContent {
     const from = sector * SECTOR_BYTES;
     const to = Math.min(from + SECTOR_BYTES, this.#cached.length);
     if (from >= to) return;
-    assert(to <= this.#cached.length, 'only what was written reaches the medium');
+    assert(to <= this.#cached.length, 'only cached bytes reach the medium');
     this.#stored = grown(this.#stored, to);
     this.#cached.copy(this.#stored, from, from, to);
   }

@@ -90,7 +90,7 @@ export class SimDisk implements Disk {
 
   /** Fails all operations after this many more, until crash() or kill(). */
   haltAfter(operations: number): void {
-    assert(operations >= 0, 'what has taken place is not taken back');
+    assert(operations >= 0, 'the operation count is not negative');
     this.#haltsAfter = this.#operations + operations;
   }
 

@@ -128,7 +128,7 @@ export class JournalOracle {
     for (const segment of segments) assert(segment.epoch <= epoch, `${name} has a segment of epoch ${segment.epoch}`);
     let end: number | undefined;
     for (const segment of segments) {
-      assert(end === undefined || segment.base === end, `${name} has ${segment.base} behind ${end}`);
+      assert(end === undefined || segment.base === end, `${name} has a segment at ${segment.base} after one that ends at ${end}`);
       end = segment.end ?? segment.base;
       const nodes = new Set(segment.replicas.map(({ node }) => node));
       // While a segment is being closed, its replica set may contain both a lost disk and that disk's replacement.
@@ -145,7 +145,7 @@ export class JournalOracle {
       const isSafe = segment.replicas.length >= ackQuorum(replication);
       assert(isSafe, `${name} was compacted into ${merged}, on ${segment.replicas.length} disks`);
     }
-    assert(logStart >= (this.#logStarts.get(name) ?? 0), `${name} begins at ${logStart} again`);
+    assert(logStart >= (this.#logStarts.get(name) ?? 0), `the log start of ${name} decreased to ${logStart}`);
     this.#logStarts.set(name, logStart);
   }
 
@@ -157,16 +157,16 @@ export class JournalOracle {
     const { replicator } = engine.replication;
     for (const { writer, store } of engine.disks.all) {
       assert(writer.budget.inflightBytes <= inflightBytesMax + appendBytesMax, 'more in flight than the budget');
-      assert(writer.budget.inflightBytes >= 0, 'the account of what is in flight is kept');
-      assert(store.pendingBytes <= replicaBytesMax + appendBytesMax, 'copies wait for more than the budget');
+      assert(writer.budget.inflightBytes >= 0, 'the in-flight byte count is not negative');
+      assert(store.pendingBytes <= replicaBytesMax + appendBytesMax, 'the pending replica bytes exceed the budget');
     }
     for (const { owedBytes } of replicator.pushes) {
-      assert(owedBytes >= 0, 'the account of a follower is kept');
+      assert(owedBytes >= 0, 'the unacknowledged byte count is not negative');
       const owedMax = followerBytesMax + inflightBytesMax + appendBytesMax;
-      assert(owedBytes <= owedMax, 'a follower owes more than the budget');
+      assert(owedBytes <= owedMax, 'the follower lag exceeds the budget');
     }
     for (const { log } of engine.shards.all()) {
-      assert(log.logStart <= log.committedEnd, `${log.id} begins behind its end`);
+      assert(log.logStart <= log.committedEnd, `the log start of ${log.id} exceeds its end`);
       for (const { corrupt, fileName } of log.segments) assert(corrupt.length === 0, `${fileName} is damaged`);
     }
   }

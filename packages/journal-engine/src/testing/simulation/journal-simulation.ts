@@ -249,7 +249,7 @@ class JournalSimulation {
       for (const why of node.running?.engine.replication.queue.lost.values() ?? [])
         this.#violate(new AssertionFailure(why));
     }
-    if (this.#network.tooLarge > 0) this.#violate(new AssertionFailure('a stream is given a message it cannot take'));
+    if (this.#network.tooLarge > 0) this.#violate(new AssertionFailure('a message exceeds the size limit of its stream'));
     const sweeping = this.#oracle.checks % SWEEP_STEPS === 0 ? this.#prng.pick(this.#nodes) : undefined;
     sweeping?.running?.engine.replication.removal.sweep().catch(() => {}); // metadata errors and crashes are expected
     try {
@@ -336,7 +336,7 @@ class JournalSimulation {
       await this.#pass(500);
     }
     if (this.#violation === undefined)
-      this.#violate(new AssertionFailure(`all heals and nothing works again: ${this.#describeState()}`));
+      this.#violate(new AssertionFailure(`the cluster did not recover after healing: ${this.#describeState()}`));
   }
 
   /** Waits until compaction has removed all superseded records, even in idle shards. */
@@ -344,7 +344,7 @@ class JournalSimulation {
     const untilMs = this.#world.nowMs + COMPACTION_MS;
     while (!this.#isCompacted() && this.#violation === undefined) {
       if (this.#world.nowMs >= untilMs)
-        this.#violate(new AssertionFailure(`what was replaced stays: ${this.#describeState()}`));
+        this.#violate(new AssertionFailure(`superseded records were not compacted: ${this.#describeState()}`));
       await this.#pass(500);
     }
   }

@@ -72,7 +72,7 @@ export class JournalVerdict {
     for (;;) {
       const unlisted = await this.#unlistedFiles();
       if (unlisted.length === 0 || this.#run.hasFailed()) return;
-      if (this.#run.nowMs() >= untilMs) this.#run.violate(new AssertionFailure(`files stay: ${unlisted.join(', ')}`));
+      if (this.#run.nowMs() >= untilMs) this.#run.violate(new AssertionFailure(`unlisted files remain: ${unlisted.join(', ')}`));
       await this.#run.pass(500);
     }
   }
@@ -111,7 +111,7 @@ export class JournalVerdict {
     await this.#run.pass(COMPACTION_VISIBLE_MS);
     const again = await this.#run.awaited(this.#deps.clients.readAll(shard));
     const replaced = again && this.#replacedIn(shard, again);
-    this.#run.guard(() => assert(!replaced, `${shard} still has what replaced ${replaced} and what was replaced`));
+    this.#run.guard(() => assert(!replaced, `${shard} still has superseded records of ${replaced}`));
   }
 
   /** Returns a key that appears more than once in the compacted segment. */

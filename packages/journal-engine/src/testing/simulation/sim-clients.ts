@@ -200,7 +200,7 @@ export class SimClients {
     }
     const code = answer.kind === 'error' ? answer.error.code : undefined;
     const isFault = code === 'SEQUENCE_GAP' || code === 'PRODUCER_FENCED';
-    assert(!isFault, `a producer that repeats itself was told ${code}`);
+    assert(!isFault, `a retrying producer got ${code}`);
     const kind = answer.kind === 'error' && answer.error.next !== 'unknown' ? 'refused' : 'unknown';
     this.calls[kind]++;
     return { kind };
@@ -260,7 +260,7 @@ export class SimClients {
 
   #history(shard: ShardId): ShardHistory {
     const history = this.#histories.get(shard);
-    assert(history, 'clients use the shards there are');
+    assert(history, 'clients use only existing shards');
     return history;
   }
 }

@@ -35,7 +35,7 @@ export class SimMeta {
         await hop();
         const result = await act(...args);
         await hop();
-        if (this.#prng.chance(this.answerLoss)) throw new JournalError('UNAVAILABLE', 'the answer of meta was lost');
+        if (this.#prng.chance(this.answerLoss)) throw new JournalError('UNAVAILABLE', 'the metadata response was lost');
         return result;
       };
     };
@@ -58,7 +58,7 @@ export class SimMeta {
     await this.#world.passed(0.2 - Math.log(1 - this.#prng.next()) * 0.5, { host, life, source: 'wire' });
     if (!this.#unreachable.has(host.id)) return;
     await this.#world.passed(20, { host, life, source: 'wire' });
-    throw new JournalError('UNAVAILABLE', 'meta cannot be reached from this node');
+    throw new JournalError('UNAVAILABLE', 'the metadata service is unreachable from this node');
   }
 }
 

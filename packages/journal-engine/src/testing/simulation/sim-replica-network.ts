@@ -125,7 +125,7 @@ export class SimReplicaNetwork {
     const { world } = this.#deps;
     const { life } = host;
     return new Promise((resolve, reject) => {
-      const fire = () => reject(new JournalError('UNAVAILABLE', 'the simulated network had no answer'));
+      const fire = () => reject(new JournalError('UNAVAILABLE', 'the simulated request timed out'));
       world.schedule(timeoutMs, { host, source: 'timer', fire });
       this.#deliver(host.id, to.node, () => {
         const service = this.#services.get(to.node);

@@ -74,7 +74,7 @@ export class SimWriters {
       if (!written) continue;
       const { writer, epoch, ifEnd } = written;
       const before = lives.get(writer) ?? 0;
-      assert(epoch >= before, `writer ${writer} of epoch ${epoch} wrote ${offset}, behind epoch ${before}`);
+      assert(epoch >= before, `writer ${writer} of epoch ${epoch} wrote ${offset} after epoch ${before}`);
       lives.set(writer, epoch);
       assert(ifEnd === undefined || ifEnd === offset, `${offset} was to be written at ${ifEnd} or not at all`);
     }
@@ -108,7 +108,7 @@ export class SimWriters {
       if (answer.kind === 'answer') this.calls.written++;
       if (isRefused(answer, 'END_MOVED')) this.calls.moved++;
       if (!isRefused(answer, 'CLAIM_FENCED')) continue;
-      assert(next === 'there', `${claim.writer} of epoch ${claim.epoch} was refused, and nobody follows it`);
+      assert(next === 'there', `${claim.writer} of epoch ${claim.epoch} was fenced without a successor`);
       this.calls.fenced++;
       return;
     }
