@@ -14,15 +14,31 @@ export function registerJournalMetrics(metrics: MetricsRegistry, engine: Journal
   counter('journal_rolls_total', 'Segment rolls of unreplicated shards.', () => roller.rolls);
   counter('journal_moved_shards_total', 'Shards moved to another disk of this node.', () => mover.moved);
   counter('journal_compactions_total', 'Shards compacted.', () => compactor.compactions);
-  counter('journal_scrubbed_bytes_total', 'Bytes of closed segments verified by the scrubber.', () => scrubber.scrubbedBytes);
+  counter(
+    'journal_scrubbed_bytes_total',
+    'Bytes of closed segments verified by the scrubber.',
+    () => scrubber.scrubbedBytes,
+  );
   counter('journal_scrub_passes_total', 'Completed scrubber passes over all closed segments.', () => scrubber.passes);
-  counter('journal_scrub_repairs_total', 'Corrupt segments replaced from another replica.', () => segmentRepair.repaired);
+  counter(
+    'journal_scrub_repairs_total',
+    'Corrupt segments replaced from another replica.',
+    () => segmentRepair.repaired,
+  );
   gauge('journal_corrupt_ranges', 'Known corrupt offset ranges.', () => segmentRepair.corruptRanges);
-  gauge('journal_lost_ranges', 'Corrupt offset ranges that no reachable disk has intact.', () => segmentRepair.lostRanges);
+  gauge(
+    'journal_lost_ranges',
+    'Corrupt offset ranges that no reachable disk has intact.',
+    () => segmentRepair.lostRanges,
+  );
   registerReplicationMetrics(metrics, engine.replication);
   const { tierer, tiered } = engine;
   if (!tierer) return;
-  counter('journal_tier_uploaded_bytes_total', 'Bytes of segments uploaded to the object store and verified.', () => tierer.uploadedBytes);
+  counter(
+    'journal_tier_uploaded_bytes_total',
+    'Bytes of segments uploaded to the object store and verified.',
+    () => tierer.uploadedBytes,
+  );
   counter('journal_tier_fetched_bytes_total', 'Bytes read from the object store.', () => tiered.fetchedBytes);
   counter('journal_tier_failures_total', 'Failed tiering rounds and uploads; they are retried.', () => tierer.failures);
   gauge('journal_tier_pending_bytes', 'Bytes of segments that are due for upload.', () => tierer.pendingBytes);
@@ -124,12 +140,12 @@ function registerReplicationMetrics(metrics: MetricsRegistry, replication: NodeR
     'Shards with committed records that no reachable disk has; each is retried once a minute.',
     () => queue.lost.size,
   );
+  counter('journal_replicated_rolls_total', 'Segment rolls of replicated shards.', () => replicator.rolls);
   counter(
-    'journal_replicated_rolls_total',
-    'Segment rolls of replicated shards.',
-    () => replicator.rolls,
+    'journal_repaired_segments_total',
+    'Replicas re-created by this node as the auditor.',
+    () => auditor.repaired,
   );
-  counter('journal_repaired_segments_total', 'Replicas re-created by this node as the auditor.', () => auditor.repaired);
 }
 
 const sum = (numbers: readonly number[]) => numbers.reduce((total, each) => total + each, 0);

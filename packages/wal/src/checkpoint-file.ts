@@ -89,7 +89,10 @@ export function parseCheckpoint(bytes: Buffer, path: string): Checkpoint {
   const reader = new ByteReader(bytes, 8);
   const version = reader.u32();
   if (version !== VERSION) {
-    throw new WalError('FORMAT_VERSION', `${path} has format version ${version}; this program supports only ${VERSION}`);
+    throw new WalError(
+      'FORMAT_VERSION',
+      `${path} has format version ${version}; this program supports only ${VERSION}`,
+    );
   }
   const needed = {
     firstFile: reader.u32(),

@@ -4,7 +4,10 @@ import { SyncFailure } from './disk/sync-failure.js';
 export const WAL_ERRORS = {
   INVALID_ARGUMENT: { next: 'never', when: 'an option or an argument is outside its valid range' },
   PAYLOAD_TOO_LARGE: { next: 'never', when: 'one frame carries more than `payloadBytesMax`' },
-  OVERLOADED: { next: 'later', when: 'more than `pendingBytesMax` bytes are waiting for the disk; retry when some have become durable' },
+  OVERLOADED: {
+    next: 'later',
+    when: 'more than `pendingBytesMax` bytes are waiting for the disk; retry when some have become durable',
+  },
   DISK_FULL: {
     next: 'later',
     when: 'no disk space or file descriptor is available; the frame was discarded and its sequence is reused. Free some and retry',
@@ -18,7 +21,10 @@ export const WAL_ERRORS = {
     next: 'unknown',
     when: 'a write or sync failed; nothing is accepted until the log is reopened',
   },
-  DIRECTORY_IN_USE: { next: 'never', when: 'another process has locked the directory; stop it or use another directory' },
+  DIRECTORY_IN_USE: {
+    next: 'never',
+    when: 'another process has locked the directory; stop it or use another directory',
+  },
   CLOSED: { next: 'never', when: 'the log was closed' },
 } as const satisfies ErrorCatalogue;
 

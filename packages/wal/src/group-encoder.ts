@@ -29,7 +29,10 @@ export class GroupEncoder {
   /** Returns the buffers to write at the given file and position. */
   encode(frames: readonly FrameToWrite[], location: { generation: number; position: number }): Uint8Array[] {
     const { generation } = location;
-    assert(generation > 0 && location.position % FRAME_ALIGNMENT === 0, 'a frame starts at an aligned position in a numbered file');
+    assert(
+      generation > 0 && location.position % FRAME_ALIGNMENT === 0,
+      'a frame starts at an aligned position in a numbered file',
+    );
     const scratch = this.#reserve(frames);
     const parts: Uint8Array[] = [];
     let position = location.position;

@@ -23,8 +23,14 @@ export class WalMetrics {
   constructor(registry: MetricsRegistry = nullMetrics, name: string, read: () => WalReadings) {
     const prefix = name === '' ? 'wal' : `${name}_wal`;
     registry.counter({ name: `${prefix}_frames_total`, help: 'Frames that became durable' }, () => this.#frames);
-    registry.counter({ name: `${prefix}_bytes_total`, help: 'Bytes of the frames that became durable' }, () => this.#bytes);
-    registry.counter({ name: `${prefix}_groups_total`, help: 'Group commits, each one write and one sync' }, () => this.#groups);
+    registry.counter(
+      { name: `${prefix}_bytes_total`, help: 'Bytes of the frames that became durable' },
+      () => this.#bytes,
+    );
+    registry.counter(
+      { name: `${prefix}_groups_total`, help: 'Group commits, each one write and one sync' },
+      () => this.#groups,
+    );
     registry.gauge({ name: `${prefix}_pending_bytes`, help: 'Bytes not yet durable' }, () => read().pendingBytes);
     registry.gauge({ name: `${prefix}_files`, help: 'Files that a replay would read' }, () => read().files);
     registry.gauge({ name: `${prefix}_refusing`, help: '1 while appends are rejected' }, () => read().refusing);

@@ -246,7 +246,10 @@ export class Wal {
       const { kind, group, cause } = outcome;
       const error = kind === 'full' ? this.#refuseUntilThereIsSpace(cause) : this.#fail(cause, errorMessage(cause));
       const refused = this.#pending.abandon(group);
-      assert(refused.length === this.#nextSequence - this.#durableSequence, 'all frames that are not durable are rejected');
+      assert(
+        refused.length === this.#nextSequence - this.#durableSequence,
+        'all frames that are not durable are rejected',
+      );
       // These sequences were never durable, so they are reused.
       if (kind === 'full') this.#nextSequence = this.#durableSequence;
       this.#settle(refused, error);

@@ -32,7 +32,8 @@ function tagBytes(tags: readonly string[]): number {
   let bytes = 0;
   for (const tag of tags) {
     const length = Buffer.byteLength(tag);
-    if (length > TAG_BYTES_MAX) throw new StorageError('INVALID_ARGUMENT', `a tag has ${length} bytes; the maximum is 65535`);
+    if (length > TAG_BYTES_MAX)
+      throw new StorageError('INVALID_ARGUMENT', `a tag has ${length} bytes; the maximum is 65535`);
     bytes += 2 + length;
   }
   return bytes;

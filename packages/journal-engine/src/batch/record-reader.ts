@@ -54,7 +54,8 @@ export class RecordReader {
 
   #take(bytes: number): number {
     const at = this.#at;
-    if (at + bytes > this.#end) throw new RangeError(`a record extends ${at + bytes - this.#end} bytes beyond the end of the input`);
+    if (at + bytes > this.#end)
+      throw new RangeError(`a record extends ${at + bytes - this.#end} bytes beyond the end of the input`);
     this.#at = at + bytes;
     return at;
   }

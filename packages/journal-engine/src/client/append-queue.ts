@@ -77,7 +77,9 @@ export class AppendQueue {
   /** The age of the oldest pending append and the last known reason for the delay. */
   get waiting(): { readonly sinceMs: number; readonly why: string } | undefined {
     const oldest = this.#sent[0] ?? this.#waiting[0];
-    return oldest && { sinceMs: oldest.createdMs, why: this.#lastError?.message ?? 'its journal node does not respond' };
+    return (
+      oldest && { sinceMs: oldest.createdMs, why: this.#lastError?.message ?? 'its journal node does not respond' }
+    );
   }
 
   /**

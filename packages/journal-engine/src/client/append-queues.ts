@@ -122,7 +122,10 @@ export class AppendQueues {
 
   #refusalOf(bytes: number): StorageError | undefined {
     if (bytes > RPC_LIMITS.appendBytesMax)
-      return new StorageError('RECORD_TOO_LARGE', `an append has ${bytes} bytes; the maximum is ${RPC_LIMITS.appendBytesMax}`);
+      return new StorageError(
+        'RECORD_TOO_LARGE',
+        `an append has ${bytes} bytes; the maximum is ${RPC_LIMITS.appendBytesMax}`,
+      );
     const { pendingBytesMax } = this.#options;
     if (this.#pendingBytes === 0 || this.#pendingBytes + bytes <= pendingBytesMax) return undefined;
     return new StorageError(

@@ -54,7 +54,8 @@ export class NodeConnections {
     if (open?.append.isUp) return open;
     await this.#refresh();
     const found = this.#known.find((known) => known.node === node);
-    if (!found) throw new StorageError('UNAVAILABLE', `journal node ${node} is not registered; check that it is running`);
+    if (!found)
+      throw new StorageError('UNAVAILABLE', `journal node ${node} is not registered; check that it is running`);
     return this.#open(found);
   }
 

@@ -23,7 +23,8 @@ export function rejectIfMoved<Response>(
     const check = async () => {
       const moved = await hasMoved();
       if (state === 'over') return;
-      if (moved) reject(new StorageError('UNAVAILABLE', 'the node does not respond, and the shard has moved to another node'));
+      if (moved)
+        reject(new StorageError('UNAVAILABLE', 'the node does not respond, and the shard has moved to another node'));
       else scheduleCheck();
     };
     scheduleCheck();

@@ -191,7 +191,10 @@ export class RemoteShardStorage extends ShardStorage {
 
   #register(metrics: MetricsRegistry): void {
     metrics.gauge(
-      { name: 'journal_remote_pending_bytes', help: 'Bytes of appends to remote journal nodes that are accepted but not yet settled.' },
+      {
+        name: 'journal_remote_pending_bytes',
+        help: 'Bytes of appends to remote journal nodes that are accepted but not yet settled.',
+      },
       () => this.#queues.pendingBytes,
     );
     metrics.gauge(

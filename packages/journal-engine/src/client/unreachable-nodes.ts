@@ -37,10 +37,7 @@ const FAILED_PROBES_MIN = 3;
 const SILENT_MS = 4_000;
 const LEASE_MS = 15_000;
 
-assert(
-  FAILED_PROBES_MIN * PROBE_INTERVAL_MS > PROBE_TIMEOUT_MS,
-  'at least one probe starts after a process pause',
-);
+assert(FAILED_PROBES_MIN * PROBE_INTERVAL_MS > PROBE_TIMEOUT_MS, 'at least one probe starts after a process pause');
 
 export class UnreachableNodes {
   readonly #deps: UnreachableNodesDeps;
@@ -92,7 +89,10 @@ export class UnreachableNodes {
     if (!(await this.#reachesMostWithout(node))) return;
     const lease = await renewer.acquire();
     await meta.put(JOURNAL_KEYS.unreachedBy(node, client), Buffer.from(`${nodeId ?? ''}`), { lease });
-    logger.warn({ otherNode: node }, 'a journal node is unreachable from this node; its shards will move to other nodes');
+    logger.warn(
+      { otherNode: node },
+      'a journal node is unreachable from this node; its shards will move to other nodes',
+    );
   }
 
   /** Returns whether this client reaches a majority of the nodes, without probing the silent one again. */

@@ -83,6 +83,8 @@ async function withStorageErrors<T>(ask: () => Promise<T>): Promise<T> {
   } catch (error) {
     if (error instanceof JournalError && error.code === 'CORRUPT')
       throw new StorageError('FAILED', error.message, { cause: error });
-    throw new StorageError('UNAVAILABLE', `the metadata service did not respond: ${errorMessage(error)}; retry`, { cause: error });
+    throw new StorageError('UNAVAILABLE', `the metadata service did not respond: ${errorMessage(error)}; retry`, {
+      cause: error,
+    });
   }
 }

@@ -36,7 +36,9 @@ export class CrashDetector {
     if (this.#state !== 'idle' || !this.#deps.transport.isDown) return;
     this.#state = 'looking';
     void this.#probeAll()
-      .catch((error: unknown) => this.#deps.logger.debug(`cannot check for crashed journal nodes: ${errorMessage(error)}`))
+      .catch((error: unknown) =>
+        this.#deps.logger.debug(`cannot check for crashed journal nodes: ${errorMessage(error)}`),
+      )
       .then(() => {
         assert(this.#state !== 'idle', 'one probe runs at a time');
         const isDue = this.#state === 'looking, and once more';

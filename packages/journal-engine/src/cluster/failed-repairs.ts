@@ -26,8 +26,7 @@ interface Failure {
  */
 const DAMAGED_PAUSE_MS = 60_000;
 
-const ADVICE =
-  'start the nodes that are down, or stop one of these nodes and restore the file from a backup';
+const ADVICE = 'start the nodes that are down, or stop one of these nodes and restore the file from a backup';
 
 export class FailedRepairs {
   readonly #deps: { readonly clock: Clock; readonly logger: Logger };

@@ -60,7 +60,7 @@ const ROUNDS_BETWEEN_SWEEPS = 800;
 /** Takeover requests deleted concurrently, so that they share the syncs of the metadata service. */
 const DELETE_CONCURRENCY = 128;
 /** The name of the heartbeat in log messages. */
-const ROUND = "the journal heartbeat";
+const ROUND = 'the journal heartbeat';
 const LOCAL_READ = { consistency: 'serializable' } as const;
 
 export class NodeHeartbeat {

@@ -320,7 +320,10 @@ export class NodeReplication {
     if (this.replicator.lead(handle, taken.open.replicas) === 'deposed') return;
     const { log } = handle;
     const { epoch } = taken.open;
-    logger.info({ shard: log.id, epoch, end: log.committedEnd, disk: disk.directory }, 'this node is now the writer of the shard');
+    logger.info(
+      { shard: log.id, epoch, end: log.committedEnd, disk: disk.directory },
+      'this node is now the writer of the shard',
+    );
     if (disk.state.failed) this.replicator.resign(log);
   }
 }

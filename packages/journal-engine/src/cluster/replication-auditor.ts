@@ -220,7 +220,10 @@ export class Auditor {
       isSameRecord(found.record, segment) &&
       (await this.#deps.registry.copies.swap(uid, found, { replicas: [] }))
     )
-      this.#deps.logger.warn({ shard: name, epoch: segment.epoch }, 'all replicas of a segment are lost; it remains in the object store');
+      this.#deps.logger.warn(
+        { shard: name, epoch: segment.epoch },
+        'all replicas of a segment are lost; it remains in the object store',
+      );
   }
 
   /** Removes replicas from draining nodes if the replica target has dropped since those replicas were created. */

@@ -22,7 +22,10 @@ export async function findDirectories(options: ResolvedJournalOptions, disk: Dis
   const targets = options.directories.map((directory) => ({ directory }));
   const open = async ({ directory }: { readonly directory: string }) => {
     if (options.missingDirectories === 'refused' && !(await disk.exists(directory)))
-      throw new JournalError('DISK_MISSING', `${directory} does not exist: mount its disk, or create the directory for a new disk`);
+      throw new JournalError(
+        'DISK_MISSING',
+        `${directory} does not exist: mount its disk, or create the directory for a new disk`,
+      );
     return await openJournalDirectory(disk, directory, options);
   };
   const { opened: directories, failed } = await openEach(targets, open, ({ lock }) => lock.release());

@@ -328,7 +328,11 @@ function parse(key: string, value: Buffer): object {
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
 
 const unreadable = (key: string, cause?: unknown) =>
-  new JournalError('CORRUPT', `the metadata record ${key} cannot be read; it may have been written by another version`, { cause });
+  new JournalError(
+    'CORRUPT',
+    `the metadata record ${key} cannot be read; it may have been written by another version`,
+    { cause },
+  );
 
 function tenDigits(value: number): string {
   assert(value >= 0 && value < 10 ** 10, 'a number in a key has at most ten digits, so that keys sort', value);

@@ -248,16 +248,16 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
 const R = RANGES;
 assert(R.batchBytes.standard < R.compactSegmentBytes.standard, 'a segment holds many batches');
 assert(R.compactSegmentBytes.standard < R.segmentBytes.standard, 'compacted shards have smaller segments');
-assert(
-  R.flushBytes.standard < R.unwrittenBytesMax.standard,
-  'a flush starts before appends are rejected',
-);
+assert(R.flushBytes.standard < R.unwrittenBytesMax.standard, 'a flush starts before appends are rejected');
 assert(R.flushIntervalMs.standard < R.checkpointIntervalMs.standard, 'flushes are more frequent than checkpoints');
 assert(R.walFileBytes.standard <= R.checkpointBytes.standard, 'a checkpoint releases at least one WAL file');
 assert(R.followerBytesMax.standard <= R.replicaBytesMax.standard, 'a follower can buffer the backlog of one writer');
 assert(R.tendIntervalMs.standard < R.followerSilenceMs.standard, 'followers are checked more often than they time out');
 assert(R.followerSilenceMs.standard < R.degradedMs.standard, 'a follower is dropped before its segment rolls');
-assert(R.livenessMs.standard < R.repairGraceMs.standard, 'a shard gets a new writer before its replicas are re-created');
+assert(
+  R.livenessMs.standard < R.repairGraceMs.standard,
+  'a shard gets a new writer before its replicas are re-created',
+);
 
 /** Applies the defaults. Throws INVALID_OPTION for a value that is out of range. */
 export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOptions {

@@ -128,7 +128,8 @@ export class Takeover {
     if (bumped?.record.writer?.token !== this.#writer.token) return undefined;
     const segments = (await registry.segmentsOf(bumped.record.uid)).map(({ record }) => record);
     const last = segments.at(-1);
-    if (last?.state !== 'open') throw new JournalError('CORRUPT', `shard ${this.#name} has no open segment in the metadata`);
+    if (last?.state !== 'open')
+      throw new JournalError('CORRUPT', `shard ${this.#name} has no open segment in the metadata`);
     const closing = { bumped, segments, last, present: last.replicas.length };
     return last.replicas.length < (bumped.record.replication ?? 1) ? await this.#widen(closing) : closing;
   }
@@ -147,7 +148,10 @@ export class Takeover {
     const canGrow = last.replicas.length >= ackQuorum(replication) && last.votes !== 'all';
     const added = canGrow ? placeAdded(last.replicas, { chosen, known, count: replication }) : [];
     const replicas = [...last.replicas, ...added];
-    assert(added.length === 0 || replicas.length <= replication, 'the fence quorum overlaps the acknowledgement quorum');
+    assert(
+      added.length === 0 || replicas.length <= replication,
+      'the fence quorum overlaps the acknowledgement quorum',
+    );
     const present = countRegistered(replicas, known);
     if (added.length === 0) return { ...closing, present };
     const wide = { ...last, replicas };
@@ -337,7 +341,10 @@ export class Takeover {
   async #pause(): Promise<void> {
     await pause(this.#deps.clock, this.#deps.retryMs);
     if (++this.#pauses < PAUSES_MAX || !this.#deps.isBlockingOthers()) return;
-    throw new JournalError('UNAVAILABLE', `shard ${this.#name} is waiting for disks or nodes; other shards are taken over first`);
+    throw new JournalError(
+      'UNAVAILABLE',
+      `shard ${this.#name} is waiting for disks or nodes; other shards are taken over first`,
+    );
   }
 }
 

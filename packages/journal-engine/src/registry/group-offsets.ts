@@ -222,7 +222,10 @@ export class GroupOffsets {
 
   #assertCapacity(changes: number): void {
     if (this.#pendingChanges + changes > PENDING_MAX)
-      throw new StorageError('OVERLOADED', `${this.#pendingChanges} consumer group changes are waiting for the metadata service`);
+      throw new StorageError(
+        'OVERLOADED',
+        `${this.#pendingChanges} consumer group changes are waiting for the metadata service`,
+      );
   }
 
   #lastStage(): Stage {

@@ -9,5 +9,7 @@ export function toStorageError(cause: unknown): StorageError {
     return new StorageError('CLAIM_FENCED', `another process has claimed the journal: ${cause.message}`, { cause });
   if (cause instanceof MetaError && (cause.code === 'TOO_LARGE' || cause.code === 'INVALID'))
     return new StorageError('INVALID_ARGUMENT', `the metadata service rejected the data: ${cause.message}`, { cause });
-  return new StorageError('UNAVAILABLE', `the metadata service did not respond: ${errorMessage(cause)}; retry`, { cause });
+  return new StorageError('UNAVAILABLE', `the metadata service did not respond: ${errorMessage(cause)}; retry`, {
+    cause,
+  });
 }

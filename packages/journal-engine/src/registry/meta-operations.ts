@@ -69,6 +69,8 @@ export async function withMetaErrors<T>(act: () => Promise<T>): Promise<T> {
     if (error instanceof JournalError || error instanceof StorageError) throw error;
     if (error instanceof MetaError && error.code === 'FENCED') throw toStorageError(error);
     const code = (error as Partial<CodedError>).code ?? 'no code'; // any thrown value
-    throw new JournalError('UNAVAILABLE', `the metadata service did not respond (${code}): ${errorMessage(error)}`, { cause: error });
+    throw new JournalError('UNAVAILABLE', `the metadata service did not respond (${code}): ${errorMessage(error)}`, {
+      cause: error,
+    });
   }
 }

@@ -66,8 +66,7 @@ export async function surveyDisk(
   const replica = { node, incarnation };
   const log = await SalvagedLog.read(disk, `${directory}/wal`);
   const files: DamagedFile[] = [...log.damaged];
-  if (isDamaged)
-    files.unshift({ path: `${directory}/${IDENTITY}`, why: 'the disk identity is unreadable' });
+  if (isDamaged) files.unshift({ path: `${directory}/${IDENTITY}`, why: 'the disk identity is unreadable' });
   const isRefused = files.length > 0;
   const journal = await OldJournal.of(`${directory}/segments`, log.replayed, disk);
   const lost: LostRecords[] = [];

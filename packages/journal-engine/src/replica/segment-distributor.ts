@@ -57,7 +57,10 @@ export class SegmentDistributor {
     const holders = [own, ...made.flatMap((holder) => holder ?? [])];
     assert(holders.length <= count, 'a replica set does not exceed its target size');
     if (holders.length >= ackQuorum(count)) return holders;
-    throw new JournalError('UNAVAILABLE', `only ${holders.length} of ${count} disks stored a replica, which is not a quorum`);
+    throw new JournalError(
+      'UNAVAILABLE',
+      `only ${holders.length} of ${count} disks stored a replica, which is not a quorum`,
+    );
   }
 
   async #copyTo(replica: Replica, wanted: ClosedSegment & { readonly source: Replica }): Promise<Holder | undefined> {

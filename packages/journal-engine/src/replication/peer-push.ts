@@ -83,7 +83,10 @@ export class PeerPush {
 
   remove(segment: PushedSegment): void {
     if (this.#segments.get(nameOf(segment.key)) === segment) this.#segments.delete(nameOf(segment.key));
-    assert(this.#segments.size > 0 || this.#unackedBytes === 0, 'a stream without segments has no unacknowledged bytes');
+    assert(
+      this.#segments.size > 0 || this.#unackedBytes === 0,
+      'a stream without segments has no unacknowledged bytes',
+    );
   }
 
   send(frame: PushFrame): void {

@@ -265,7 +265,8 @@ export class Replicator {
         return quorum.state === 'frozen' ? open : undefined; // the writer may have been deposed meanwhile
       } catch (error) {
         if (error instanceof JournalError && error.code === 'FENCED') quorum.depose();
-        else this.#logDelay(quorum, log, `closing a segment is waiting for the metadata service: ${errorMessage(error)}`);
+        else
+          this.#logDelay(quorum, log, `closing a segment is waiting for the metadata service: ${errorMessage(error)}`);
       }
       await pause(this.#deps.clock, backoff.nextDelayMs());
     }

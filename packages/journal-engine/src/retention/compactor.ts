@@ -72,9 +72,7 @@ export class Compactor {
     const run = this.#runOf(handle);
     if (!run) return;
     const running = this.#compact(handle, run)
-      .catch((error: unknown) =>
-        this.#failures.say({ shard: log.id }, `compaction failed: ${errorMessage(error)}`),
-      )
+      .catch((error: unknown) => this.#failures.say({ shard: log.id }, `compaction failed: ${errorMessage(error)}`))
       .finally(() => this.#running.delete(log.uid));
     this.#running.set(log.uid, running);
     await running;

@@ -150,7 +150,10 @@ export class ShardTrimmer {
       await files.remove(names.flatMap(filesOfSegment));
       if (disks.isWhole) await registry.clearTombstones(names);
     } catch (error) {
-      logger.warn({ files: names }, `segment files could not be deleted and remain until the next startup: ${errorMessage(error)}`);
+      logger.warn(
+        { files: names },
+        `segment files could not be deleted and remain until the next startup: ${errorMessage(error)}`,
+      );
     }
   }
 

@@ -73,7 +73,9 @@ export class ObjectBlockCache {
 
   async #fetch(key: string, from: number, bytes: number): Promise<Buffer> {
     const found = await this.#store.read(key, { from, bytes }).catch((cause: unknown) => {
-      throw new StorageError('UNAVAILABLE', `cannot read ${key} from the object store: ${errorMessage(cause)}`, { cause });
+      throw new StorageError('UNAVAILABLE', `cannot read ${key} from the object store: ${errorMessage(cause)}`, {
+        cause,
+      });
     });
     if (!found)
       throw new JournalError('CORRUPT', `the object ${key} is missing in the object store; restore it from a backup`);

@@ -46,7 +46,9 @@ export class TieredSegments {
     if (!this.#store) throw notConfigured(segment);
     const key = indexKey(this.#locationOf(segment).objects);
     return await this.#store.read(key).catch((cause: unknown) => {
-      throw new StorageError('UNAVAILABLE', `cannot read ${key} from the object store: ${errorMessage(cause)}`, { cause });
+      throw new StorageError('UNAVAILABLE', `cannot read ${key} from the object store: ${errorMessage(cause)}`, {
+        cause,
+      });
     });
   }
 
@@ -83,7 +85,10 @@ export class TieredSegments {
       for (let at = 0; at < keys.length; at += DELETE_BATCH_KEYS)
         await store.delete(keys.slice(at, at + DELETE_BATCH_KEYS));
     } catch (error) {
-      this.#logger.warn({ objects: keys.length }, `cannot delete objects; leaving them to the orphan collector: ${errorMessage(error)}`);
+      this.#logger.warn(
+        { objects: keys.length },
+        `cannot delete objects; leaving them to the orphan collector: ${errorMessage(error)}`,
+      );
     }
   }
 

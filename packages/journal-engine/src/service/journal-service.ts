@@ -222,13 +222,16 @@ class ServedJournal implements JournalService {
   #refuses(call: { readonly metadata: Metadata; emit(event: 'error', refusal: object): boolean }, open: number) {
     const refusal =
       checkCall(call.metadata, this.#options) ??
-      (open >= STREAMS_MAX ? toRpcFailure(new StorageError('OVERLOADED', `the limit of ${open} streams is reached`)) : undefined);
+      (open >= STREAMS_MAX
+        ? toRpcFailure(new StorageError('OVERLOADED', `the limit of ${open} streams is reached`))
+        : undefined);
     if (refusal) call.emit('error', refusal);
     return refusal !== undefined;
   }
 }
 
-const nothingToClaim = () => new StorageError('NOT_SUPPORTED', 'this storage does not support claims, or the call has none');
+const nothingToClaim = () =>
+  new StorageError('NOT_SUPPORTED', 'this storage does not support claims, or the call has none');
 
 function track<Stream>(
   streams: Set<Stream>,

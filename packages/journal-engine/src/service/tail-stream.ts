@@ -113,7 +113,10 @@ export class TailStream {
     if (this.#subscriptions.has(id))
       throw new StorageError('INVALID_ARGUMENT', `subscription ${id} exists on this stream`);
     if (this.#subscriptions.size >= RPC_LIMITS.subscriptionsMax)
-      throw new StorageError('OVERLOADED', `the limit of ${this.#subscriptions.size} subscriptions per stream is reached`);
+      throw new StorageError(
+        'OVERLOADED',
+        `the limit of ${this.#subscriptions.size} subscriptions per stream is reached`,
+      );
     const shard = parseShardId(name);
     const subscription: Subscription = {
       id,

@@ -111,7 +111,10 @@ export class Roller {
           log.fence(error);
           return 'given up';
         }
-        this.#failures.say({ shard: log.id }, `a segment change is waiting for the metadata service: ${errorMessage(error)}`);
+        this.#failures.say(
+          { shard: log.id },
+          `a segment change is waiting for the metadata service: ${errorMessage(error)}`,
+        );
       }
       await pause(this.#deps.clock, backoff.nextDelayMs(), signal);
     }

@@ -280,7 +280,10 @@ export class ShardLog implements BatchSource {
     const others = this.segments.filter((segment) => !gone.includes(segment));
     // the open segment always matches
     const next = others.findIndex(({ baseOffset }) => baseOffset >= merged.endOffset);
-    assert(next >= 0 && others.length + gone.length === this.segments.length, 'the merged segments belong to this shard');
+    assert(
+      next >= 0 && others.length + gone.length === this.segments.length,
+      'the merged segments belong to this shard',
+    );
     this.#segments = [...others.slice(0, next), merged, ...others.slice(next)];
     this.tail.dropBefore(merged.endOffset);
   }

@@ -76,7 +76,10 @@ export class ShardMover {
       try {
         await this.#move(handle, to);
       } catch (error) {
-        this.#failures.say({ shard: log.id }, `moving a shard to another disk failed and will be retried: ${errorMessage(error)}`);
+        this.#failures.say(
+          { shard: log.id },
+          `moving a shard to another disk failed and will be retried: ${errorMessage(error)}`,
+        );
       }
     }
   }

@@ -36,7 +36,9 @@ export class WriteBudget {
     if (waiting > 0 && waiting + bytes > inflightBytesMax)
       return overloaded(`${waiting} bytes are waiting for the WAL; the maximum is ${inflightBytesMax}`);
     if (this.#unwrittenBytes > 0 && this.#unwrittenBytes + bytes > unwrittenBytesMax)
-      return overloaded(`${this.#unwrittenBytes} bytes are waiting for their segment files; the maximum is ${unwrittenBytesMax}`);
+      return overloaded(
+        `${this.#unwrittenBytes} bytes are waiting for their segment files; the maximum is ${unwrittenBytesMax}`,
+      );
     return undefined;
   }
 

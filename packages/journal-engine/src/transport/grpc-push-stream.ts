@@ -58,7 +58,8 @@ export class GrpcPushStream implements PushStream {
   start(): void {
     assert(this.#phase.kind === 'opening' && this.#timer === undefined, 'a stream is opened once');
     const { clock, open } = this.#init;
-    const late = () => this.#end(new JournalError('UNAVAILABLE', `the stream was not established within ${CONNECT_TIMEOUT_MS} ms`));
+    const late = () =>
+      this.#end(new JournalError('UNAVAILABLE', `the stream was not established within ${CONNECT_TIMEOUT_MS} ms`));
     this.#timer = clock.setTimer(CONNECT_TIMEOUT_MS, late);
     open().then(
       (opened) => this.#opened(opened),

@@ -63,7 +63,8 @@ function writeFrame(into: Buffer, frame: PushFrame, start: number): number {
 export function decodePush(bytes: Buffer): PushFrame[] {
   const frames: PushFrame[] = [];
   for (let at = 0; at < bytes.length; ) {
-    if (bytes.length - at < FRAME_HEADER_BYTES) throw new RangeError(`${bytes.length - at} bytes are too few for a frame`);
+    if (bytes.length - at < FRAME_HEADER_BYTES)
+      throw new RangeError(`${bytes.length - at} bytes are too few for a frame`);
     if (crc32(bytes.subarray(at + 4, at + FRAME_HEADER_BYTES)) !== bytes.readUInt32BE(at))
       throw new RangeError('a frame header is corrupt: its checksum differs');
     const from = at + FRAME_HEADER_BYTES;
@@ -109,7 +110,8 @@ export function encodeAnswers(answers: readonly PushAnswer[]): Buffer {
 
 /** Decodes responses. Throws RangeError on malformed input. */
 export function decodeAnswers(bytes: Buffer): PushAnswer[] {
-  if (bytes.length % ANSWER_BYTES !== 0) throw new RangeError(`${bytes.length} bytes are not a whole number of responses`);
+  if (bytes.length % ANSWER_BYTES !== 0)
+    throw new RangeError(`${bytes.length} bytes are not a whole number of responses`);
   const answers: PushAnswer[] = [];
   for (let at = 0; at < bytes.length; at += ANSWER_BYTES) {
     const segment = {

@@ -60,7 +60,8 @@ function writeRun(page: Buffer, run: readonly StoredRecord[], start: number): nu
 export function decodePage(page: Buffer): StoredRecord[] {
   const records: StoredRecord[] = [];
   for (let at = 0; at < page.length; ) {
-    if (page.length - at < RUN_BYTES) throw new RangeError(`${page.length - at} bytes are too few for a run of records`);
+    if (page.length - at < RUN_BYTES)
+      throw new RangeError(`${page.length - at} bytes are too few for a run of records`);
     const end = at + 4 + page.readUInt32BE(at);
     if (end > page.length || end < at + RUN_BYTES) throw new RangeError('a run of records extends beyond its page');
     if (crc32(page.subarray(at + 8, end)) !== page.readUInt32BE(at + 4))

@@ -17,7 +17,8 @@ export function configToWire(config: ShardConfig): WireConfig {
  */
 export function configFromWire(wire: WireConfig | undefined): ShardConfig {
   const { cleanup = '', relaxed, ...bounds } = wire ?? {};
-  if (!CLEANUPS.includes(cleanup)) throw new StorageError('INVALID_ARGUMENT', `"${cleanup}" is not a valid cleanup policy`);
+  if (!CLEANUPS.includes(cleanup))
+    throw new StorageError('INVALID_ARGUMENT', `"${cleanup}" is not a valid cleanup policy`);
   return {
     cleanup: cleanup as ShardConfig['cleanup'], // checked above
     ...boundsOf(bounds),

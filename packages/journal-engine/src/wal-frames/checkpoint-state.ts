@@ -23,10 +23,7 @@ export function encodeCheckpointState(segments: readonly DurableSegment[]): Buff
   for (const { shardUid, epoch, endOffset, bytes, digest } of segments)
     writer.u32(shardUid).u32(epoch).u64(endOffset).u64(bytes).u32(digest);
   const frame = writer.finish();
-  assert(
-    frame.length === 4 + segments.length * SEGMENT_BYTES,
-    'the checkpoint frame has the computed size',
-  );
+  assert(frame.length === 4 + segments.length * SEGMENT_BYTES, 'the checkpoint frame has the computed size');
   return frame;
 }
 

@@ -128,7 +128,10 @@ export class JournalOracle {
     for (const segment of segments) assert(segment.epoch <= epoch, `${name} has a segment of epoch ${segment.epoch}`);
     let end: number | undefined;
     for (const segment of segments) {
-      assert(end === undefined || segment.base === end, `${name} has a segment at ${segment.base} after one that ends at ${end}`);
+      assert(
+        end === undefined || segment.base === end,
+        `${name} has a segment at ${segment.base} after one that ends at ${end}`,
+      );
       end = segment.end ?? segment.base;
       const nodes = new Set(segment.replicas.map(({ node }) => node));
       // While a segment is being closed, its replica set may contain both a lost disk and that disk's replacement.

@@ -249,7 +249,8 @@ class JournalSimulation {
       for (const why of node.running?.engine.replication.queue.lost.values() ?? [])
         this.#violate(new AssertionFailure(why));
     }
-    if (this.#network.tooLarge > 0) this.#violate(new AssertionFailure('a message exceeds the size limit of its stream'));
+    if (this.#network.tooLarge > 0)
+      this.#violate(new AssertionFailure('a message exceeds the size limit of its stream'));
     const sweeping = this.#oracle.checks % SWEEP_STEPS === 0 ? this.#prng.pick(this.#nodes) : undefined;
     sweeping?.running?.engine.replication.removal.sweep().catch(() => {}); // metadata errors and crashes are expected
     try {

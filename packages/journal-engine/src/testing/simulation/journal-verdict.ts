@@ -72,7 +72,8 @@ export class JournalVerdict {
     for (;;) {
       const unlisted = await this.#unlistedFiles();
       if (unlisted.length === 0 || this.#run.hasFailed()) return;
-      if (this.#run.nowMs() >= untilMs) this.#run.violate(new AssertionFailure(`unlisted files remain: ${unlisted.join(', ')}`));
+      if (this.#run.nowMs() >= untilMs)
+        this.#run.violate(new AssertionFailure(`unlisted files remain: ${unlisted.join(', ')}`));
       await this.#run.pass(500);
     }
   }
