@@ -8,7 +8,7 @@ import { NodeHeartbeat, type NodeHeartbeatDeps } from './node-heartbeat.js';
 const nothing = async () => {};
 /** All that it needs of them. */
 const neighbours = {
-  ...{ self: () => undefined, lookAfterOwn: nothing, leaveOvertaken: nothing },
+  ...{ self: () => undefined, lookAfterOwn: nothing, resignOvertaken: nothing },
   ...{ directory: { load: nothing, known: [] }, auditor: { runRound: nothing, repair: nothing } },
 };
 
@@ -134,17 +134,17 @@ it('says again that it lives when its lease was lost while it said so, also whil
 });
 
 it('leaves what others took over as soon as it finds that its lease ran out, and what they take over just then', async () => {
-  const leaveOvertaken = jest.fn(nothing);
-  const { clock, meta, rounds } = roundsOf({ self: () => record, leaveOvertaken });
+  const resignOvertaken = jest.fn(nothing);
+  const { clock, meta, rounds } = roundsOf({ self: () => record, resignOvertaken });
   await rounds.start();
   await clock.advanceAndSettle(750);
-  expect(leaveOvertaken).not.toHaveBeenCalled();
+  expect(resignOvertaken).not.toHaveBeenCalled();
   const live = await meta.get(JOURNAL_KEYS.liveNode(1));
   await meta.revokeLease(live?.lease ?? '');
   await clock.advanceAndSettle(750);
-  expect(leaveOvertaken).toHaveBeenCalledTimes(1);
+  expect(resignOvertaken).toHaveBeenCalledTimes(1);
   for (let beats = 0; beats < 8; beats++) await clock.advanceAndSettle(750);
-  expect(leaveOvertaken).toHaveBeenCalledTimes(2);
+  expect(resignOvertaken).toHaveBeenCalledTimes(2);
   await end({ clock, meta, rounds });
 });
 

@@ -17,7 +17,7 @@ it('the others say once that the disks of a node are full, and once that it take
   for (let i = 0; i < 2; i++) nodes.update([disk(2, 'b'), disk(2, 'c', true)]);
   nodes.update([{ ...disk(2, 'b', true), hangs: 'now' }]);
   expect(lines).toEqual([
-    expect.stringMatching(/^\{"node":2\} the disk of another node is full/),
+    expect.stringMatching(/^\{"node":2\} the disk of a peer is full/),
     expect.stringMatching(/^\{"node":2\} a peer whose disk was full or hung accepts records again/),
     expect.stringMatching(
       /^\{"node":2\} the disk of a peer is hung or was hung recently: other nodes take over its writes/,

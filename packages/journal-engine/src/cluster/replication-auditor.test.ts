@@ -67,7 +67,7 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
   const directory = new NodeDirectory(meta);
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1e9 };
-  const access = { ask: async () => ({ kind: 'done' }) }; // every copy can be made
+  const access = { request: async () => ({ kind: 'done' }) }; // every copy can be made
   const auditor = new Auditor(options, {
     ...{ clock, logger: nullLogger, meta, registry, directory, access },
   } as unknown as AuditorDeps); // it needs no more of the access

@@ -191,8 +191,8 @@ export interface RecoveryRecord {
 }
 
 /**
- * The location of a closed segment in the object store (segment/tier-object-keys.ts). Recorded only after the objects have
- * been read back and verified.
+ * The location of a closed segment in the object store (segment/tier-object-keys.ts). Recorded only after the objects
+ * have been read back and verified.
  */
 export interface TierLocation {
   /** The key prefix of the objects. */
