@@ -31,7 +31,7 @@ async function withOneBehind(beforePart: (part: number) => void = () => {}) {
   return { cluster, leader, away };
 }
 
-it('a node waits for a large state as long as more of it comes, and no longer', async () => {
+it('a node waits for a large snapshot only while it makes progress', async () => {
   const { cluster, leader, away } = await withOneBehind();
   const { clock } = cluster;
   const said: unknown[] = [];
@@ -52,7 +52,7 @@ it('a node waits for a large state as long as more of it comes, and no longer', 
   expect(clock.now() - begunMs).toBeLessThanOrEqual(2_000);
 });
 
-it('a node does not wait for ever where each snapshot breaks off', async () => {
+it('a node stops waiting if every snapshot is aborted', async () => {
   const { cluster, away } = await withOneBehind((part) => {
     if (part === 20) throw new Error('the connection is cut');
   });

@@ -68,7 +68,7 @@ async function allAsk(founders: readonly Founder[], rounds: number): Promise<voi
 const states = (founders: readonly Founder[]) => founders.map(({ founding }) => founding.state.state);
 
 describe('founders', () => {
-  it('found one cluster when all have met, and not before', async () => {
+  it('bootstrap one cluster only after all have reached each other', async () => {
     const [one, two, three_] = (await three('meet')) as [Founder, Founder, Founder];
     await allAsk([one, two], 3);
     expect(states([one, two])).toEqual(['meeting', 'meeting']);
@@ -84,14 +84,14 @@ describe('founders', () => {
     }
   });
 
-  it('found nothing with other lists of peers, and say which differs', async () => {
+  it('do not bootstrap with different peer lists, and report the difference', async () => {
     const [one, two] = (await three('lists')) as [Founder, Founder, Founder];
     await two.boot([1, 2]);
     await allAsk([one, two], 3);
     expect(one.founding.waitingFor()[0]).toContain('its list of peers is 1, 2, here it is 1, 2, 3');
   });
 
-  it('take a founder again that lost its disk before all had met', async () => {
+  it('accept a founder that lost its disk before the agreement', async () => {
     const all = await three('early');
     await allAsk(all.slice(0, 2), 2);
     await all[1]?.wipe();
@@ -99,7 +99,7 @@ describe('founders', () => {
     expect(states(all)).toEqual(['founded', 'founded', 'founded']);
   });
 
-  it('take no other directory of anybody once they are agreed, whether there is a cluster yet or not', async () => {
+  it('accept no other incarnation once they are agreed, with or without a cluster', async () => {
     const [one, two, three_] = (await three('agreed')) as [Founder, Founder, Founder];
     await two.asks(one);
     await two.asks(three_);
@@ -113,7 +113,7 @@ describe('founders', () => {
     expect(two.founding.waitingFor().join()).toContain('node 3');
   });
 
-  it('refuse one that lost its disk after the founding; it never founds and says how to come back', async () => {
+  it('reject a node that lost its disk after bootstrap, with advice on rejoining', async () => {
     const all = await three('late');
     await allAsk(all, 4);
     const [one, two, three_] = all as [Founder, Founder, Founder];
@@ -131,7 +131,7 @@ describe('founders', () => {
     expect(three_.founding.state.state).toBe('meeting');
   });
 
-  it('found nothing beside a cluster that is there', async () => {
+  it('do not bootstrap next to an existing cluster', async () => {
     const [one] = (await three('beside')) as [Founder];
     const alone = new Founder(2, createPrng('alone'));
     await alone.boot([2]);
@@ -143,7 +143,7 @@ describe('founders', () => {
     });
   });
 
-  it('say for whom they wait when that changes, and every half minute', async () => {
+  it('log the missing founders on each change and every 30 seconds', async () => {
     const clock = new ManualClock();
     const [one, two] = (await three('said')) as [Founder, Founder, Founder];
     const lines: string[] = [];
@@ -176,7 +176,7 @@ describe('founders', () => {
     await ended;
   });
 
-  it('say at once who turns them away, and why', async () => {
+  it('immediately log which peer rejects them, and why', async () => {
     const clock = new ManualClock();
     const [one, two] = (await three('refused')) as [Founder, Founder, Founder];
     const lines: string[] = [];
@@ -206,7 +206,7 @@ describe('founders', () => {
   });
 
   // All founders found one cluster, whatever messages are lost, late, or sent twice.
-  it.each(Array.from({ length: 60 }, (_, seed) => seed))('never found two clusters (seed %d)', async (seed) => {
+  it.each(Array.from({ length: 60 }, (_, seed) => seed))('never bootstrap two clusters (seed %d)', async (seed) => {
     const prng = createPrng(`founding ${seed}`);
     const founders = await three(seed);
     const late: Introduction[] = [];

@@ -36,7 +36,7 @@ function recording(lines: string[]): Logger {
 }
 
 describe('fresh nodes with one list of peers', () => {
-  it('wait for the one that is missing, say for whom, and form one cluster when it comes', async () => {
+  it('wait for the missing node, name it, and form one cluster when it starts', async () => {
     const [one, two, three_] = await three();
     const all = [one, two, three_];
     const lines: string[] = [];
@@ -50,7 +50,7 @@ describe('fresh nodes with one list of peers', () => {
     expect(one.service?.status().membership.incarnations).toHaveLength(3);
   }, 30_000);
 
-  it('end with the names of those they waited for when the time is over', async () => {
+  it('fail on timeout with the names of the missing nodes', async () => {
     const [one, two, three_] = await three();
     const all = [one, two, three_];
     const early = [one, two].map((node) => nodes.start(node, all, { startTimeoutMs: 1_000 }));
@@ -65,7 +65,7 @@ describe('fresh nodes with one list of peers', () => {
     }
   }, 30_000);
 
-  it('do not found with one whose list is another', async () => {
+  it('do not bootstrap with a node that has a different list', async () => {
     const [one, two, three_] = await three();
     const early = [
       nodes.start(one, [one, two, three_], { startTimeoutMs: 700 }),
@@ -80,7 +80,7 @@ describe('fresh nodes with one list of peers', () => {
 });
 
 describe('a node that is told to bootstrap', () => {
-  it('is a cluster at once; another founder of the same list refuses to be a second one, and joins when told to', async () => {
+  it('forms a cluster immediately; another founder with the same list refuses to form a second one, and can join', async () => {
     const [one, two, three_] = await three();
     const all = [one, two, three_];
     await nodes.start(one, all, { bootstrap: true });
@@ -101,7 +101,7 @@ describe('a node that is told to bootstrap', () => {
     await voters(first, [1, 2]);
   }, 30_000);
 
-  it('is refused what contradicts itself, and what may have been founded with others', async () => {
+  it('rejects contradictory options, and a directory that may have bootstrapped with peers', async () => {
     const [one, two, three_] = await three();
     await expect(nodes.start(one, [one, two], { bootstrap: true, join: true })).rejects.toMatchObject({
       code: 'INVALID',
@@ -123,7 +123,7 @@ describe('a node that is told to bootstrap', () => {
 });
 
 describe('a node that lost its directory', () => {
-  it('does not come back under its id, and is replaced under a new one', async () => {
+  it('cannot return with its id, and is replaced with a new one', async () => {
     const [one, two, three_] = await founded();
     await nodes.stop(three_);
     await rm(three_.directory, { recursive: true });
@@ -146,7 +146,7 @@ describe('a node that lost its directory', () => {
     expect(await four.service?.client.get('kept')).toMatchObject({ value: Buffer.from('x') });
   }, 60_000);
 
-  it('is replaced at its own address once it is removed, and until then the new node hears so', async () => {
+  it('is replaced at its own address once it is removed; until then the new node is rejected', async () => {
     const [one, two, three_] = await founded();
     await nodes.stop(three_);
     const four = await nodes.node(4, three_.port);
@@ -160,7 +160,7 @@ describe('a node that lost its directory', () => {
     await voters(again, [1, 2, 4]);
   }, 60_000);
 
-  it('is noticed when only its Raft log is gone', async () => {
+  it('is detected when only its Raft log is missing', async () => {
     const [one, two, three_] = await founded();
     await nodes.stop(three_);
     await rm(join(three_.directory, 'raft-log'), { recursive: true });
@@ -173,7 +173,7 @@ describe('a node that lost its directory', () => {
     await two.service?.client.put('after', Buffer.from('x'));
   }, 30_000);
 
-  it('is refused as a learner too: a joiner that comes again with an empty directory is another node', async () => {
+  it('is also rejected as a learner that rejoins with an empty directory', async () => {
     const [one] = await founded();
     const peerURLs = ['http://127.0.0.1:9'];
     const added = await call<{ member: { ID: string } | undefined }>((done) =>
@@ -202,7 +202,7 @@ describe('a node that lost its directory', () => {
 });
 
 describe('nodes whose addresses change', () => {
-  it('find each other by their configuration when all have moved, and say what to tell the cluster', async () => {
+  it('find each other by their configuration when all have moved, and advise updating the members', async () => {
     const [one, two] = [await nodes.node(1), await nodes.node(2)];
     await nodes.start(one, [one]);
     await nodes.start(two, [one, two], { join: true }); // from now on the members know the addresses
@@ -225,7 +225,7 @@ describe('nodes whose addresses change', () => {
     await until(() => moved.every((node) => known(node) === addresses)); // a follower applies the change after the leader
   }, 30_000);
 
-  it('say nothing of it when the cluster was told, or when meta.peers names no other node', async () => {
+  it('log no advice once the members are updated, or if meta.peers lists no other node', async () => {
     const [one, two, three_] = await three();
     await nodes.start(one, [one]);
     await nodes.start(two, [one, two], { join: true });
@@ -245,8 +245,8 @@ describe('nodes whose addresses change', () => {
   }, 30_000);
 });
 
-describe('a directory from before there were incarnations', () => {
-  it('goes on, draws its incarnation, and learns those of its peers once', async () => {
+describe('a directory without an incarnation', () => {
+  it('opens, generates its incarnation, and pins those of its peers', async () => {
     const all = await three();
     for (const { id, directory } of all) {
       await mkdir(directory);

@@ -65,7 +65,7 @@ function ask(service: ClusterServer, method: keyof ClusterServer & string, reque
 const add = (service: ClusterServer, port: number) =>
   ask(service, 'memberAdd', { peerURLs: [`http://127.0.0.1:${port}`], isLearner: true }) as Promise<MemberAddResponse>;
 
-it('members that are added at once are all added, each under an id of its own', async () => {
+it('concurrently added members each get their own id', async () => {
   const cluster = await RaftCluster.start([1]);
   const node = await cluster.leader();
   const service = serviceOf(node, cluster);
@@ -77,7 +77,7 @@ it('members that are added at once are all added, each under an id of its own', 
   expect(node.group.status().membership).toMatchObject({ voters: [1], learners: [] });
 });
 
-it('a change waits for a joint configuration to be left, and says why when it is not', async () => {
+it('a change waits for a joint configuration to be left, and reports a timeout', async () => {
   const cluster = await RaftCluster.start([1]);
   const node = await cluster.leader();
   const service = serviceOf(node, cluster);
@@ -102,7 +102,7 @@ it('a change waits for a joint configuration to be left, and says why when it is
   expect(cluster.clock.now() - sinceMs).toBeLessThan(5_000);
 });
 
-it('a leader that does not know all members yet refuses none of them', async () => {
+it('a leader with an outdated membership rejects no member', async () => {
   const cluster = await RaftCluster.start([1, 2, 3]);
   const leader = await cluster.leader();
   await cluster.pass(500);
@@ -148,7 +148,7 @@ it('a change whose outcome was lost with its leader is made once, and acknowledg
   });
 });
 
-it('a change that is tried again has only the time that is left', async () => {
+it('a retried change gets only the remaining time', async () => {
   const cluster = await RaftCluster.start([1]);
   const node = await cluster.leader();
   const given: number[] = [];

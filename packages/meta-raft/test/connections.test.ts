@@ -68,7 +68,7 @@ function listening(server: Server): Promise<number> {
 }
 
 describe('a connection to a node', () => {
-  it('goes there, and not to the proxy that the environment names', async () => {
+  it('bypasses the proxy in the environment', async () => {
     let asked = 0;
     const proxy = createServer((socket) => {
       asked++;
@@ -97,7 +97,7 @@ describe('a connection to a node', () => {
 });
 
 describe('the members of a cluster', () => {
-  it('are learned from any of them, and the client goes on when the one it was told of is gone', async () => {
+  it('are discovered from any member, so the client survives the loss of its configured endpoint', async () => {
     const [first, ...others] = await startCluster('7', 3);
     const { client, next } = follow({ endpoints: [first?.address ?? ''] });
     await client.put('k', Buffer.from('v'));
@@ -108,7 +108,7 @@ describe('the members of a cluster', () => {
     expect(others).toHaveLength(2);
   });
 
-  it('are found by what an earlier client was told, when all that is configured is gone', async () => {
+  it('are found from a stored member list when all configured endpoints are gone', async () => {
     const [old] = await startCluster('7', 1);
     const [living] = await startCluster('7', 1);
     old?.stop();
@@ -117,7 +117,7 @@ describe('the members of a cluster', () => {
     expect(await client.put('k', Buffer.from('v'))).toMatchObject({ revision: 2 });
   });
 
-  it('are none where another cluster answers, or nobody', async () => {
+  it('are ignored if they are unreachable or belong to another cluster', async () => {
     const [own] = await startCluster('7', 1);
     const [stranger] = await startCluster('8', 1);
     const address = own?.address ?? '';

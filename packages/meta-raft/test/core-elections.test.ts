@@ -19,7 +19,7 @@ describe('an election', () => {
     expect(network.said()).toEqual([]);
   });
 
-  it('asks whether it could win, then for votes, then commits an empty entry of its term', () => {
+  it('runs a pre-vote and a vote, then commits an empty entry in its term', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.cut(1, 3).campaign(1).settle();
     expect(network.said()).toEqual([
@@ -37,7 +37,7 @@ describe('an election', () => {
     expect(network.leaders).toEqual([1]);
   });
 
-  it('is not won by a log that is behind: no pre-vote, no new term, the leader undisturbed', () => {
+  it('is not won by a lagging log: no pre-vote, no new term, the leader undisturbed', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().isolate(3).propose(1, 'x').settle();
     network.heal().tick(20, 2, 3).settle();
@@ -58,7 +58,7 @@ describe('an election', () => {
     expect(network.said().filter((line) => /^1>\d vote-request t[34]/.test(line))).toEqual([]);
   });
 
-  it('leaves the term alone while it is only asked about', () => {
+  it('does not change the term during a pre-vote', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().isolate(3).pass(100, 3);
     expect(network.peer(3).raft.term).toBe(2);
@@ -67,7 +67,7 @@ describe('an election', () => {
     expect(network.peer(1).raft.term).toBe(2);
   });
 
-  it('is not begun for others while their leader is fresh', () => {
+  it('is not supported by nodes with an active leader', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().said();
     network.tick(20, 3).settle();
@@ -75,7 +75,7 @@ describe('an election', () => {
     expect(network.leaders).toEqual([1]);
   });
 
-  it('succeeds a live leader when a quorum has not heard of it for long', () => {
+  it('replaces a live leader that a quorum has not reached for long', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().tick(10, 2).tick(20, 3).settle();
     expect(network.leaders).toEqual([3]);
@@ -109,7 +109,7 @@ describe('an election', () => {
     expect(network.peer(2).raft.term).toBe(3);
   });
 
-  it('is lost with its term learned, when others are in a later one', () => {
+  it('is lost, with the term updated, if peers are in a later term', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().isolate(3);
     network.tick(10, 2).campaign(2).settle();
@@ -133,7 +133,7 @@ describe('an election', () => {
     expect(network.said()).toContain('2>3 vote-response t2 rejected');
   });
 
-  it('counts each voter once, and nobody who is no voter', () => {
+  it('counts each voter once, and ignores non-voters', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3, 4, 5] });
     network.isolate(1).campaign(1).settle();
     const candidate = network.peer(1);
@@ -154,13 +154,13 @@ describe('an election', () => {
 });
 
 describe('a leader', () => {
-  it('that hears nobody for an interval steps down, in the same term', () => {
+  it('without responses for an election timeout steps down, in the same term', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().isolate(1).pass(20, 1);
     expect(network.peer(1).raft.status).toMatchObject({ role: 'follower', term: 2, leader: undefined });
   });
 
-  it('goes on without its quorum while disks are too full for anybody to be elected', () => {
+  it('stays leader without a quorum while full disks prevent an election', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle();
     for (const { raft } of network.peers) raft.setVoting('suspended');
@@ -178,7 +178,7 @@ describe('a leader', () => {
     expect(network.leaders).not.toContain(1);
   });
 
-  it('of a passed term is told so, and follows', () => {
+  it('of a stale term is notified, and becomes a follower', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().isolate(1).tick(10, 2, 3).campaign(2).settle();
     expect(network.leaders).toEqual([1, 2]);
@@ -191,7 +191,7 @@ describe('a leader', () => {
 });
 
 describe('a transfer of leadership', () => {
-  it('brings the target up to date, then makes it campaign at once, past fresh leaders', () => {
+  it('brings the target up to date, then makes it campaign despite the active leader', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().cut(1, 3).propose(1, 'x').settle().heal().said();
     expect(network.peer(1).raft.transferLeadership(3)).toEqual({ outcome: 'started' });
@@ -206,7 +206,7 @@ describe('a transfer of leadership', () => {
     expect(network.leaders).toEqual([3]);
   });
 
-  it('refuses proposals meanwhile, and is given up after an election timeout', () => {
+  it('rejects proposals meanwhile, and is abandoned after an election timeout', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle().cut(1, 3);
     network.peer(1).raft.transferLeadership(3);
@@ -217,7 +217,7 @@ describe('a transfer of leadership', () => {
     expect(network.leaders).toEqual([1]);
   });
 
-  it('has a target at every moment, also right after the leader looked for its quorum', () => {
+  it('always has a target, even right after a quorum check', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle();
     for (let tick = 0; tick < 25; tick++) {
@@ -229,7 +229,7 @@ describe('a transfer of leadership', () => {
     expect(network.peer(1).raft.successor).toBe(3);
   });
 
-  it('is refused to a learner, to a stranger, to itself, and by a follower', () => {
+  it('is rejected for a learner, a non-member or the leader itself, and by a follower', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle();
     for (const to of [1, 9]) expect(network.peer(1).raft.transferLeadership(to)).toMatchObject({ outcome: 'refused' });

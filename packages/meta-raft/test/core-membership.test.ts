@@ -121,7 +121,7 @@ describe('a membership', () => {
     expect(changeMembership(from, change)).toMatchObject({ outcome: 'illegal' });
   });
 
-  it('is changed again once a joint configuration is left, but never brings back who was retired', () => {
+  it('can change again after a joint configuration is left, but never readds a retired node', () => {
     const joint = { ...three, votersOutgoing: [1, 2], retired: [9] };
     for (const change of [
       simple({ change: 'add-voter', node: 4 }),
@@ -159,14 +159,14 @@ describe('the bytes of a change', () => {
     ...Object.entries(ofKinds).map(([kind, rest]) => rest.map((fields) => ({ kind, ...fields }))),
   ) as fc.Arbitrary<MembershipChange>;
 
-  it('give back the change', () => {
+  it('round-trip the change', () => {
     fc.assert(
       fc.property(change, (value) => expect(decodeMembershipChange(encodeMembershipChange(value))).toEqual(value)),
     );
     expect(encodeMembershipChange({ kind: 'initial', voters: [1] }).toString('hex')).toBe('01010001010000000000000001');
   });
 
-  it('that are anything else are no change', () => {
+  it('decode to nothing if they are malformed', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const decoded = decodeMembershipChange(Buffer.from(bytes));
@@ -193,7 +193,7 @@ describe('a change of the membership', () => {
     ],
   });
 
-  it('brings in a node with nothing and counts it from then on', () => {
+  it('adds an empty node and counts it from then on', () => {
     const network = elected([1]);
     network.join(2);
     expect(propose(network, add(2))).toMatchObject({ outcome: 'appended' });
@@ -246,7 +246,7 @@ describe('a change of the membership', () => {
     expect(network.peer(1).raft.status.membership).toEqual({ ...NO_MEMBERSHIP, voters: [1, 2, 4] });
   });
 
-  it('that removes the leader makes it step down, and the others go on', () => {
+  it('that removes the leader makes it step down, and the other nodes continue', () => {
     const network = elected([1, 2, 3]);
     propose(network, { kind: 'simple', steps: [{ change: 'remove', node: 1 }] });
     network.settle();
@@ -258,7 +258,7 @@ describe('a change of the membership', () => {
     expect(network.peer(2).raft.status.membership.voters).toEqual([2, 3]);
   });
 
-  it('lets a learner follow on after its connection to the leader broke', () => {
+  it('lets a learner keep following after its connection to the leader broke', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3] });
     network.campaign(1).settle();
     propose(network, { kind: 'simple', steps: [{ change: 'add-learner', node: 3 }] });
@@ -267,7 +267,7 @@ describe('a change of the membership', () => {
     expect(network.peer(3).raft.status.leader).toBe(1);
   });
 
-  it('is seen to be committed in the refusal of a removed voter, without which nobody could win', () => {
+  it('is learned to be committed from the rejection of a removed voter, without which no node could win', () => {
     const network = elected([1, 3], { appendBytesMax: 1 });
     // Node 1 leaves to node 3 alone; one more entry comes in, and node 3 hears neither of it nor of the commit.
     propose(network, { kind: 'joint', leave: 'auto', steps: [{ change: 'add-learner', node: 1 }] });
@@ -290,7 +290,7 @@ describe('a change of the membership', () => {
     expect(network.leaders).toEqual([3]);
   });
 
-  it('does not keep a promoted learner that has not heard of it from voting', () => {
+  it('lets a learner vote before it knows of its promotion', () => {
     const network = elected([1, 2]);
     network.join(3);
     propose(network, { kind: 'simple', steps: [{ change: 'add-learner', node: 3 }] });
@@ -305,7 +305,7 @@ describe('a change of the membership', () => {
     expect(network.leaders).toContain(2);
   });
 
-  it('is not known to a learner, a removed node or a stranger as a reason to campaign', () => {
+  it('does not make a learner, a removed node or a non-member campaign', () => {
     const network = elected([1, 2]);
     network.join(3);
     propose(network, { kind: 'simple', steps: [{ change: 'add-learner', node: 3 }] });
@@ -319,7 +319,7 @@ describe('a change of the membership', () => {
     expect(network.peer(3).raft.leader).toBeUndefined();
   });
 
-  it('is applied everywhere or nowhere, also when its bytes mean nothing', () => {
+  it('is applied everywhere or nowhere, even if it is malformed', () => {
     const network = elected([1, 2, 3]);
     const before = network.peer(1).raft.status.membership;
     // A change of a later version: the leader of that version knew it, these nodes do not.

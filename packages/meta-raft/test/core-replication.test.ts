@@ -19,7 +19,7 @@ const command = (index: number, term: number, text: string): Entry => ({
 });
 
 describe('a proposal', () => {
-  it('is sent before the own disk has it, acknowledged by followers after theirs has it', () => {
+  it('is sent before it is locally durable, and acknowledged once it is durable on a follower', () => {
     const network = elected();
     const leader = network.peer(1);
     const follower = network.peer(2);
@@ -63,7 +63,7 @@ describe('a proposal', () => {
     expect(leader.hasEntriesToApply).toBe(true);
   });
 
-  it('is refused beyond the limit of what is uncommitted, and taken again when that is committed', () => {
+  it('is rejected beyond the uncommitted limit, and accepted again after a commit', () => {
     const network = elected({ uncommittedBytesMax: 1000 });
     network.isolate(1).propose(1, 'x'.repeat(900));
     const { raft } = network.peer(1);
@@ -74,7 +74,7 @@ describe('a proposal', () => {
     expect(raft.role).toMatchObject({ kind: 'leader', uncommittedBytes: 0 });
   });
 
-  it('larger than the limit is taken when nothing else is uncommitted', () => {
+  it('larger than the limit is accepted if nothing else is uncommitted', () => {
     const network = elected({ uncommittedBytesMax: 100 });
     network.propose(1, 'x'.repeat(500)).settle();
     expect(network.peer(3).state.index).toBe(3);
@@ -98,7 +98,7 @@ describe('a follower', () => {
     expect(follower.raft.status.lastLog).toEqual({ index: 5, term: 2 });
   });
 
-  it('says nothing to what only tells of a commit, unless its log does not hold what was committed', () => {
+  it('responds to a commit-only append only if its log does not match', () => {
     const network = elected();
     network.propose(1, 'a').settle();
     const said = network.said();
@@ -141,7 +141,7 @@ describe('a follower', () => {
     expect(follower.raft.status.lastLog).toEqual({ index: 4, term: 3 });
   });
 
-  it('does not take an old write for a new one that looks the same', () => {
+  it('does not mistake an old write for an identical new one', () => {
     // One position is written, replaced and written again: the completion of the first write says nothing about the
     // third.
     const network = elected();
@@ -170,7 +170,7 @@ describe('a follower', () => {
 });
 
 describe('a new leader', () => {
-  it('finds where a log parted by skipping whole terms, and replaces what was never committed', () => {
+  it('finds the point of divergence by skipping whole terms, and replaces uncommitted entries', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3, 4, 5] });
     // Raft figure 7: logs of many shapes, by leaders that were cut off with what they had taken.
     network.campaign(5).settle();
@@ -189,7 +189,7 @@ describe('a new leader', () => {
     for (const peer of network.peers) expect(peer.state.commands).toEqual(last.commands);
   });
 
-  it('skips a whole term with one answer', () => {
+  it('skips a whole term with one response', () => {
     const network = elected();
     const many = (text: string) => Array.from({ length: 50 }, (_, i) => `${text} ${i}`);
     network
@@ -243,7 +243,7 @@ describe('a new leader', () => {
 });
 
 describe('flow control', () => {
-  it('sends no more than the window, and goes on as answers come', () => {
+  it('sends no more than the window, and continues as responses arrive', () => {
     const network = elected({ inflight: { messagesMax: 2, bytesMax: 1 << 20 }, appendBytesMax: 1 });
     network.propose(1, 'a', 'b', 'c', 'd', 'e').round();
     const sent = network.said().filter((line) => line.startsWith('1>2 append'));
@@ -255,7 +255,7 @@ describe('flow control', () => {
     expect(network.peer(2).state.index).toBe(7);
   });
 
-  it('finds out with an empty append, after a heartbeat, that what filled the window was lost', () => {
+  it('detects a lost window with an empty append after a heartbeat', () => {
     const network = elected({ inflight: { messagesMax: 2, bytesMax: 1 << 20 }, appendBytesMax: 1 });
     network.lose((message) => message.type === 'append-request' && message.to === 2);
     network.propose(1, 'a', 'b', 'c').settle().heal().said();
@@ -269,7 +269,7 @@ describe('flow control', () => {
     expect(network.peer(2).state.index).toBe(5);
   });
 
-  it('is not upset by a late rejection of what was accepted since', () => {
+  it('ignores a late rejection of entries that were since accepted', () => {
     const network = elected();
     const outcome = { result: 'rejected', rejectedIndex: 1, hint: { index: 0, term: 0 } } as const;
     network
@@ -287,7 +287,7 @@ describe('flow control', () => {
     expect(role.kind === 'leader' && role.peers.get(2)?.state.kind).toBe('replicate');
   });
 
-  it('tells a commit that was lost with the next heartbeat', () => {
+  it('resends a lost commit index with the next heartbeat', () => {
     const network = elected();
     network.propose(1, 'x').round().round();
     network
@@ -308,7 +308,7 @@ describe('a snapshot', () => {
     return network;
   };
 
-  it('goes to a follower whose next entry is compacted, and replication goes on from there', () => {
+  it('is sent to a follower whose next entry is compacted, and replication resumes from there', () => {
     const network = behind();
     network.propose(1, 'd').settle().heal().pass(2, 1);
     const said = network.said().filter((line) => /[13]>[13] (install|append)/.test(line));
@@ -318,7 +318,7 @@ describe('a snapshot', () => {
     expect(network.peer(3).state.index).toBe(7);
   });
 
-  it('is not sent to a follower that may be gone', () => {
+  it('is not sent to an inactive follower', () => {
     const network = behind();
     network.pass(15, 1, 2);
     expect(network.said().filter((line) => line.includes('install-snapshot'))).toEqual([]);
@@ -331,7 +331,7 @@ describe('a snapshot', () => {
     expect(role.kind === 'leader' && role.peers.get(3)?.state.kind).toBe('replicate');
   });
 
-  it('that failed is sent again after a sign of life', () => {
+  it('that failed is resent after the follower responds', () => {
     const network = behind();
     network
       .heal()
@@ -342,7 +342,7 @@ describe('a snapshot', () => {
     expect(network.peer(3).state.commands).toEqual(network.peer(1).state.commands);
   });
 
-  it('that fails again and again is sent less and less often, and at once after one that was taken', () => {
+  it('that fails repeatedly backs off, and the backoff is reset by a success', () => {
     const network = behind().heal();
     const sentIn = (ticks: number) => {
       network.lose((message) => message.type === 'install-snapshot');
@@ -388,7 +388,7 @@ describe('a snapshot', () => {
     expect(leader.membersCatchUpFrom).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('older than what is committed is ignored, and answered with what is there', () => {
+  it('older than the commit index is ignored, and answered with that index', () => {
     const network = elected();
     network.propose(1, 'a', 'b').settle();
     const state = { ...network.peer(1).state };
@@ -425,7 +425,7 @@ describe('a linearizable read', () => {
     expect(network.peer(1).reads).toEqual([{ requestId: 78, index: 2 }]);
   });
 
-  it('is not confirmed by a late answer to an earlier one', () => {
+  it('is not confirmed by a late response to an earlier read', () => {
     const network = elected();
     const leader = network.peer(1);
     leader.raft.readIndex(1);
@@ -468,7 +468,7 @@ describe('a linearizable read', () => {
     expect(network.peer(1).reads).toEqual([{ requestId: 5, index: 2 }]);
   });
 
-  it('asked on a follower is answered by the leader; without one it fails at once', () => {
+  it('on a follower is served by the leader, and fails immediately without one', () => {
     const network = elected();
     network.peer(3).raft.readIndex(8);
     network.settle();

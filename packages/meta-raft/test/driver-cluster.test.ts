@@ -15,7 +15,7 @@ async function leaderAndFollowers(cluster: RaftCluster): Promise<{ leader: Clust
 }
 
 describe('one node', () => {
-  it('leads before the first tick, and answers', async () => {
+  it('becomes leader before the first tick, and serves requests', async () => {
     const cluster = await RaftCluster.start([1]);
     await cluster.pass(10);
     const { group } = cluster.node(1);
@@ -25,7 +25,7 @@ describe('one node', () => {
     await cluster.settled(group.readBarrier());
   });
 
-  it('writes what one turn brought with one sync', async () => {
+  it('writes one turn with one fsync', async () => {
     const cluster = await RaftCluster.start([1]);
     const { group, logDisk } = await cluster.leader();
     await cluster.pass(10);
@@ -35,7 +35,7 @@ describe('one node', () => {
     expect(logDisk.syncs - before).toBe(1);
   });
 
-  it('keeps what it acknowledged when the power goes', async () => {
+  it('retains acknowledged writes after a power loss', async () => {
     const cluster = await RaftCluster.start([1]);
     const { group } = await cluster.leader();
     await cluster.settled(group.propose(bytes('kept')));
@@ -59,7 +59,7 @@ describe('one node', () => {
     await expect(group.propose(bytes('late'))).rejects.toMatchObject({ code: 'CLOSED', next: 'never' });
   });
 
-  it('keeps nothing and answers nobody after a failed sync', async () => {
+  it('stores and acknowledges nothing after a failed fsync', async () => {
     const cluster = await RaftCluster.start([1]);
     const node = await cluster.leader();
     await cluster.pass(10);
@@ -72,7 +72,7 @@ describe('one node', () => {
     expect(node.state.commands).toEqual([]);
   });
 
-  it('restarts from a state and the log behind it after compaction', async () => {
+  it('restarts from a state and the subsequent log after compaction', async () => {
     const cluster = await RaftCluster.start([1]);
     const { group } = await cluster.leader();
     for (let i = 0; i < 300; i++) await cluster.settled(group.propose(bytes(`${i}`)));
@@ -84,7 +84,7 @@ describe('one node', () => {
     expect(cluster.node(1).state.commands).toEqual(before);
   });
 
-  it('has no timer while nobody wants anything of it, and knows when a call has waited for long enough', async () => {
+  it('has no timer while idle, and still times out calls', async () => {
     const cluster = await RaftCluster.start([1]);
     const { group, log } = await cluster.leader();
     await cluster.pass(1000);
@@ -97,7 +97,7 @@ describe('one node', () => {
     expect(cluster.clock.now() - sinceMs).toBeLessThanOrEqual(400);
   });
 
-  it('is heard of all the time once another has joined it', async () => {
+  it('sends heartbeats once another node has joined', async () => {
     const cluster = await RaftCluster.start([1]);
     const { group } = await cluster.leader();
     await cluster.pass(1000);
@@ -110,7 +110,7 @@ describe('one node', () => {
     }
   });
 
-  it('changes its members one after the other, and says which change may be tried again', async () => {
+  it('changes its members serially, and reports which change can be retried', async () => {
     const cluster = await RaftCluster.start([1]);
     const { group } = await cluster.leader();
     await cluster.pass(10);
@@ -126,7 +126,7 @@ describe('one node', () => {
     await expect(cluster.settled(last)).rejects.toMatchObject({ code: 'INVALID', next: 'never' });
   });
 
-  it('refuses what is too much', async () => {
+  it('rejects requests beyond its limits', async () => {
     const cluster = await RaftCluster.start([1]);
     const { group } = await cluster.leader();
     const outcomes = Promise.allSettled(Array.from({ length: 1010 }, (_, i) => group.propose(bytes(`${i}`))));
@@ -137,7 +137,7 @@ describe('one node', () => {
 });
 
 describe('three nodes', () => {
-  it('elect one leader, and all come to the same state', async () => {
+  it('elect one leader, and converge on the same state', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader } = await leaderAndFollowers(cluster);
     await cluster.settled(Promise.all(['a', 'b'].map((text) => leader.group.propose(bytes(text)))));
@@ -150,7 +150,7 @@ describe('three nodes', () => {
     expect(cluster.nodes.filter((node) => node.group.status().role === 'leader')).toHaveLength(1);
   });
 
-  it('take no more entries when enough waits for a full disk, count them, and get them later', async () => {
+  it('drop and count entries when the buffer for a full disk is full, and receive them later', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const [full] = followers;
@@ -166,7 +166,7 @@ describe('three nodes', () => {
     expect(full.state.commands).toEqual(['a']);
   });
 
-  it('refuse a proposal where nobody leads, and say who does', async () => {
+  it('reject a proposal on a follower, and name the leader', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const refused = cluster.settled((followers[0] as ClusterNode).group.propose(bytes('x'))); // there are two
@@ -186,14 +186,14 @@ describe('three nodes', () => {
     }
   });
 
-  it('answer a read also where the way takes longer than a request is waited for', async () => {
+  it('serve a read even if the round trip exceeds the request timeout', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     cluster.wires.delayMs = 150;
     for (const { group } of [leader, ...followers]) await cluster.settled(group.readBarrier({ timeoutMs: 2_000 }));
   });
 
-  it('go on when the leader dies, and take it back when it returns', async () => {
+  it('continue when the leader dies, and readmit it when it returns', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader: first } = await leaderAndFollowers(cluster);
     await cluster.settled(first.group.propose(bytes('before')));
@@ -212,7 +212,7 @@ describe('three nodes', () => {
     ]);
   });
 
-  it('survive the loss of power of all of them', async () => {
+  it('survive a power loss on all nodes', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader } = await leaderAndFollowers(cluster);
     await cluster.settled(leader.group.propose(bytes('kept')));
@@ -222,7 +222,7 @@ describe('three nodes', () => {
     expect(next.state.commands).toEqual(['kept']);
   });
 
-  it('answer no read and keep no write on a leader that was cut off', async () => {
+  it('serve no read and commit no write on a partitioned leader', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader: old, followers } = await leaderAndFollowers(cluster);
     await cluster.settled(old.group.propose(bytes('before')));
@@ -244,7 +244,7 @@ describe('three nodes', () => {
     ]);
   });
 
-  it('tell a leader from its term on, and when it leads no more', async () => {
+  it('report when a node gains and loses leadership', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const told: Leadership[] = [];
     cluster.node(1).group.onLeadership((leadership) => told.push(leadership));
@@ -265,7 +265,7 @@ describe('three nodes', () => {
     expect(told.at(-1)).toMatchObject({ role: 'follower', leader: 2 });
   });
 
-  it('succeed a leader whose disk hangs', async () => {
+  it('replace a leader whose disk is stalled', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader: hung, followers } = await leaderAndFollowers(cluster);
     hung.log.health = 'hangs';
@@ -282,7 +282,7 @@ describe('three nodes', () => {
     ]);
   });
 
-  it('bring back by a snapshot who was away for longer than the log reaches', async () => {
+  it('send a snapshot to a node that was offline for longer than the log covers', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const [away] = followers as [ClusterNode, ClusterNode];
@@ -299,7 +299,7 @@ describe('three nodes', () => {
     await cluster.until('it goes on', () => away.state.commands.length === 301);
   });
 
-  it('bring back by one snapshot who installs it while more is written than the log keeps', async () => {
+  it('need only one snapshot for a node that installs it under heavy writes', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader, followers } = await leaderAndFollowers(cluster);
     const [away] = followers as [ClusterNode, ClusterNode];
@@ -326,7 +326,7 @@ describe('three nodes', () => {
     expect(leader.group.status().firstIndex).toBeGreaterThan(1_000);
   });
 
-  it('let a node join as a learner, make it a voter, and go on without the leader that is removed', async () => {
+  it('let a node join as a learner, promote it, and continue after the leader is removed', async () => {
     const cluster = await RaftCluster.start([1, 2, 3]);
     const { leader } = await leaderAndFollowers(cluster);
     await cluster.settled(leader.group.propose(bytes('before')));

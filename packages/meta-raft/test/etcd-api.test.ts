@@ -137,7 +137,7 @@ describe('KV', () => {
     expect(header).toEqual({ clusterId: '14841639068965178418', memberId: '3', revision: 4, raftTerm: 9 });
   });
 
-  it('keeps value or lease when asked to, and gives the pair before', async () => {
+  it('keeps the value or lease on request, and returns the previous pair', async () => {
     const { ID } = await ask(lease.leaseGrant.bind(lease), { TTL: 60, ID: '9223372036854775807' });
     expect(ID).toBe('9223372036854775807');
     await ask(kv.put.bind(kv), put({ key: b('k'), value: b('1'), lease: ID }));
@@ -148,7 +148,7 @@ describe('KV', () => {
     expect(kvs).toMatchObject([{ value: b('2'), version: 3, lease: '0' }]);
   });
 
-  it('compares with a revision below 0, which none has', async () => {
+  it('compares with a negative revision', async () => {
     await ask(kv.put.bind(kv), put({ key: b('k') }));
     const { EQUAL, GREATER, LESS, NOT_EQUAL } = Compare_CompareResult;
     const compare = async (key: string, result: Compare_CompareResult) => {
@@ -167,7 +167,7 @@ describe('KV', () => {
       ]).toEqual([false, false, true, true]);
   });
 
-  it('executes a transaction inside a transaction in one revision, its conditions as of before', async () => {
+  it('executes a nested transaction in one revision, with conditions evaluated first', async () => {
     const putting = (key: string, value: string): RequestOp => ({
       request: { $case: 'requestPut', value: put({ key: b(key), value: b(value) }) },
     });
@@ -315,7 +315,7 @@ describe('KV', () => {
 });
 
 describe('Lease', () => {
-  it('counts in whole seconds, and tells what hangs on it', async () => {
+  it('counts in whole seconds, and lists the attached keys', async () => {
     const granted = await ask(lease.leaseGrant.bind(lease), { TTL: 10, ID: '0' });
     expect(granted).toMatchObject({ TTL: 10, error: '' });
     await ask(kv.put.bind(kv), put({ key: b('k'), lease: granted.ID }));
@@ -362,7 +362,7 @@ describe('Watch', () => {
     return { stream, next };
   }
 
-  it('serves several watches on one stream, filtered, with the pair before, until cancelled', async () => {
+  it('serves several watches on one stream, with filters and previous pairs, until cancelled', async () => {
     const { stream, next } = open();
     stream.write(create({ key: b('a'), rangeEnd: b('b'), prevKv: true }));
     stream.write(create({ key: b('a'), filters: [WatchCreateRequest_FilterType.NOPUT], watchId: 42 }));
@@ -389,7 +389,7 @@ describe('Watch', () => {
     stream.cancel();
   });
 
-  it('reports progress only behind the events, when asked and by itself', async () => {
+  it('reports progress only after the events, on request and periodically', async () => {
     const { stream, next } = open();
     stream.write(create({ key: b('a'), progressNotify: true }));
     await next();
@@ -429,7 +429,7 @@ describe('Watch', () => {
     stream.cancel();
   });
 
-  it('cancels a watch from a compacted revision, and says where history begins', async () => {
+  it('cancels a watch from a compacted revision, and reports the compact revision', async () => {
     for (let i = 0; i < 4; i++) await ask(kv.put.bind(kv), put({ key: b('a'), value: b(String(i)) }));
     await ask(kv.compact.bind(kv), { revision: 4, physical: false });
     const { stream, next } = open();
@@ -440,7 +440,7 @@ describe('Watch', () => {
   });
 });
 
-describe('a call that asks for a leader', () => {
+describe('a call that requires a leader', () => {
   const hasLeader = new Metadata();
   hasLeader.set('hasleader', 'true');
   const noLeader = { code: status.UNAVAILABLE, details: 'etcdserver: no leader' };
@@ -477,7 +477,7 @@ describe('a call that asks for a leader', () => {
     expect(await new Promise((resolve) => refused.on('error', resolve))).toMatchObject(noLeader);
   });
 
-  it('as a watch ends when the disk of this member is full and its state behind, not when it is full alone', async () => {
+  it('as a watch ends if this member has a full disk and lags, but not if it only has a full disk', async () => {
     const stream = watches.watch(hasLeader);
     const ended = new Promise((resolve) => stream.on('error', resolve));
     const first = new Promise((resolve) => stream.once('data', resolve));
@@ -492,7 +492,7 @@ describe('a call that asks for a leader', () => {
     expect(await ended).toMatchObject({ code: status.UNAVAILABLE });
   });
 
-  it('is a watch of our own client, which goes to another member then', async () => {
+  it('is used by the watches of our client, which then fail over', async () => {
     const client = connectMeta({ endpoints: [address] });
     const watch = client.watch({ key: 'a' })[Symbol.asyncIterator]();
     const next = watch.next();
@@ -509,7 +509,7 @@ describe('a call that asks for a leader', () => {
 });
 
 describe('Maintenance', () => {
-  it('tells how this member stands, and sums its keys as of a revision', async () => {
+  it('reports the status of this member, and hashes its keys at a revision', async () => {
     const maintenance = new MaintenanceClient(address, credentials.createInsecure());
     const answer = await ask(maintenance.status.bind(maintenance), {});
     expect(answer).toMatchObject({ leader: '3', raftTerm: 9, raftIndex: 12, raftAppliedIndex: 11, errors: [] });

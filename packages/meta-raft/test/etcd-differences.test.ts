@@ -119,7 +119,7 @@ describeEtcd('a lost answer, from an etcd that remembers no requests', () => {
     });
   }
 
-  it('of "create it when it is not there": not sent again, for it may have been deleted meanwhile', async () => {
+  it('of a create-if-absent: not retried, because the key may have been deleted meanwhile', async () => {
     wire.writes = 0;
     wire.next = 'before it is passed on';
     const created = client.transact({
@@ -147,14 +147,14 @@ describeEtcd('a lost answer, from an etcd that remembers no requests', () => {
     expect((await client.get('guarded'))?.version).toBe(before + 2);
   });
 
-  it('of such a swap that was applied: applied once, and said to be unknown, because others might have been faster', async () => {
+  it('of such a swap that was applied: applied once, and reported as unknown, because another client might have won', async () => {
     const before = (await client.get('guarded'))?.version ?? 0;
     await expect(swap('after it was applied')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', next: 'unknown' });
     expect(wire.writes).toBe(2);
     expect((await client.get('guarded'))?.version).toBe(before + 2);
   });
 
-  it('of a lease: granted again, for the other runs out; revoked is revoked', async () => {
+  it('of a lease: a grant is retried, because the first lease expires, and a revoke is idempotent', async () => {
     wire.next = 'after it was applied';
     const lease = await client.grantLease(60_000);
     wire.next = 'after it was applied';
@@ -172,13 +172,13 @@ describeEtcd('an etcd without a login', () => {
 
   afterAll(() => etcd.close());
 
-  it('passes over an address where nobody answers, for writes as well', async () => {
+  it('skips an unreachable address, also for writes', async () => {
     const client = connect({ endpoints: ['127.0.0.1:1', etcd.address] });
     await client.put('a', bytes('1'));
     expect((await client.get('a'))?.value).toEqual(bytes('1'));
   });
 
-  it('refuses what is larger than etcd takes with its bytes of framing', async () => {
+  it('rejects a request that exceeds the limit of etcd including framing', async () => {
     const client = connect({ endpoints: [etcd.address] });
     await expect(client.put('large', Buffer.alloc(1.5 * 1024 * 1024 - 5))).rejects.toMatchObject({ code: 'TOO_LARGE' });
     await client.put('large', Buffer.alloc(1.5 * 1024 * 1024 - 512));
@@ -232,7 +232,7 @@ describeEtcd('an etcd with TLS', () => {
 
   afterAll(() => etcd.close());
 
-  it('is reached by who trusts its certificate, and by nobody else', async () => {
+  it('is reachable only by clients that trust its certificate', async () => {
     const endpoints = [`https://${etcd.address}`];
     const client = connect({ endpoints, tls: { ca: await etcd.ownCertificate() } });
     await client.put('a', bytes('1'));
@@ -289,7 +289,7 @@ if (!hasEtcdctl)
 
   afterAll(() => etcd.close());
 
-  it('refuses who does not log in, who logs in wrongly, and who reaches beyond his keys', async () => {
+  it('rejects missing credentials, wrong credentials, and keys without permission', async () => {
     const refused = { code: 'UNAUTHENTICATED', next: 'never' };
     await expect(connect({ endpoints }).get('a')).rejects.toMatchObject(refused);
     const wrong = connect({ endpoints, user: { ...user, password: 'guess' } });
@@ -328,7 +328,7 @@ if (!hasEtcdctl)
 });
 
 describeEtcd('an etcd that goes back in time', () => {
-  it('ends a watch that has come further, so that its reader lists again', async () => {
+  it('ends a watch that is ahead, so that its reader lists again', async () => {
     const etcd = await EtcdServer.start();
     closing.push(() => etcd.close());
     const client = connect({ endpoints: [etcd.address] });

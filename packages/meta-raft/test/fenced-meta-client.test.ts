@@ -30,7 +30,7 @@ describeMetaClient('behind a fence', async () => {
 });
 
 describe('a fence', () => {
-  it('lets nothing of a lower epoch be written once a higher one stands, by any call', async () => {
+  it('rejects every write of a lower epoch once a higher one is raised', async () => {
     await using meta = closing(createMemoryMeta());
     const first = await behindFence(meta, 7);
     await first.put('a', bytes('first'));
@@ -50,7 +50,7 @@ describe('a fence', () => {
     ]);
   });
 
-  it('is raised once by whoever repeats it, and never lowered', async () => {
+  it('can be raised idempotently, and is never lowered', async () => {
     await using meta = closing(createMemoryMeta());
     await raiseFence(meta, { key: KEY, epoch: 10 });
     const { revision } = await meta.range({ prefix: '' });
@@ -67,7 +67,7 @@ describe('a fence', () => {
     expect((await meta.get(KEY))?.value.toString()).toBe('8');
   });
 
-  it('refuses whoever has never raised it', async () => {
+  it('rejects a client that never raised it', async () => {
     await using meta = closing(createMemoryMeta());
     const client = new FencedMetaClient(meta, { key: KEY, epoch: 1 });
     await expect(client.put('a', bytes('1'))).rejects.toMatchObject({ code: 'FENCED' });

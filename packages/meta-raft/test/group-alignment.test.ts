@@ -20,7 +20,7 @@ const votersOf = (node: ClusterNode) => GROUPS.map((name) => `${node.groupOf(nam
 const haveVoters = (among: readonly ClusterNode[], voters: string) => () =>
   among.every((node) => votersOf(node).every((known) => known === voters));
 
-it('a node that alone has a group is not let go before another one has it', async () => {
+it('the only voter of a group is not removed before another node has the group', async () => {
   const cluster = await RaftCluster.start([1], GROUPS);
   const one = await leaderOfAll(cluster);
   const two = await cluster.add(2);
@@ -41,7 +41,7 @@ it('a node that alone has a group is not let go before another one has it', asyn
   expect(votersOf(two)).toEqual(['2', '2']);
 });
 
-it('a removal that ends half-way is taken back by whoever leads next', async () => {
+it('an interrupted removal is rolled back by the next leader', async () => {
   const cluster = await RaftCluster.start([1, 2, 3], GROUPS);
   const leader = await leaderOfAll(cluster);
   const [goes, stays] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
@@ -57,7 +57,7 @@ it('a removal that ends half-way is taken back by whoever leads next', async () 
   await leaderOfAll(cluster);
 });
 
-it('a node that leads a group and is no member of the cluster lets another lead', async () => {
+it('a removed node that leads a group transfers its leadership', async () => {
   const cluster = await RaftCluster.start([1, 2, 3], GROUPS);
   const leader = await leaderOfAll(cluster);
   const [stranger, stays] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three
@@ -75,7 +75,7 @@ it('a node that leads a group and is no member of the cluster lets another lead'
   await leaderOfAll(cluster, rest);
 });
 
-it('no node is removed that the living need for a majority', async () => {
+it('no node is removed that the live nodes need for a quorum', async () => {
   const cluster = await RaftCluster.start([1, 2, 3]);
   const leader = await cluster.leader();
   const [dead, alive] = cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode]; // of three

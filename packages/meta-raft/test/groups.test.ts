@@ -117,7 +117,7 @@ afterEach(async () => {
 });
 
 describe('three groups on three nodes', () => {
-  it('are stores of their own, through every way into every node', async () => {
+  it('are independent stores, through every client on every node', async () => {
     const [one, two] = (await founded(3)) as [Node, Node];
     await one.service?.client.put('key', bytes('of metadata'));
     const offset = one.service?.group('offset').client as MetaClient; // it runs
@@ -157,7 +157,7 @@ describe('three groups on three nodes', () => {
     expect(() => one.service?.group('messages')).toThrow(expect.objectContaining({ code: 'NOT_SUPPORTED' }));
   });
 
-  it('are led by one node, and by another one when that leaves or is told to hand over', async () => {
+  it('have one leader, which changes when it stops or transfers leadership', async () => {
     const all = await founded(3);
     await gathered(all);
     const leaderOf = (among: readonly Node[]) =>
@@ -174,7 +174,7 @@ describe('three groups on three nodes', () => {
     for (const name of GROUPS) await leaderOf(rest).service?.group(name).client.put('still', bytes('here'));
   }, 30_000);
 
-  it('take a node in and let one go together', async () => {
+  it('add and remove a node together', async () => {
     const founders = await founded(2);
     const [one, two] = founders as [Node, Node];
     for (const name of GROUPS) await one.service?.group(name).client.put('before', bytes(name));
@@ -197,7 +197,7 @@ describe('three groups on three nodes', () => {
     await until(() => stays.flatMap(statuses).every((status) => status?.membership.retired?.includes(goes.id)));
   }, 60_000);
 
-  it('let one of two go, whose vote every group needs for that', async () => {
+  it('remove one of two nodes, whose vote every group needs for that', async () => {
     const [one, two] = (await founded(2)) as [Node, Node];
     await gathered([one, two]);
     const [leader, goes] = one.service?.status().leader === 1 ? [one, two] : [two, one];
@@ -206,7 +206,7 @@ describe('three groups on three nodes', () => {
     for (const name of GROUPS) await leader.service?.group(name).client.put('alone', bytes('x'));
   }, 30_000);
 
-  it('let go the node that leads them, and need it no more once it is said to be removed', async () => {
+  it('remove their leader, and no longer need it once the removal is acknowledged', async () => {
     const all = await founded(3);
     await gathered(all);
     const leader = all.find(({ id }) => all[0]?.service?.status().leader === id) as Node; // gathered
@@ -222,7 +222,7 @@ describe('three groups on three nodes', () => {
     for (const name of GROUPS) await stays[0]?.service?.group(name).client.put('after', bytes('x'));
   }, 30_000);
 
-  it('are all repaired when a quorum is lost for good', async () => {
+  it('are all repaired after a permanent loss of quorum', async () => {
     const all = (await founded(3)) as [Node, Node, Node];
     for (const name of GROUPS) await all[1].service?.group(name).client.put('kept', bytes(name));
     for (const node of all) await stop(node);
@@ -238,7 +238,7 @@ describe('three groups on three nodes', () => {
     }
   }, 30_000);
 
-  it('are chosen when the cluster is founded', async () => {
+  it('are fixed at bootstrap', async () => {
     const [one] = (await founded(1)) as [Node];
     for (const name of GROUPS) await one.service?.group(name).client.put('kept', bytes(name));
     await stop(one);

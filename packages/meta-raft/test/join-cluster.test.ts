@@ -57,18 +57,18 @@ const join = (members: readonly string[], timeoutMs = 20_000) =>
     signal: undefined,
   });
 
-it('a node asks on when a member is being stopped, has no services yet, or has to wait itself', async () => {
+it('a node keeps trying if a member is stopping, has no services yet, or is itself waiting', async () => {
   const withoutServices = await listen(() => {});
   const members = [withoutServices, await member('CLOSED', 'UNAVAILABLE')];
   expect(await join(members)).toMatchObject({ clusterId: '7' });
 });
 
-it('a node gives up when no address is a member, and when a member refuses it for good', async () => {
+it('a node fails if no address is a member, or a member rejects it permanently', async () => {
   await expect(join([await listen(() => {})])).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
   await expect(join([await member('REMOVED'), await member()])).rejects.toMatchObject({ code: 'REMOVED' });
 });
 
-it('a node that was not taken in within the time says what it was told last', async () => {
+it('a node that times out while joining reports the last error', async () => {
   const refused = join([await member('UNAVAILABLE', 'UNAVAILABLE')], 400);
   await expect(refused).rejects.toMatchObject({
     code: 'UNAVAILABLE',

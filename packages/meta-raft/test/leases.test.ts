@@ -13,7 +13,7 @@ async function started(): Promise<{ readonly cluster: SimCluster; readonly clien
   return { cluster, client: cluster.service(await cluster.leader()).client };
 }
 
-it('a lease that nobody renews ends in time, and one that is renewed does not', async () => {
+it('an unrenewed lease expires on time, and a renewed one does not', async () => {
   const { cluster, client } = await started();
   const kept = await cluster.settled(client.grantLease(TTL_MS));
   const left = await cluster.settled(client.grantLease(TTL_MS));
@@ -32,7 +32,7 @@ it('a lease that nobody renews ends in time, and one that is renewed does not', 
   expect(endedMs - grantedMs).toBeLessThan(TTL_MS + 300); // a round of heartbeats, and a commit
 }, 30_000);
 
-it('no lease ends because all disks hung for longer than it lasts', async () => {
+it('no lease expires because all disks stalled for longer than its TTL', async () => {
   const { cluster, client } = await started();
   const held = await cluster.settled(client.grantLease(TTL_MS));
   const left = await cluster.settled(client.grantLease(TTL_MS));

@@ -10,7 +10,7 @@ const entry = (index: number): Entry => ({ index, term: 1, kind: 'command', payl
 const group = GROUP_IDS.metadata;
 
 describe('the Raft log', () => {
-  it('that was cut twice, the second time within what was kept the first time, is found again', async () => {
+  it('that was compacted twice, the second time within the retained entries, is recovered', async () => {
     const disk = new SimDisk(createPrng(1));
     const open = () => RaftLogStore.open({ directory: '/log' }, { disk, clock: new ManualClock() });
     const log = await open();

@@ -84,7 +84,7 @@ async function snapshot(client = maintenance): Promise<readonly SnapshotResponse
   return parts;
 }
 
-it('hands out a snapshot that etcdctl takes for whole, and from which the state comes back', async () => {
+it('streams a snapshot that etcdctl accepts and that restores the state', async () => {
   for (let i = 0; i < 40; i++) await put(`k${i}`, Buffer.alloc(20_000, i));
   const parts = await snapshot();
   const file = Buffer.concat(parts.map(({ blob }) => blob));
@@ -160,7 +160,7 @@ it('restores the states of all groups from one snapshot', async () => {
   await again.close();
 });
 
-it('says NOSPACE while its disk is short, takes only what makes room, and says so no longer when there is space', async () => {
+it('reports NOSPACE while low on disk, accepts only writes that free space, and clears the alarm afterwards', async () => {
   await put('a', '1');
   await put('b', '2');
   expect(await alarms()).toEqual([]);
@@ -184,11 +184,11 @@ it('says NOSPACE while its disk is short, takes only what makes room, and says s
   await put('c', '3');
 });
 
-it('lets nobody raise an alarm by hand', async () => {
+it('rejects manual activation of an alarm', async () => {
   await expect(alarms(AlarmRequest_AlarmAction.ACTIVATE)).rejects.toMatchObject({ code: status.FAILED_PRECONDITION });
 });
 
-it('gives back space when asked to', async () => {
+it('reclaims space on request', async () => {
   for (let i = 0; i < 20; i++) await put('a', String(i));
   await ask(maintenance.defragment.bind(maintenance), {});
   expect(await node.client.get('a')).toMatchObject({ value: Buffer.from('19') });

@@ -131,7 +131,7 @@ afterEach(async () => {
 });
 
 describe('a cluster whose members change', () => {
-  it('takes nodes in that join, replaces a lost one under a new id, and tells a removed one', async () => {
+  it('adds joining nodes, replaces a lost node with a new id, and notifies a removed node', async () => {
     const one = await newNode(1);
     await start(one, [one]);
     await one.service?.client.put('before', Buffer.from('x'));
@@ -165,7 +165,7 @@ describe('a cluster whose members change', () => {
     expect(await one.service?.client.range({ prefix: '' })).toMatchObject({ count: 3 });
   }, 60_000);
 
-  it('takes in a node while one leads that the beginning of the log does not name', async () => {
+  it('adds a node while the leader is not a founder', async () => {
     const one = await newNode(1);
     await start(one, [one]);
     await putMoreThanOneMessage(one);
@@ -179,7 +179,7 @@ describe('a cluster whose members change', () => {
     expect(three.service?.status().leader).toBe(2);
   }, 30_000);
 
-  it('takes a member back that was away while all others were replaced', async () => {
+  it('readmits a member that was offline while all others were replaced', async () => {
     const [one, two, three] = [await newNode(1), await newNode(2), await newNode(3)];
     await Promise.all([one, two, three].map((node) => start(node, [one, two, three])));
     await stop(three);
@@ -196,7 +196,7 @@ describe('a cluster whose members change', () => {
     expect(await again.service?.client.range({ prefix: 'filler' })).toMatchObject({ count: 4 });
   }, 30_000);
 
-  it('turns away who is configured for another cluster or with a secret it has not, and keeps the id free', async () => {
+  it('rejects a node with another cluster name or an unexpected secret, and keeps its id free', async () => {
     const one = await newNode(1);
     await start(one, [one]);
     const join = async (id: number, options: StartOptions) => {
@@ -213,7 +213,7 @@ describe('a cluster whose members change', () => {
     expect(turnedAway).toEqual([expect.stringContaining('secret'), expect.stringContaining('others')]);
   });
 
-  it('takes in several that join at once, and lets several go at once', async () => {
+  it('adds and removes several nodes concurrently', async () => {
     const one = await newNode(1);
     await start(one, [one]);
     const joining = await Promise.all([2, 3, 4, 5].map((id) => newNode(id)));
@@ -223,7 +223,7 @@ describe('a cluster whose members change', () => {
     await voters(one, [1, 2, 3]);
   }, 60_000);
 
-  it('gives a learner its vote also when that was stopped before, and is started as any other member', async () => {
+  it('promotes a learner that was stopped and then restarted like any other member', async () => {
     const one = await newNode(1);
     await start(one, [one]);
     const two = await newNode(2);
@@ -236,7 +236,7 @@ describe('a cluster whose members change', () => {
     await voters(one, [1, 2]);
   }, 30_000);
 
-  it('takes in what a stock client added, and does not wait for it', async () => {
+  it('admits a node that a stock client added, and does not wait for it', async () => {
     const one = await newNode(1);
     await start(one, [one]);
     const two = await newNode(2);
@@ -251,7 +251,7 @@ describe('a cluster whose members change', () => {
     await voters(one, [1, 2]);
   }, 30_000);
 
-  it('speaks of members as etcd does', async () => {
+  it('reports members as etcd does', async () => {
     const one = await newNode(1);
     await start(one, [one]);
     const client = cluster(one);

@@ -116,7 +116,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       expect(await client.get('b')).toMatchObject({ modRevision: both.revision, createRevision: both.revision });
     });
 
-    it('removes what hangs on a lease when it runs out or is revoked, and keeps what is kept alive', async () => {
+    it('deletes the keys of an expired or revoked lease, and retains those of a renewed one', async () => {
       const lease = await client.grantLease(1_500);
       expect(lease.ttlMs).toBeGreaterThanOrEqual(1_500);
       await client.put('node/1', bytes('x'), { lease: lease.id });
@@ -192,7 +192,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       await expect(client.get('a', { signal: aborted })).rejects.toThrow('too late');
     });
 
-    it('says COMPACTED where history was forgotten, FUTURE_REVISION where it has not happened', async () => {
+    it('reports COMPACTED for a compacted revision, and FUTURE_REVISION for a future one', async () => {
       await client.put('a', bytes('1'));
       await client.put('a', bytes('2'));
       const { revision } = await client.put('a', bytes('3'));
@@ -209,13 +209,13 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       await exact.stop();
     });
 
-    it('takes the longest keys', async () => {
+    it('accepts keys of the maximum length', async () => {
       const key = 'k'.repeat(subject.longestKey ?? 4_096);
       await client.put(key, bytes('x'));
       expect(await client.get(key)).toMatchObject({ key, value: bytes('x') });
     });
 
-    it('refuses bad input with a code, and is none the worse', async () => {
+    it('rejects bad input with a code, and stays usable', async () => {
       const bad: [() => Promise<unknown>, string][] = [
         [() => client.put('', bytes('x')), 'INVALID'],
         [() => client.put('\ud800', bytes('x')), 'INVALID'],

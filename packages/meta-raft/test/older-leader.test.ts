@@ -11,7 +11,7 @@ import {
 import { type MetaForwardServiceServer, MetaForwardServiceService } from '../src/gen/robustmq/raft/v1/raft.js';
 import { GrpcLeaderCalls } from '../src/service/forward-service.js';
 
-it('a lease is kept alive by a call where the leader cannot read it in the stream', async () => {
+it('a lease is renewed with a unary call if the leader does not support it on the stream', async () => {
   const server = new Server();
   const asked: string[] = [];
   const submit: MetaProposalServiceServer['submit'] = (call) => {

@@ -65,7 +65,7 @@ const body: fc.Arbitrary<object> = fc.oneof(
 const message = fc.tuple(header, body).map(([from, rest]) => ({ ...from, ...rest }) as Message); // each is a Message by construction
 
 describe('peer messages', () => {
-  it('carry every message of the core there and back', () => {
+  it('round-trip every message of the core', () => {
     fc.assert(
       fc.property(fc.array(message, { maxLength: 8 }), fc.integer({ min: 1, max: 255 }), (messages, group) => {
         const sent: GroupMessage[] = messages.map((one) => ({ group, message: one }));
@@ -78,7 +78,7 @@ describe('peer messages', () => {
     );
   });
 
-  it('leave small entries, which stay with the log, in memory that they share', () => {
+  it('pack small entries into shared memory', () => {
     const header = { type: 'append-request', from: 1, to: 2, term: 1, commitIndex: 0 } as const;
     const memories = new Set<unknown>();
     for (let index = 1; index <= 200; index++) {
@@ -220,7 +220,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     for (const one of nodes.splice(0)) await one.close();
   });
 
-  it('delivers both ways in order, and comes back after the peer was away', async () => {
+  it('delivers both ways in order, and reconnects after the peer was down', async () => {
     const [one, two] = [node(1), node(2)];
     const [first, second] = [await one.listen(), await two.listen()];
     one.transport.setPeers(new Map([[2, second]]));
@@ -243,7 +243,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     await two.until(() => two.received.some(({ message: got }) => got.type === 'heartbeat' && got.readToken === 1001));
   });
 
-  it('tells a node that it was removed, also when that has nothing to say', async () => {
+  it('notifies a removed node, even if it sends nothing', async () => {
     const [one, two] = [node(1), node(2)];
     const [first, second] = [await one.listen(), await two.listen()];
     one.transport.setPeers(new Map([[2, second]]));
@@ -254,7 +254,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     await one.until(() => one.removedBy.includes(2));
   });
 
-  it('answers a node that it was not told of while that is connected to it', async () => {
+  it('responds to an unknown node while that node is connected', async () => {
     const leader = node(4, { ownAddress: () => address });
     const behind = node(1, { incarnations: knowing('of 1') });
     const address = await leader.listen();
@@ -269,7 +269,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     expect(leader.received).toEqual([heartbeat(1, 4, 7)]);
   });
 
-  it('does not wait for a peer that has just come by itself', async () => {
+  it('reconnects without delay to a peer that has just connected', async () => {
     const one = node(1, {}, new ManualClock()); // on which no time passes: it would never try again
     const two = node(2);
     const [first, second] = [await one.listen(), await two.listen()];
@@ -284,7 +284,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     await two.until(() => two.received.length === 1);
   });
 
-  it('looks for a peer that has just come where it answered last, and waits for nobody elsewhere', async () => {
+  it('dials a peer that has just connected at its last working address, without waiting elsewhere', async () => {
     const sockets: Socket[] = [];
     const elsewhere = createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1'); // says nothing
     await once(elsewhere, 'listening');
@@ -312,7 +312,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     elsewhere.close();
   });
 
-  it('gives up a peer that accepts connections and says nothing, and finds the one that comes back', async () => {
+  it('drops a peer that accepts connections but stays silent, and reconnects when it recovers', async () => {
     // A process that stands still, whose machine is then reset: nobody ends the connections that it had.
     const standing: Socket[] = [];
     const still = createServer((socket) => standing.push(socket));
@@ -332,7 +332,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     for (const socket of standing) socket.destroy();
   });
 
-  it('does not hear a peer that does not answer it, until that does again', async () => {
+  it('ignores a peer that does not acknowledge, until it does again', async () => {
     const clock = new ManualClock();
     const [one, two] = [node(1, {}, clock), node(2, {}, clock)];
     const first = await one.listen();
@@ -403,7 +403,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     await two.until(() => two.received.length === 2);
   });
 
-  it('turns away who belongs to another cluster, looks for another node, or bears this id', async () => {
+  it('rejects a caller from another cluster, for another node, or with the same id', async () => {
     const two = node(2);
     const address = await two.listen();
     const strangers = [node(1, { cluster: 'other' }), node(2), node(4)];
@@ -421,7 +421,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     expect(two.said[0]).toContain('The caller belongs to cluster');
   });
 
-  it('lets nobody speak for another', async () => {
+  it('rejects messages sent on behalf of another node', async () => {
     const [one, two] = [node(1), node(2)];
     one.transport.setPeers(new Map([[2, await two.listen()]]));
     one.transport.send(2, [heartbeat(3, 2, 1)]);
@@ -429,7 +429,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     expect(two.received).toEqual([]);
   });
 
-  it('sends nothing to a peer before it knows who that is, and remembers it', async () => {
+  it('sends nothing to a peer before its incarnation is pinned', async () => {
     const known = new Map<number, string>();
     const [one, two] = [node(1, { incarnations: knowing('of 1', known) }), node(2)];
     one.transport.setPeers(new Map([[2, await two.listen()]]));
@@ -441,7 +441,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     await two.until(() => two.received.length === 1);
   });
 
-  it('turns away an id that comes with another directory, on every kind of call and on both sides', async () => {
+  it('rejects a known id with another incarnation, on every kind of call and on both sides', async () => {
     const two = node(2);
     const second = await two.listen();
     // Node 1 was emptied: node 2 knew it before.
@@ -473,7 +473,7 @@ describe('GrpcPeerTransport over real sockets', () => {
     expect(two.snapshots).toEqual([]);
   });
 
-  it('streams a snapshot beside the messages, whole or not at all', async () => {
+  it('streams a snapshot alongside the messages, atomically', async () => {
     const [one, two] = [node(1), node(2)];
     one.transport.setPeers(new Map([[2, await two.listen()]]));
     const chunks = Array.from({ length: 40 }, (_, i) => Buffer.alloc(200_000, i));

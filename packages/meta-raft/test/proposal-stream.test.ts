@@ -109,7 +109,7 @@ describe('a stream of proposals', () => {
     return { stream, clock, ended };
   }
 
-  it('sends what one turn has in one message, and gives each its own answer, in whatever order they come', async () => {
+  it('batches proposals into one message, and matches responses in any order', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target);
     const { stream } = open(server);
@@ -125,7 +125,7 @@ describe('a stream of proposals', () => {
     expect(await results[2]).toEqual({ ...DONE, revision: 3 });
   });
 
-  it('keeps to the window in number and bytes, sends on as answers come, and refuses what is too much', async () => {
+  it('honors the window in count and bytes, continues as responses arrive, and rejects overflow', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target, { proposalsMax: 2, bytesMax: 2000 });
     const { stream, clock } = open(server, { queuedMax: 3 });
@@ -148,7 +148,7 @@ describe('a stream of proposals', () => {
     expect(server.batches).toEqual([1, 1, 1, 1]);
   });
 
-  it('refuses, one by one, what comes beyond the window it granted, and what no client may propose', async () => {
+  it('individually rejects proposals beyond the window, and forbidden commands', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target, { proposalsMax: 2, bytesMax: 10_000_000 });
     const stub = new MetaProposalServiceClient(server.address, credentials.createInsecure());
@@ -186,7 +186,7 @@ describe('a stream of proposals', () => {
     ]);
   });
 
-  it('ends a wait at its deadline, and says whether the proposal was sent', async () => {
+  it('times out a proposal, and reports whether it was sent', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target, { proposalsMax: 1, bytesMax: 1000 });
     const { stream, clock } = open(server);
@@ -218,7 +218,7 @@ describe('a stream of proposals', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('tells at its end who was not sent and whose outcome is unknown', async () => {
+  it('distinguishes unsent proposals from unknown outcomes when it ends', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target, { proposalsMax: 1, bytesMax: 1000 });
     const { stream, clock, ended } = open(server);
@@ -253,7 +253,7 @@ describe('a stream of proposals', () => {
     expect(access.state.versions.revision).toBe(revision);
   });
 
-  it('follows the leader: to whom a node points, and away from one that leads no more', async () => {
+  it('follows leader hints, and leaves a former leader', async () => {
     const access = solo();
     const stepsDown = { in: 3 };
     const first = await serve(
@@ -276,7 +276,7 @@ describe('a stream of proposals', () => {
     expect(access.state.versions.liveKeys).toBe(5);
   });
 
-  it('keeps a lease alive although the window is used up, and refuses one that is gone', async () => {
+  it('renews a lease even if the window is full, and rejects a missing lease', async () => {
     const held = new HeldTarget();
     const server = await serve(held.target, { proposalsMax: 1, bytesMax: 1000 });
     const { stream } = open(server, { queuedMax: 1 });
@@ -295,12 +295,12 @@ describe('a stream of proposals', () => {
     expect(await Promise.all(writes)).toEqual([DONE, DONE]);
   });
 
-  it('refuses an empty command as invalid, which says that a node cannot keep leases alive here', async () => {
+  it('rejects an empty command as invalid, which signals missing keep-alive support', async () => {
     const { stream } = open(await serve(new HeldTarget().target));
     await expect(stream.submit(Buffer.alloc(0), { timeoutMs: 1000 })).rejects.toMatchObject({ code: 'INVALID' });
   });
 
-  it('answers the reads of one message after one barrier that began when they were there', async () => {
+  it('serves the reads of one message after a single barrier that started after they arrived', async () => {
     const access = solo();
     const barriers: (() => void)[] = [];
     const server = await serve({

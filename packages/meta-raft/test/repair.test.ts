@@ -34,7 +34,7 @@ async function founded(): Promise<[SocketNode, SocketNode, SocketNode]> {
 }
 
 describe('the repair of a lost quorum', () => {
-  it('says what it would do and changes nothing; done, the survivor serves alone and takes new nodes in', async () => {
+  it('has a dry run; after the repair the survivor serves standalone and admits new nodes', async () => {
     const [one, two, three] = await founded();
     const revision = (await one.service?.client.range({ prefix: '' }))?.revision ?? 0;
     await until(() => two.service?.status().appliedIndex === one.service?.status().commitIndex);
@@ -68,7 +68,7 @@ describe('the repair of a lost quorum', () => {
     expect(await five.service?.client.range({ prefix: '' })).toMatchObject({ count: 21 });
   }, 60_000);
 
-  it('tells a lost node that comes back as it is that it was removed, and one that was emptied to join', async () => {
+  it('tells a returning lost node that it was removed, and an emptied one to join', async () => {
     const [one, two, three] = await founded();
     for (const node of [one, two, three]) await nodes.stop(node);
     await repairQuorum(repairOf(two), deps);
@@ -111,7 +111,7 @@ describe('the repair of a lost quorum', () => {
     });
   }, 30_000);
 
-  it('holds also when it was cut off between the log and the identity', async () => {
+  it('holds even if it was interrupted between the log and the identity', async () => {
     const [one, two, three] = await founded();
     for (const node of [one, two, three]) await nodes.stop(node);
     const disk = nodeDisk();

@@ -3,7 +3,7 @@ import type { MetaError } from '../src/index.js';
 import { IDS, SimCluster } from './sim-cluster.js';
 
 describe('three nodes on simulated disks', () => {
-  it('lose nothing they acknowledged, whoever dies', async () => {
+  it('lose no acknowledged write, whichever node dies', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     const acknowledged: string[] = [];
@@ -24,7 +24,7 @@ describe('three nodes on simulated disks', () => {
     }
   }, 30_000);
 
-  it('come back from the loss of power of all at once', async () => {
+  it('recover from a simultaneous power loss', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     const revision = await cluster.put('k', 'v');
@@ -49,7 +49,7 @@ describe('three nodes on simulated disks', () => {
     expect((await cluster.settled(read))?.value.toString()).toBe('new');
   }, 30_000);
 
-  it('bring back by a snapshot who was away for longer than the log reaches', async () => {
+  it('send a snapshot to a node that was offline for longer than the log covers', async () => {
     const cluster = new SimCluster({ entriesMax: 50, bytesMax: 1 << 20, entriesKept: 10 });
     await cluster.start(1, 2, 3);
     const leader = await cluster.leader();
@@ -75,7 +75,7 @@ describe('three nodes on simulated disks', () => {
     expect(cluster.failures.size).toBe(0);
   }, 30_000);
 
-  it('let another lead when the disk of the leader is short of space, and write on', async () => {
+  it('transfer leadership if the leader is low on disk, and keep writing', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     const full = await cluster.leader();
@@ -92,7 +92,7 @@ describe('three nodes on simulated disks', () => {
     expect(cluster.failures.size).toBe(0);
   }, 30_000);
 
-  it('refuse writes and read on while no disk has space, and go on with everything when there is some', async () => {
+  it('reject writes but serve reads while all disks are full, and resume once there is space', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     const acknowledged: string[] = [];
@@ -127,7 +127,7 @@ describe('three nodes on simulated disks', () => {
     expect(cluster.failures.size).toBe(0);
   }, 60_000);
 
-  it('elect another leader while all disks are full, and read on', async () => {
+  it('elect another leader while all disks are full, and keep serving reads', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     await cluster.put('first', 'x');
@@ -144,7 +144,7 @@ describe('three nodes on simulated disks', () => {
     await expect(cluster.put('more', 'x')).rejects.toMatchObject({ code: 'NO_SPACE' });
   }, 30_000);
 
-  it('send a reader elsewhere from a node whose disk is full, and which is behind', async () => {
+  it('redirect readers from a lagging node with a full disk', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     const leader = await cluster.leader();
@@ -207,7 +207,7 @@ describe('three nodes on simulated disks', () => {
     60_000,
   );
 
-  it('stop at a disk that fails, say so, and go on without it', async () => {
+  it('stop a node whose disk fails, report it, and continue without it', async () => {
     const cluster = new SimCluster();
     await cluster.start(1, 2, 3);
     const leader = await cluster.leader();

@@ -31,7 +31,7 @@ async function start(options: Partial<MetaOptions> = {}): Promise<MetaService> {
   return service;
 }
 
-describe('a node that is alone', () => {
+describe('a single node', () => {
   it('serves at once, and again after a restart', async () => {
     const first = await start();
     expect(first.isReady()).toBe(true);
@@ -47,7 +47,7 @@ describe('a node that is alone', () => {
 });
 
 describe('a node whose disk is full', () => {
-  it('refuses writes with NO_SPACE, serves reads, and goes on with nothing lost when there is space', async () => {
+  it('rejects writes with NO_SPACE, serves reads, and resumes without loss once there is space', async () => {
     const disk = new SimDisk(createPrng('full'));
     const dataDirectory = join(directory, 'node');
     await mkdir(dataDirectory);
@@ -100,7 +100,7 @@ async function refusal(node: MetaService): Promise<unknown> {
 }
 
 describe('a node of three that is the only one running', () => {
-  it('serves nobody, founds nothing by itself, and says what is missing', async () => {
+  it('neither serves nor bootstraps, and reports the missing nodes', async () => {
     const peers = { 1: '127.0.0.1:1', 2: '127.0.0.1:2', 3: '127.0.0.1:3' };
     await expect(start({ peers, startTimeoutMs: 200 })).rejects.toMatchObject({
       code: 'UNAVAILABLE',

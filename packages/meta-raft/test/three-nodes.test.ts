@@ -54,7 +54,7 @@ afterEach(async () => {
 });
 
 describe('three fresh nodes', () => {
-  it('form one cluster, answer on each of them, and go on when the leader leaves', async () => {
+  it('form one cluster, serve on each node, and continue when the leader leaves', async () => {
     await Promise.all(nodes.map(startNode));
     const terms = new Set(nodes.map((node) => node.service?.status().leader));
     expect(terms.size).toBe(1);

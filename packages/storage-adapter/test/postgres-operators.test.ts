@@ -37,7 +37,7 @@ withPostgres('postgres as operators run it', () => {
     await until(async () => (await is())?.['reset_val'] === state);
   };
 
-  it('holds appends while it takes no writes, and says so in its health', async () => {
+  it('holds appends while it is read-only, and reports that in its health', async () => {
     const { storage, shard } = await openShard('held');
     await using hasty = await open('held', { giveUpMs: 1 });
     await setReadOnly('on');
@@ -70,7 +70,7 @@ withPostgres('postgres as operators run it', () => {
     await until(async () => (await storage.diagnose(10_000)) === undefined);
   });
 
-  it('does again what an administrator has cancelled', async () => {
+  it('retries a statement that an administrator cancelled', async () => {
     const { storage, shard } = await openShard('cancelled');
     const other = new Client(server.url);
     await other.connect();
@@ -120,7 +120,7 @@ withPostgres('postgres as operators run it', () => {
     ['rewound', 'DELETE FROM rewound.record WHERE off > 0; UPDATE rewound.shard SET next = 1', 1],
     ['reused', 'UPDATE reused.attempt SET sequence = 1', 1],
     ['emptied', 'DROP SCHEMA emptied CASCADE', 0],
-  ])('fences its writer when it goes back in time: %s', async (schema, rollBack, from) => {
+  ])('fences its writer after a rollback: %s', async (schema, rollBack, from) => {
     await using storage = await open(schema);
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     let refusal: unknown;
@@ -241,7 +241,7 @@ withPostgres('postgres as operators run it', () => {
     await first.close();
   });
 
-  it('needs no right to create when everything is there, and takes any name for its schema', async () => {
+  it('needs no CREATE privilege if everything exists, and accepts any schema name', async () => {
     for (const schema of ['user', 'order']) await (await openShard(schema)).storage.close();
     await server.ask(`CREATE ROLE least LOGIN; GRANT USAGE ON SCHEMA "order" TO least;
       GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA "order" TO least`);

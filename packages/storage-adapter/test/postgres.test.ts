@@ -38,7 +38,7 @@ withPostgres('postgres', () => {
     expect(storage.capabilities.durability).toBe('single-fsync');
   });
 
-  it('keeps what it knows of producers in the form that stored tables have', async () => {
+  it('stores producer state in the format of existing tables', async () => {
     await using storage = await open('producers');
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     await storage.append(shard, [record('a'), record('b')], { producer: { id: 'p', epoch: 3, sequence: 7 } });
@@ -50,7 +50,7 @@ withPostgres('postgres', () => {
     expect(rows.map(({ state }) => JSON.parse(state))).toEqual([{ epoch: 3, batches: [batch] }]);
   });
 
-  it('does not take what a trim has left behind for too many bytes', async () => {
+  it('does not count unswept records toward the retention size', async () => {
     const clock = new ManualClock();
     await using storage = await openPostgresStorage({ url: server.url, schema: 'swept' }, { clock });
     const shard = await storage.createShard('shard', { cleanup: 'delete', retentionBytes: 100 });
@@ -64,7 +64,7 @@ withPostgres('postgres', () => {
     expect(await server.ask('SELECT bytes FROM swept.shard')).toEqual([{ bytes: '80' }]);
   });
 
-  it('hears from the system when the machine of the server is gone, however long a statement may take', async () => {
+  it('enables TCP keepalive to detect a dead server during long statements', async () => {
     const keepAlive = jest.spyOn(net.Socket.prototype, 'setKeepAlive');
     await using storage = await open('alive');
     await storage.listShards();
@@ -72,7 +72,7 @@ withPostgres('postgres', () => {
     keepAlive.mockRestore();
   });
 
-  it('loses and doubles nothing when the server dies between appends that go on', async () => {
+  it('neither loses nor duplicates records when the server dies under load', async () => {
     await using storage = await open('killed');
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     const appended: string[] = [];
@@ -95,7 +95,7 @@ withPostgres('postgres', () => {
     const limits = { connectTimeoutMs: 400, giveUpMs: 800 };
     const all = { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 };
 
-    it('is given up when it is silent, and what it did before is not done again', async () => {
+    it('times out when it is silent, without repeating applied appends', async () => {
       const way = await SilentWay.to(server.port);
       const url = server.url.replace(`${server.port}`, `${way.port}`);
       await using storage = await openPostgresStorage({ url, schema: 'silent', ...limits }, { clock: systemClock });
@@ -149,7 +149,7 @@ withPostgres('postgres', () => {
       way.close();
     });
 
-    it('ends what waits for a lock by itself, and keeps no connection for it', async () => {
+    it('ends lock waits by itself, and holds no connection for them', async () => {
       await using storage = await openPostgresStorage(
         { url: server.url, schema: 'locked', ...limits },
         { clock: systemClock },
@@ -165,7 +165,7 @@ withPostgres('postgres', () => {
       expect(texts((await storage.read(shard, all)).records)).toEqual([]);
     });
 
-    it('does not hold up others when it stands still in the middle of an append', async () => {
+    it('does not block other writers when it stalls during an append', async () => {
       using way = await SilentWay.to(server.port);
       const url = server.url.replace(`${server.port}`, `${way.port}`);
       const patient = { connectTimeoutMs: 120_000, giveUpMs: 1 };
@@ -215,7 +215,7 @@ withPostgres('postgres', () => {
   });
 });
 
-it('is UNAVAILABLE when nobody answers', async () => {
+it('is UNAVAILABLE if the server is unreachable', async () => {
   const url = 'postgres://me:secret@127.0.0.1:1/none';
   expect(await codeOf(openPostgresStorage({ url }, { clock: systemClock }))).toBe('UNAVAILABLE');
 });

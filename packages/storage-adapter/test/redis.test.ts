@@ -50,7 +50,7 @@ withRedis('redis', () => {
     });
   });
 
-  it('tells the appends of other processes', async () => {
+  it('reports the appends of other processes', async () => {
     await using one = await open('two:');
     await using two = await open('two:');
     const shard = await one.createShard('shared', { cleanup: 'keep' });
@@ -59,7 +59,7 @@ withRedis('redis', () => {
     expect(await heard).toBe(1);
   });
 
-  describe('when it goes back in time', () => {
+  describe('when its data is rolled back', () => {
     /** Returns what puts the shard back to its present state, as a failover to a replica with that state does. */
     function snapshot(prefix: string): () => void {
       const copy = (from: string, to: string) => {
@@ -184,7 +184,7 @@ withRedis('redis', () => {
     });
   });
 
-  it('works with the rights that it advises to a user who lacks them', async () => {
+  it('works with the permissions that its error message recommends', async () => {
     const url = server.url.replace('//', '//app:secret@');
     server.cli('ACL', 'SETUSER', 'app', 'on', '>secret', '+@connection');
     const openAs = (settingsCheck: 'required' | 'skipped' = 'required') =>
@@ -204,7 +204,7 @@ withRedis('redis', () => {
     expect(await storage.listShards()).toEqual([]);
   });
 
-  it('loses and doubles nothing when the server is killed between appends that go on', async () => {
+  it('neither loses nor duplicates records when the server is killed under load', async () => {
     await using storage = await open('kill:');
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     const appended: string[] = [];
@@ -226,7 +226,7 @@ withRedis('redis', () => {
     await until(async () => (await why()) === `redis: no connection (connect ECONNREFUSED 127.0.0.1:${own.port})`);
   });
 
-  it('gives up a server that does not answer, and doubles nothing when it does again', async () => {
+  it('times out on an unresponsive server, and duplicates nothing when it recovers', async () => {
     const limits = { connectTimeoutMs: 300, giveUpMs: 600 };
     await using storage = await openRedisStorage(
       { url: server.url, prefix: 'silent:', ...limits },
@@ -352,7 +352,7 @@ withRedis('redis', () => {
     expect(texts(records)).toEqual(['after']);
   });
 
-  it('says DISK_FULL when the server has no memory left, and goes on when it has', async () => {
+  it('reports DISK_FULL while the server is out of memory, and resumes afterwards', async () => {
     await using storage = await open('full:');
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     const cli = (value: string) => execFileSync('redis-cli', ['-u', server.url, 'config', 'set', 'maxmemory', value]);
@@ -433,7 +433,7 @@ withRedis('redis', () => {
 });
 
 describe('a redis that is not there', () => {
-  it('is UNAVAILABLE, and its password is not told', async () => {
+  it('is UNAVAILABLE, and the error does not reveal the password', async () => {
     const opening = openRedisStorage(
       { url: 'redis://me:secret@127.0.0.1:1', connectTimeoutMs: 500 },
       { clock: systemClock },

@@ -20,7 +20,7 @@ function once<T>(fits: (question: Question) => boolean, fault: T): (question: Qu
 }
 
 describe('a store that wants Content-MD5 for a list of deletions', () => {
-  it('is claimed again by every start, and lets go what was deleted', async () => {
+  it('can be claimed at every startup, and deletes objects', async () => {
     await using store = await SmallS3.start();
     for (let start = 1; start <= 3; start++) {
       await using storage = await openS3Storage(store.options, { clock: systemClock });
@@ -103,7 +103,7 @@ describe('an answer that is lost', () => {
 });
 
 describe('a store that falls silent', () => {
-  it('is asked once: who waits has waited as long as was said', async () => {
+  it('is not retried after the timeout', async () => {
     await using store = await SmallS3.start();
     const limits = { silenceMs: 200, giveUpMs: 200 };
     await using storage = await openS3Storage({ ...store.options, ...limits }, { clock: systemClock });
@@ -138,7 +138,7 @@ describe('names of groups', () => {
     }
   });
 
-  it('a prefix that leaves no room is the fault of who gave it', async () => {
+  it('a prefix that leaves no room for keys is an invalid argument', async () => {
     await using store = await SmallS3.start();
     const options = { ...store.options, prefix: 'p'.repeat(1_024) };
     expect(await codeOf(openS3Storage(options, { clock: systemClock }))).toBe('INVALID_ARGUMENT');
@@ -166,7 +166,7 @@ describe('a store whose clock differs', () => {
   });
 });
 
-it('a machine that was suspended appends behind what others wrote, though they have removed most of it', async () => {
+it('a resumed machine appends after the records of other writers, even if most were deleted', async () => {
   await using store = await SmallS3.start();
   const sleeper = new ManualClock({ wallTimeMs: systemClock.wallTime() });
   const awake = new ManualClock({ wallTimeMs: systemClock.wallTime() });
@@ -263,7 +263,7 @@ describe('a bucket of Amazon S3', () => {
     expect(await regionsAsked({ AWS_REGION: '' })).toEqual(['us-east-1', 'eu-north-1']);
   });
 
-  it('that is elsewhere is refused with what to name, where Amazon names no region', async () => {
+  it('in another region is rejected with advice, if Amazon names no region', async () => {
     await using store = await SmallS3.start();
     store.fault = () => ({ status: 301, error: 'PermanentRedirect' });
     const opening = openS3Storage(store.options, { clock: systemClock });
@@ -272,7 +272,7 @@ describe('a bucket of Amazon S3', () => {
   });
 });
 
-it('a bucket with Object Lock gets the digests that it wants', async () => {
+it('a bucket with Object Lock gets the required digests', async () => {
   await using store = await SmallS3.start();
   const body =
     'Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock parameters';

@@ -56,7 +56,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
     claimRounds: 2,
   });
 
-  it('does an append once when its answer is lost', async () => {
+  it('stores an append once when its response is lost', async () => {
     await using storage = await openS3Storage({ ...options('lost/'), connectTimeoutMs: 200 }, { clock: systemClock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     const appended: string[] = [];
@@ -112,7 +112,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
     expect((await again.readByKey(shard, { key: 'k1' }))?.payload.toString()).toBe('10');
   });
 
-  it('keeps a retried append single across the end of a process, with the objects of before gone', async () => {
+  it('deduplicates a retried append across a restart, after the earlier objects are deleted', async () => {
     const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() + 7_200_000 });
     const prompt = { ...options('retry/'), retentionEveryMs: 1_000 };
     const producer = { id: 'p', epoch: 1, sequence: 0 };
@@ -167,8 +167,8 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
   });
 });
 
-describe('a store that takes connections and says nothing', () => {
-  it('is given up, and nobody says that nothing was written', async () => {
+describe('a store that accepts connections but stays silent', () => {
+  it('times out, with an unknown outcome', async () => {
     const silent = net.createServer();
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
     const { port } = silent.address() as net.AddressInfo; // it listens on TCP

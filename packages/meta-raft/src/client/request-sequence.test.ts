@@ -8,7 +8,7 @@ import { RequestSequence } from './request-sequence.js';
 const NOTHING: CommandBody = { kind: 'transact', when: [], then: [], otherwise: [] };
 const MINUTE_MS = 60_000;
 
-it('lets the state know a client again that was quiet for long, so that a repeat of its next write is taken', async () => {
+it('registers an idle client again, so that a retry of its next write is accepted', async () => {
   const clock = new ManualClock();
   const state = new MetaState();
   let index = 0;

@@ -6,7 +6,7 @@ const members = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave:
 const log = { firstIndex: 101, appliedIndex: 10_100, bytes: 1_000_000 };
 
 describe('the log of a node', () => {
-  it('that is alone keeps little in memory, and nothing for followers', () => {
+  it('without followers retains few entries', () => {
     expect(compactionPoint(limitsFor(limits, { ...members, voters: [1] }), log)).toBe(10_100);
     expect(
       compactionPoint(limitsFor(limits, { ...members, voters: [1] }), { ...log, firstIndex: 9_000 }),
@@ -15,7 +15,7 @@ describe('the log of a node', () => {
     expect(compactionPoint(limitsFor(limits, { ...members, voters: [1] }), few)).toBe(10_100);
   });
 
-  it('that has a follower keeps what that one may lack', () => {
+  it('with a follower retains the entries that the follower may need', () => {
     const withLearner = limitsFor(limits, { ...members, voters: [1], learners: [2] });
     expect(compactionPoint(withLearner, log)).toBeUndefined();
     expect(compactionPoint(withLearner, { ...log, appliedIndex: 10_101 })).toBe(5_101);

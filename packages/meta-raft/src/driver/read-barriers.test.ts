@@ -10,7 +10,7 @@ function asked(startedMs: number) {
   return { barriers, call, requestId: barriers.nextRequest()?.id ?? Number.NaN };
 }
 
-it('an answer to a read of the process that ran before answers none of this one', () => {
+it('a read ignores responses meant for the previous process', () => {
   const before = asked(1_000);
   const now = asked(1_001);
   now.barriers.handleResponse({ requestId: before.requestId, index: 1 }, 1);
@@ -19,7 +19,7 @@ it('an answer to a read of the process that ran before answers none of this one'
   expect(now.call.isSettled).toBe(true);
 });
 
-it('a deferred read holds no other up, and is asked for at once when no heartbeat has confirmed it', () => {
+it('a deferred read blocks no other read, and becomes immediate if no heartbeat confirms it', () => {
   const barriers = new ReadBarriers(10, 1_000);
   const limits = { nowMs: 0, timeoutMs: 1_000 };
   const deferred = new Call<void>({}, limits);

@@ -5,7 +5,7 @@ import { createMemoryMeta } from './memory-meta.js';
 const bytes = (text: string) => Buffer.from(text);
 
 describe('createMemoryMeta', () => {
-  it('expires a lease when the given clock says so, and keeps it while it is kept alive', async () => {
+  it('expires a lease by the given clock unless it is renewed', async () => {
     const clock = new ManualClock();
     const meta = createMemoryMeta({ clock });
     const other = meta.connect();
@@ -39,7 +39,7 @@ describe('createMemoryMeta', () => {
     await meta.close();
   });
 
-  it('forgets old versions of a key that is written for ever, and keeps the newest', async () => {
+  it('compacts old versions of a frequently written key, and retains the latest', async () => {
     const meta = createMemoryMeta({ clock: new ManualClock() });
     const version = Buffer.alloc(1024 * 1024, 'v');
     for (let i = 0; i < 20; i++) await meta.put('state', version);

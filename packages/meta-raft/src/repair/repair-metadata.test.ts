@@ -65,8 +65,8 @@ async function damage(file: string, how: (typeof DAMAGES)[number], prng: Prng): 
   return at;
 }
 
-describe('metadata of which a file is damaged', () => {
-  it.each(DAMAGES)('is what it was after it was mended, when its node is alone: %s', async (how) => {
+describe('metadata with a damaged file', () => {
+  it.each(DAMAGES)('is restored by repair on a single node: %s', async (how) => {
     const prng = createPrng(`damaged metadata: ${how}`);
     for (let i = 0; i < TRIES; i++) {
       const { directory: from, values } = prng.pick(used);

@@ -76,7 +76,7 @@ function start({ revisionsMax = 1_000_000, bytesMax = 1024 * MiB }: Partial<Hist
 }
 
 describe('HistoryCompactor', () => {
-  it('forgets what is older than it is to be kept, on the leader only', async () => {
+  it('compacts by age, on the leader only', async () => {
     const { group, clock, compactor } = start({});
     group.put(100);
     await clock.advanceAndSettle(700_000);
@@ -91,7 +91,7 @@ describe('HistoryCompactor', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('keeps no more revisions than it may, and forgets many in several commands', async () => {
+  it('compacts by revision count, in several commands', async () => {
     const { group, clock, compactor } = start({ revisionsMax: 1_000 });
     group.lead({ role: 'leader', term: 2 });
     group.put(13_000);
@@ -101,7 +101,7 @@ describe('HistoryCompactor', () => {
     compactor.close();
   });
 
-  it('keeps no more of the heap than it may, however few the revisions, and does not wait for the clock', async () => {
+  it('compacts by heap size without waiting for the timer', async () => {
     const { group, clock, compactor } = start({ bytesMax: 3 * MiB });
     group.lead({ role: 'leader', term: 2 });
     for (let round = 0; round < 50; round++) {
@@ -115,7 +115,7 @@ describe('HistoryCompactor', () => {
     compactor.close();
   });
 
-  it('forgets one revision that is too large when the next has come, and no sooner', async () => {
+  it('compacts an oversized revision only once there is a later one', async () => {
     const { group, clock, compactor } = start({ bytesMax: 100_000 });
     group.lead({ role: 'leader', term: 2 });
     group.put(1, 1_000);

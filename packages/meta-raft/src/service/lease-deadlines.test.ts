@@ -5,7 +5,7 @@ import { LeaseDeadlines } from './lease-deadlines.js';
 
 const lease = (id: string, ttlMs: number): LeaseRecord => ({ id, ttlMs, grantIndex: 1, crc: 0 });
 
-it('a standstill gives the leases that it may have cost a renewal their full time, and no other', async () => {
+it('a stall resets only the leases that may have missed a renewal', async () => {
   const clock = new ManualClock();
   let quorum: 'answers' | 'silent' = 'answers';
   const expired: string[] = [];
@@ -36,7 +36,7 @@ it('a standstill gives the leases that it may have cost a renewal their full tim
   expect(clock.pendingTimers).toBe(0);
 });
 
-it('looks that are late all the time put off the end of a lease that nobody renews, but not for ever', async () => {
+it('permanently late checks extend an unrenewed lease only a limited number of times', async () => {
   const clock = new ManualClock();
   const expired: string[] = [];
   const deadlines = new LeaseDeadlines({

@@ -75,7 +75,7 @@ describe('a follower', () => {
     await machine.close();
   });
 
-  it('asks the next leader when the machine of the former is gone without a word', async () => {
+  it('retries on the next leader if the former one fails silently', async () => {
     const asked: number[] = [];
     leaderCalls.keepLeaseAlive = (node) => {
       asked.push(node);
@@ -90,7 +90,7 @@ describe('a follower', () => {
     expect(asked).toEqual([2, 3]);
   });
 
-  it('keeps no lease alive and is granted none while its disk is full and its state behind', async () => {
+  it('neither grants nor renews leases while its disk is full and its state lags', async () => {
     leaderCalls.keepLeaseAlive = async () => ({ ttlMs: 3_000 });
     isFull = true;
     await expect(access.keepLeaseAlive('7')).rejects.toMatchObject({ code: 'UNAVAILABLE', next: 'elsewhere' });
@@ -102,7 +102,7 @@ describe('a follower', () => {
     expect(await access.keepLeaseAlive('7')).toEqual({ ttlMs: 3_000 });
   });
 
-  it('has a write that came to it in a snapshot', async () => {
+  it('acknowledges a write that it received in a snapshot', async () => {
     const entry = {
       index: 1,
       term: 1,
@@ -121,7 +121,7 @@ describe('a follower', () => {
   });
 });
 
-it('a leader whose clock is ahead does not have the state forget what a write did', async () => {
+it('a leader whose clock is ahead does not evict deduplication records', async () => {
   const machine = await MetaStateMachine.open(await openMemoryDatabase(), new ManualClock());
   let index = 0;
   const propose = async (payload: Buffer) => {

@@ -4,7 +4,7 @@ import { keyFromText } from './key-range.js';
 
 const DRAFT = { key: keyFromText('k'), modRevision: 3, sub: 0, createRevision: 2, version: 2, lease: undefined };
 
-it('A kept value has every byte as it was, whatever becomes of the memory it came in', () => {
+it('A stored value is unaffected by changes to its source buffer', () => {
   for (const size of [0, 1, 256, 2048, 2049, 5000]) {
     const given = Buffer.from(Array.from({ length: size }, (_, i) => i % 256));
     const expected = Buffer.from(given);
@@ -15,7 +15,7 @@ it('A kept value has every byte as it was, whatever becomes of the memory it cam
   }
 });
 
-it('A checksum is the unsigned number that it was', () => {
+it('A checksum stays unsigned', () => {
   for (const crc of [0, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1])
     expect(new MemoryVersion({ ...DRAFT, value: undefined }, crc, undefined).crc).toBe(crc);
 });

@@ -43,7 +43,7 @@ class Applier {
 }
 
 describe('codecs', () => {
-  it('carry every command there and back', () => {
+  it('round-trip every command', () => {
     fc.assert(
       fc.property(commandBody, fc.boolean(), (body, identified) => {
         const identity = identified ? { client: 'c-1', sequence: 9, settledBelow: 3, attempt: 2 } : undefined;
@@ -55,7 +55,7 @@ describe('codecs', () => {
     );
   });
 
-  it('carry every result there and back', () => {
+  it('round-trip every result', () => {
     fc.assert(
       fc.property(fc.array(commandBody, { maxLength: 30 }), (bodies) => {
         const at = new Applier();
@@ -67,7 +67,7 @@ describe('codecs', () => {
     );
   });
 
-  it('carry transactions in one another there and back, and take too deep ones for unreadable', () => {
+  it('round-trip nested transactions, and reject excessive nesting', () => {
     const deep = (depth: number): CommandBody => {
       let body = { when: [], then: [put('deepest')], otherwise: [put('other')] } as StateTransaction;
       for (let at = 1; at < depth; at++)
@@ -122,7 +122,7 @@ describe('MetaState', () => {
     );
   });
 
-  it('answers any bytes, changes nothing then, and is the same on every replica', () => {
+  it('returns a deterministic result for any bytes, without changing the state', () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(fc.uint8Array({ maxLength: 60 }), mutated()), { maxLength: 30 }), (payloads) => {
         const [one, two] = [new MetaState(), new MetaState()];
@@ -137,7 +137,7 @@ describe('MetaState', () => {
     );
   });
 
-  it('keeps nothing of the log entry alive', () => {
+  it('retains no reference to the log entry', () => {
     const at = new Applier();
     const entry = payload(transact(put('a', 'unchanged')));
     at.state.apply(entry, 1);
@@ -162,7 +162,7 @@ describe('MetaState', () => {
 describe('repeated requests', () => {
   const from = (sequence: number, attempt = 1, settledBelow = 0) => ({ client: 'c', sequence, settledBelow, attempt });
 
-  it('are applied once and answered the same', () => {
+  it('are applied once and return the same result', () => {
     const at = new Applier();
     const first = at.apply(transact(put('a')), from(1));
     at.apply(transact(put('a')), from(2));
@@ -170,7 +170,7 @@ describe('repeated requests', () => {
     expect(at.state.versions.revision).toBe(3);
   });
 
-  it('are refused when what came of the first attempt is no longer known', () => {
+  it('are rejected if the result of the first attempt was evicted', () => {
     const at = new Applier();
     expect(at.apply(transact(put('a')), from(1, 2))).toMatchObject({ code: 'FORGOTTEN' });
     at.apply(transact(put('a')), from(1));
@@ -181,7 +181,7 @@ describe('repeated requests', () => {
     expect(at.apply(transact(put('a')), { ...from(1), client: 'no/slash' })).toMatchObject({ code: 'INVALID' });
   });
 
-  it('are recognised from the first write on when the client has introduced itself', () => {
+  it('are deduplicated from the first write once the client has registered', () => {
     const at = new Applier();
     const nothing: CommandBody = { kind: 'transact', when: [], then: [], otherwise: [] };
     expect(at.apply(transact(put('a')), from(1, 0))).toMatchObject({ code: 'INVALID' });
@@ -192,7 +192,7 @@ describe('repeated requests', () => {
     expect(at.apply(transact(put('a')), from(2, 3))).toMatchObject({ kind: 'transacted', revision: 2 });
   });
 
-  it('of a client that was silent for an hour of log time are forgotten', () => {
+  it('are evicted after an idle hour of log time', () => {
     const state = new MetaState();
     const body = transact(put('a'));
     state.apply(payload(body, { ...from(1), client: 'old' }, 1_000), 1);

@@ -63,7 +63,7 @@ it('a late duplicate of a settled request is refused after a restart as well', (
   expect(replica.state.versions.revision).toBe(revision);
 });
 
-it('the time of the state does not go back when another leader has an earlier clock', () => {
+it('the time of the state does not decrease if a new leader has an earlier clock', () => {
   const replica = new Replica();
   replica.apply('c', 1, { timeMs: 1000 });
   replica.apply('c', 2, { timeMs: 10 });

@@ -23,7 +23,7 @@ async function fill(disk: SimDisk, bytes: number): Promise<void> {
   await file.close();
 }
 
-it('gives up its ballast when the disk is full, and is short until it holds it again', async () => {
+it('releases its ballast on a full disk, and reports low space until it is recreated', async () => {
   const [disk, clock] = [new SimDisk(createPrng('disk')), new ManualClock()];
   disk.capacityBytes = 16 * MiB;
   const guard = await startGuard(disk, clock);
@@ -47,7 +47,7 @@ it('gives up its ballast when the disk is full, and is short until it holds it a
   await guard.stop();
 });
 
-it('is short also when the ballast it gave up is more than the reserve', async () => {
+it('reports low space even if the released ballast exceeds the reserve', async () => {
   const [disk, clock] = [new SimDisk(createPrng('disk')), new ManualClock()];
   disk.capacityBytes = 16 * MiB;
   const guard = await startGuard(disk, clock, MiB);
@@ -58,7 +58,7 @@ it('is short also when the ballast it gave up is more than the reserve', async (
   await guard.stop();
 });
 
-it('makes room before anything is opened on a full disk', async () => {
+it('frees space before anything is opened on a full disk', async () => {
   const [disk, clock] = [new SimDisk(createPrng('disk')), new ManualClock()];
   const first = await startGuard(disk, clock);
   await clock.advanceAndSettle(500);
@@ -69,7 +69,7 @@ it('makes room before anything is opened on a full disk', async () => {
   expect(await disk.freeBytes()).toBe(2 * MiB);
 });
 
-it('knows the ballast of an earlier life, and does without where it cannot be held', async () => {
+it('reuses the ballast of a previous run, and works without one', async () => {
   const [disk, clock] = [new SimDisk(createPrng('disk')), new ManualClock()];
   const first = await startGuard(disk, clock);
   await clock.advanceAndSettle(500);
@@ -89,7 +89,7 @@ it('knows the ballast of an earlier life, and does without where it cannot be he
   await second.stop();
 });
 
-it('looks less often while no disk could be filled before the next look', async () => {
+it('checks less often while the disk cannot fill up before the next check', async () => {
   const [disk, clock] = [new SimDisk(createPrng('disk')), new ManualClock()];
   let looks = 0;
   let freeBytes = 100 * GiB;

@@ -89,7 +89,7 @@ async function setUp() {
 }
 
 describe('the state on a full disk', () => {
-  it('goes on in memory, refuses to flush, and writes everything when there is space', async () => {
+  it('continues in memory, rejects flushes, and writes everything once there is space', async () => {
     const { database, clock, machine } = await setUp();
     database.isFull = true;
     expect(await machine.apply({ entries: puts(4, 5), membership })).toHaveLength(2);
@@ -112,7 +112,7 @@ describe('the state on a full disk', () => {
     expect(again.state.digest).toEqual(digest);
   });
 
-  it('makes apply() wait when too much waits for space, and no longer', async () => {
+  it('blocks apply() only while the buffer is full', async () => {
     const { database, clock, machine } = await setUp();
     database.isFull = true;
     const value = Buffer.alloc(1_000_000);
@@ -131,7 +131,7 @@ describe('the state on a full disk', () => {
     expect(again.applied.index).toBe(21);
   });
 
-  it('waits no longer when the node closes: the log has the rest', async () => {
+  it('stops waiting on close, because the log has the rest', async () => {
     const { database, clock, machine } = await setUp();
     database.isFull = true;
     await machine.apply({ entries: puts(4, 5), membership });
@@ -146,7 +146,7 @@ describe('the state on a full disk', () => {
   it.each([
     ['a record', '00000001/v/'],
     ['its last batch', '00000001/h'],
-  ])('finds out that the database lost %s, and says so', async (_, prefix) => {
+  ])('detects and reports that the database lost %s', async (_, prefix) => {
     const { stored, database, clock, machine } = await setUp();
     database.isFull = true;
     await machine.apply({ entries: puts(4, 4), membership });
@@ -209,7 +209,7 @@ function fill(file: string): void {
   }
 }
 
-it('is not taken for damage at a start, which removes what a replacement has left', async () => {
+it('is not reported as damage during the cleanup at startup', async () => {
   const full = Object.assign(new Error('IO error: 000007.log: No space left on device'), { code: 'LEVEL_IO_ERROR' });
   await expect(reading(Promise.reject(full))).rejects.toMatchObject({ code: 'NO_SPACE' });
   await expect(reading(Promise.reject(new Error('checksum mismatch')))).rejects.toMatchObject({ code: 'DAMAGED' });

@@ -279,7 +279,7 @@ export class LevelStateStore implements RecordSink {
       this.#pendingBytes -= bytes;
       this.#written = header;
     } catch {
-      // #failure says it; whoever commits, drains or flushes next is told.
+      // Recorded in #failure, which the next commit, drain or flush throws.
     } finally {
       this.#writing = undefined;
       if (this.#pendingHeader && !this.#failure) this.#writeLater();

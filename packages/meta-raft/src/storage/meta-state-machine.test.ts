@@ -109,7 +109,7 @@ describe('MetaStateMachine', () => {
     for (const directory of directories.splice(0)) await rm(directory, { recursive: true, force: true });
   });
 
-  it('gives the state back after a restart, and applies nothing twice', async () => {
+  it('recovers the state after a restart, and applies nothing twice', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'meta-state-'));
     directories.push(directory);
     const log = entries([
@@ -135,7 +135,7 @@ describe('MetaStateMachine', () => {
     await second.close();
   });
 
-  it('is at a whole earlier state after a crash, and the rest of the log brings it to the same end', async () => {
+  it('is at a consistent earlier state after a crash, and converges by replaying the log', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(commandBody, { minLength: 1, maxLength: 40 }),
@@ -165,7 +165,7 @@ describe('MetaStateMachine', () => {
     );
   });
 
-  it('moves a state to another node in chunks, whole or not at all', async () => {
+  it('transfers a state to another node in chunks, atomically', async () => {
     const source = await MetaStateMachine.open(await openMemoryDatabase(), clock);
     const big = Array.from({ length: 40 }, (_, i) => put(`big/${i}`, String(i).repeat(20_000)));
     await source.apply({
@@ -202,7 +202,7 @@ describe('MetaStateMachine', () => {
     await source.close();
   });
 
-  it('gives a snapshot of what was there, while more comes with each batch that is written', async () => {
+  it('takes a point-in-time snapshot under continuous writes', async () => {
     const log = entries(Array.from({ length: 30 }, (_, i) => put('a', String(i))));
     const next = async () => log.length > 0 && (await machine?.apply({ entries: log.splice(0, 1), membership }));
     let machine: MetaStateMachine | undefined;
@@ -214,7 +214,7 @@ describe('MetaStateMachine', () => {
     await machine.close();
   });
 
-  it('has what was flushed or installed after a loss of power, whatever else of its database is there', async () => {
+  it('retains flushed and installed state after a power loss', async () => {
     for (let seed = 1; seed <= 40; seed++) {
       const prng = createPrng(seed);
       const world = new SimWorld();
@@ -277,7 +277,7 @@ describe('MetaStateMachine', () => {
     }
   });
 
-  it('calls a database damaged that cannot be read, not empty', async () => {
+  it('reports an unreadable database as damaged, not empty', async () => {
     for (const method of ['get', 'iterator'] as const) {
       const db = await openMemoryDatabase();
       const machine = await MetaStateMachine.open(db, clock);
@@ -298,7 +298,7 @@ describe('MetaStateMachine', () => {
     }
   });
 
-  it('writes what has gathered a second after the first of it, and not what came and went meanwhile', async () => {
+  it('writes a batch after a second, without short-lived records', async () => {
     const db = await openMemoryDatabase();
     const machine = await MetaStateMachine.open(db, clock);
     const keys = async () => (await db.iterator({ lt: 'current' }).nextv(100)).map(([key]) => key);
@@ -322,7 +322,7 @@ describe('MetaStateMachine', () => {
     expect(visible((await MetaStateMachine.open(db, clock)).state)).toEqual(visible(machine.state));
   });
 
-  it('forgets a lease whose id was granted again and is gone, too, in one batch', async () => {
+  it('deletes a lease whose id was regranted and revoked within one batch', async () => {
     const db = await openMemoryDatabase();
     const machine = await MetaStateMachine.open(db, clock);
     const grant: CommandBody = { kind: 'grant-lease', id: '7', ttlMs: 1000 };
@@ -334,7 +334,7 @@ describe('MetaStateMachine', () => {
     expect(visible((await MetaStateMachine.open(db, clock)).state)).toEqual(visible(machine.state));
   });
 
-  it('fails for good when the database does, and says why', async () => {
+  it('fails permanently on a database error, and reports the cause', async () => {
     const machine = await MetaStateMachine.open(failingAfter(await openMemoryDatabase(), 1), clock);
     await machine.apply({ entries: entries([put('a', '1')]), membership });
     await expect(machine.flush()).rejects.toMatchObject({ code: 'FAILED', cause: { message: 'the disk is gone' } });

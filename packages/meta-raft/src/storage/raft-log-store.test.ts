@@ -72,7 +72,7 @@ function recovered(store: RaftLogStore): Map<number, ModelLog> {
 }
 
 describe('log frames', () => {
-  it('carry every part there and back, whatever the size of the payloads', () => {
+  it('round-trip every part, for any payload size', () => {
     const position = fc.record({ index: fc.nat(), term: fc.nat() });
     const payloads = fc.array(fc.oneof(fc.nat(40), fc.constant(5000)), { maxLength: 6 });
     const partArbitrary = fc
@@ -148,7 +148,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('RaftLogStore', () => {
-  it('gives back, after any crash, what one prefix of the writes left, and at least everything durable', async () => {
+  it('recovers a prefix of the writes, including all durable ones, after any crash', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.nat(), async (steps, seed) => {
         const disk = new SimDisk(createPrng(seed));
@@ -204,7 +204,7 @@ describe('RaftLogStore', () => {
     );
   });
 
-  it('does not grow for ever, whichever group is busy', async () => {
+  it('stays bounded, whichever group is busy', async () => {
     const disk = new SimDisk(createPrng(7));
     const store = await open(disk);
     await written(store, [part(2, [entry(1, 1, 500)]), part(3, [entry(1, 1), entry(2, 1)])]);
@@ -226,7 +226,7 @@ describe('RaftLogStore', () => {
     expect(again.takeRecovered(3)).toBeUndefined();
   });
 
-  it('tells every write of a failed disk, and refuses later ones', async () => {
+  it('fails all pending writes on a disk error, and rejects later ones', async () => {
     const disk = new SimDisk(createPrng(3));
     const store = await open(disk);
     await written(store, [part(1, [entry(1, 1)])]);
@@ -242,7 +242,7 @@ describe('RaftLogStore', () => {
     expect(() => store.write([part(1, [entry(4, 1)])], () => {})).toThrow(expect.objectContaining({ code: 'FAILED' }));
   });
 
-  it('waits for space on a full disk, loses nothing, and goes on', async () => {
+  it('waits for space on a full disk, and resumes without loss', async () => {
     const disk = new SimDisk(createPrng(9));
     const store = await open(disk);
     await written(store, [part(1, [entry(1, 1)])]);
@@ -264,7 +264,7 @@ describe('RaftLogStore', () => {
     expect((await open(disk)).takeRecovered(1)?.entries).toHaveLength(42);
   });
 
-  it('says DAMAGED when a byte before the last write changed, instead of forgetting what follows', async () => {
+  it('reports DAMAGED for corruption before the last write, instead of truncating', async () => {
     const disk = new SimDisk(createPrng(4));
     const store = await open(disk);
     for (let i = 1; i <= 5; i++) await written(store, [part(1, [entry(i, 1)])]);
@@ -277,7 +277,7 @@ describe('RaftLogStore', () => {
     await expect(open(disk)).rejects.toMatchObject({ code: 'DAMAGED' });
   });
 
-  it('opens a log from behind entries of a group that were given back, because a snapshot came after them', async () => {
+  it('opens a log whose reclaimed entries were superseded by a snapshot', async () => {
     const disk = new SimDisk(createPrng(1));
     const store = await open(disk);
     await written(store, [
@@ -309,7 +309,7 @@ describe('RaftLogStore', () => {
   });
 });
 
-it('a log that was closed on a full disk refuses writes, instead of queueing them for ever', async () => {
+it('a log that was closed on a full disk rejects writes instead of queueing them', async () => {
   const disk = new SimDisk(createPrng('closed while full'));
   const store = await open(disk);
   disk.capacityBytes = disk.usedBytes;

@@ -49,7 +49,7 @@ const remove = (at: Line['at'], told?: readonly [deleted: number, revision: numb
     ...(told ? { output: { op: 'delete', deleted: told[0], revision: told[1] } } : {}),
   });
 
-describe('histories made by hand', () => {
+describe('hand-written histories', () => {
   const good: Record<string, RegisterOperation[]> = {
     'nothing happened': [],
     'one after the other': [put([1, 2], 'a', 1), get([3, 4], 1, ['a', 1, 1]), remove([5, 6], [1, 2]), get([7, 8], 2)],
@@ -113,7 +113,7 @@ describe('histories made by hand', () => {
     it(`is not: ${name}`, () => expect(verdictOf(history)).toBe('violated'));
   }
 
-  it('names the key, the operation that has no place, and the longest order', () => {
+  it('reports the key, the operation that does not fit, and the longest order', () => {
     const other = { ...put([1, 2], 'x', 9), partition: 'other' };
     const stale = get([5, 6], 2, ['a', 1, 1]);
     const history = [other, put([1, 2], 'a', 1), put([3, 4], 'b', 2), stale];
@@ -125,7 +125,7 @@ describe('histories made by hand', () => {
     });
   });
 
-  it('says unknown, never linearizable, when the search is given up', () => {
+  it('reports unknown, never linearizable, at the step limit', () => {
     const writes = Array.from({ length: 12 }, (_, i) => put([1, 0], `w${i}`));
     const history = [...writes, put([2, 3], 'z', 1), get([4, 5], 20, ['w3', 20, 13])];
     expect(verdictOf(history, 50)).toBe('unknown');
@@ -133,7 +133,7 @@ describe('histories made by hand', () => {
   });
 });
 
-describe('histories made by chance', () => {
+describe('randomly generated histories', () => {
   it('agrees with trying every order, whatever the outputs are', () => {
     const seen = { linearizable: 0, violated: 0 };
     fc.assert(
@@ -148,7 +148,7 @@ describe('histories made by chance', () => {
     expect(Math.min(seen.linearizable, seen.violated)).toBeGreaterThan(200);
   });
 
-  it('accepts what a store does that takes effect at one moment', () => {
+  it('accepts the history of an atomic store', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         expect(verdictOf(new AtomicStore(createPrng(seed)).run(300))).toBe('linearizable');

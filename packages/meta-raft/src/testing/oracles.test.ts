@@ -16,7 +16,7 @@ const kv = (key: string, value: string, modRevision: number, version = 1): KeyVa
   lease: undefined,
 });
 
-describe('what may be true of writes', () => {
+describe('the write oracle', () => {
   const put = (history: RegisterHistory, value: string, revision: number | 'failed' | 'unknown') => {
     const end = history.begin('c', 'k', { op: 'put', value });
     if (typeof revision === 'number') end({ end: 'returned', output: { op: 'put', revision } });
@@ -32,7 +32,7 @@ describe('what may be true of writes', () => {
   };
   const seen = (value: string, modRevision: number) => [{ key: 'k', value, modRevision }];
 
-  it('finds nothing where nothing is', () => {
+  it('accepts a valid history', () => {
     const tell = (history: RegisterHistory) => {
       put(history, 'a', 1);
       put(history, 'b', 'unknown');
@@ -73,7 +73,7 @@ describe('what may be true of writes', () => {
     expect(judge(deleted, {})).toEqual([]);
   });
 
-  it('finds revisions that go back, and ones told twice', () => {
+  it('finds decreasing and duplicate revisions', () => {
     const back = (history: RegisterHistory) => {
       put(history, 'a', 4);
       put(history, 'b', 3);
@@ -89,7 +89,7 @@ describe('what may be true of writes', () => {
   });
 });
 
-describe('what may be true of watches', () => {
+describe('the watch validators', () => {
   const batch = (...events: readonly (readonly [key: string, revision: number])[]): WatchBatch => ({
     revision: events.at(-1)?.[1] ?? 0,
     events: events.map(([key, revision]) => ({ type: 'put', kv: kv(key, `v${revision}`, revision) })),
@@ -104,12 +104,12 @@ describe('what may be true of watches', () => {
   const faults = (...watches: readonly ObservedWatch[]) => judgeWatches(watches).map((fault) => fault.split(':')[0]);
   const all = [batch(['a', 1]), batch(['a', 2], ['b', 2]), batch(['c', 4])];
 
-  it('finds nothing where nothing is', () => {
+  it('accepts a valid history', () => {
     expect(faults(watch(all), watch(all.slice(1), { fromRevision: 2 }), watch(all.slice(0, 1)))).toEqual([]);
     expect(faults(watch(all), watch([batch(['b', 2])], { selects: (key) => key === 'b' }))).toEqual([]);
   });
 
-  it('finds what is out of order, repeated, split, missing, or from before the beginning', () => {
+  it('finds events that are out of order, duplicated, split, missing or too early', () => {
     expect(faults(watch([batch(['a', 2]), batch(['b', 1])]))).toEqual(['ordered']);
     expect(faults(watch([batch(['a', 1]), batch(['a', 1])]))).toContain('unique');
     expect(faults(watch([batch(['a', 2]), batch(['b', 2])]))).toEqual(['atomic']);
@@ -120,13 +120,13 @@ describe('what may be true of watches', () => {
     expect(faults(watch([{ ...batch(['a', 1]), revision: 7 }]))).toEqual(['bookmarkable']);
   });
 
-  it('misses what was acknowledged to its writer', () => {
+  it('finds a missing acknowledged write', () => {
     const acknowledged = [{ key: 'x', value: 'v', modRevision: 3 }];
     expect(judgeWatches([watch(all)], acknowledged)).toEqual(['reliable: w: x@3 is missing']);
   });
 });
 
-it('judges what really happened on a store in memory', async () => {
+it('checks a real history of an in-memory store', async () => {
   const meta = createMemoryMeta();
   const history: RegisterHistory = new History();
   const watching = meta.watch({ prefix: '' }, { fromRevision: 1 });

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { parseShardId } from './argument-validation.js';
 import { EndListeners } from './log-end-listeners.js';
 
-it('tells only larger ends than before, and says when a shard gets its first and loses its last listener', () => {
+it('reports only increasing log ends, and the first and last listener of a shard', () => {
   const [a, b] = [parseShardId('a'), parseShardId('b')];
   const seen: string[] = [];
   const ends = new EndListeners({

@@ -7,7 +7,7 @@ const batch = (sequence: number, epoch = 1, id = 'p') => ({ id, epoch, sequence 
 const refused = (code: string) => expect.objectContaining({ code });
 
 describe('ProducerTable', () => {
-  it('tells a repeated batch by its sequence and its number of records', () => {
+  it('recognizes a repeated batch by its sequence and record count', () => {
     const table = new ProducerTable();
     expect(table.admit(batch(0), 2, 10)).toEqual({ kind: 'new' });
     expect(table.admit(batch(0), 2, 90)).toEqual({ kind: 'repeated', firstOffset: 10 });
@@ -15,28 +15,28 @@ describe('ProducerTable', () => {
     expect(() => table.admit(batch(0), 3, 90)).toThrow(refused('SEQUENCE_GAP'));
   });
 
-  it('keeps the last five batches of a producer, each in its place', () => {
+  it('retains the last five batches of a producer, with their offsets', () => {
     const table = new ProducerTable();
     for (let i = 0; i < 9; i++) expect(table.admit(batch(i), 1, 100 + i)).toEqual({ kind: 'new' });
     for (let i = 4; i < 9; i++) expect(table.admit(batch(i), 1, 0)).toEqual({ kind: 'repeated', firstOffset: 100 + i });
     expect(() => table.admit(batch(3), 1, 0)).toThrow(refused('SEQUENCE_GAP'));
   });
 
-  it('begins anew with a higher epoch, which fences the lower ones', () => {
+  it('resets on a higher epoch, which fences the lower ones', () => {
     const table = new ProducerTable();
     table.admit(batch(0, 1), 1, 0);
     expect(table.admit(batch(50, 2), 1, 1)).toEqual({ kind: 'new' });
     expect(() => table.admit(batch(0, 1), 1, 2)).toThrow(refused('PRODUCER_FENCED'));
   });
 
-  it('forgets who was not seen for longest, but never the pinned one', () => {
+  it('evicts the least recently seen producer, but never the pinned one', () => {
     const table = new ProducerTable(3, 'pinned');
     for (const id of ['pinned', 'a', 'b', 'a', 'c']) table.admit(batch(0, 1, id), 1, 0); // the repetition changes nothing
     expect([...table.entries()].map(([id]) => id)).toEqual(['pinned', 'b', 'c']);
     expect([table.size, table.get('a')]).toEqual([3, undefined]);
   });
 
-  it('takes back what was admitted at an offset and beyond', () => {
+  it('rolls back the batches at and after an offset', () => {
     const table = new ProducerTable();
     table.admit(batch(0), 2, 10);
     table.admit(batch(2), 2, 12);

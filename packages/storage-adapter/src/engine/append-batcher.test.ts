@@ -20,7 +20,7 @@ const queueOf = (appendGroup: ExternalEngine['appendGroup'], clock: ManualClock)
     onSettled: () => {},
   });
 
-it('refuses with a group what was appended behind it until its callers heard, but for what counts once', async () => {
+it('rejects appends queued after a failed group, except idempotent ones', async () => {
   const clock = new ManualClock();
   const groups: { readonly texts: string[]; readonly fail: (error: StorageError) => void }[] = [];
   const appendGroup = (_shard: string, group: readonly GroupedAppend[]) =>

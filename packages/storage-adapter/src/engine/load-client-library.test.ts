@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { loadClient } from './load-client-library.js';
 
-it('names the package that is missing, and how it gets there', async () => {
+it('names the missing package and how to install it', async () => {
   const missing = 'a-client-nobody-has-installed';
   const loading = loadClient({ name: 'ioredis', range: '^6' }, () => import(missing));
   await expect(loading).rejects.toMatchObject({
@@ -11,7 +11,7 @@ it('names the package that is missing, and how it gets there', async () => {
   });
 });
 
-it('tells a package that is broken from one that is missing', async () => {
+it('distinguishes a broken package from a missing one', async () => {
   const loading = loadClient({ name: 'pg', range: '^8.11' }, () => Promise.reject(new TypeError('its own fault')));
   await expect(loading).rejects.toMatchObject({
     code: 'CLIENT_MISSING',
@@ -19,6 +19,6 @@ it('tells a package that is broken from one that is missing', async () => {
   });
 });
 
-it('gives what was loaded', async () => {
+it('returns the loaded module', async () => {
   expect(await loadClient({ name: 'path', range: '*' }, () => import('node:path'))).toHaveProperty('join');
 });

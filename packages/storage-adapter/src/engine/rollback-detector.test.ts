@@ -28,7 +28,7 @@ function watch(server: { role: 'primary' | 'replica'; end: number; onAsked?: () 
   return { detector, found, check: () => clock.advanceAndSettle(250) };
 }
 
-it('takes a lagging replica for a rollback only once it is promoted', async () => {
+it('treats a lagging replica as a rollback only once it is promoted', async () => {
   const server: Parameters<typeof watch>[0] = { role: 'replica', end: 4 };
   const { found, check } = watch(server);
   await check();
@@ -38,7 +38,7 @@ it('takes a lagging replica for a rollback only once it is promoted', async () =
   expect(found).toEqual([{ shard, from: 7, to: 10 }]);
 });
 
-it('takes no append for lost that is confirmed while it waits for the response', async () => {
+it('does not report an append as lost that is acknowledged during the check', async () => {
   const server = { role: 'primary' as const, end: 10, onAsked: () => detector.recordEnd(shard, ++server.end) };
   const { detector, found, check } = watch(server);
   await check();

@@ -121,7 +121,7 @@ afterEach(async () => {
 });
 
 describe('LevelDB that fails', () => {
-  it('costs the appends of one batch when nothing of it was written', async () => {
+  it('fails the appends of one batch if nothing was written', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     await storage.append(shard, [record('a')]);
     faults.push({ call: 'batch', message: FULL });
@@ -137,7 +137,7 @@ describe('LevelDB that fails', () => {
     expect(texts((await storage.read(shard, everything)).records)).toEqual(['a', 'b']);
   });
 
-  it('costs what was appended behind that batch as well, until somebody heard of it', async () => {
+  it('also fails the appends queued after that batch', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     let release = () => {};
     hold = new Promise((resolve) => {
@@ -152,7 +152,7 @@ describe('LevelDB that fails', () => {
     expect(await storage.append(shard, [record('again')])).toEqual({ firstOffset: 0, lastOffset: 0 });
   });
 
-  it('gives no second shard the number of one whose creation failed and is there', async () => {
+  it('does not reuse the number of a shard whose failed creation was applied', async () => {
     faults.push({ call: 'batch', message: FULL, written: 'whole' });
     expect(await codeOf(storage.createShard('a', { cleanup: 'keep' }))).toBe('DISK_FULL');
     const b = await storage.createShard('b', { cleanup: 'keep' });
@@ -166,7 +166,7 @@ describe('LevelDB that fails', () => {
     expect(texts((await storage.read(b, everything)).records)).toEqual(['of b', 'more of b']);
   });
 
-  it('costs nothing when the batch is found to be there', async () => {
+  it('succeeds if the batch turns out to be written', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     faults.push({ call: 'batch', message: 'IO error: sync failed', written: 'whole' });
     expect(await storage.append(shard, [record('a')])).toEqual({ firstOffset: 0, lastOffset: 0 });
@@ -174,7 +174,7 @@ describe('LevelDB that fails', () => {
     expect(texts((await storage.read(shard, everything)).records)).toEqual(['a', 'b']);
   });
 
-  it('is told from a full disk', async () => {
+  it('is distinguished from a full disk', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     faults.push({ call: 'batch', message: 'IO error: input/output error' });
     expect(await codeOf(storage.append(shard, [record('a')]))).toBe('UNAVAILABLE');
@@ -208,7 +208,7 @@ describe('LevelDB that fails', () => {
     expect(await codeOf(storage.commitOffsets('g', [], { generation: 2 }))).toBe('GENERATION_FENCED');
   });
 
-  it('refuses appends while there is no space to open it again, then goes on without a gap', async () => {
+  it('rejects appends while there is no space to reopen, then resumes without a gap', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     await storage.append(shard, [record('a')]);
     faults.push({ call: 'batch', message: FULL, written: 'whole' }, { call: 'open', message: FULL });
@@ -220,7 +220,7 @@ describe('LevelDB that fails', () => {
     expect(texts((await storage.read(shard, everything)).records)).toEqual(['a', 'b', 'd']);
   });
 
-  it('takes nothing more when it cannot be opened again, or is damaged', async () => {
+  it('accepts nothing more if it cannot be reopened or is damaged', async () => {
     const shard = await storage.createShard('s', { cleanup: 'keep' });
     faults.push({ call: 'batch', message: FULL }, { call: 'open', message: 'IO error: gone' });
     expect(await codeOf(storage.append(shard, [record('a')]))).toBe('FAILED');
@@ -259,7 +259,7 @@ describe('LevelDB that fails', () => {
     await expectKeysInTime('HNRSV');
   });
 
-  it('does not take what waits for the sweep for too many bytes', async () => {
+  it('does not count unswept records toward the retention size', async () => {
     const shard = await storage.createShard('s', { cleanup: 'delete', retentionBytes: 10_000 });
     const hundreds = (count: number) => Array.from({ length: count * 100 }, () => record('10 letters'));
     await storage.append(shard, hundreds(10));

@@ -23,7 +23,7 @@ const within = ({ gte, lt }: { gte: Buffer; lt: Buffer }, key: Buffer) =>
   Buffer.compare(gte, key) <= 0 && Buffer.compare(key, lt) < 0;
 
 describe('the keys of the level driver', () => {
-  it('stand as the head of level-keys.ts says', () => {
+  it('match the header of level-keys.ts', () => {
     expect(recordKey(7, 258).toString('hex')).toBe('52000000070000000000000102');
     expect(tagKey(1, 'ab', 3).toString('hex')).toBe('54000000010002616200000000000000' + '03');
   });

@@ -25,7 +25,7 @@ describeShardStorage('memory that several share', {
   openers: 'many',
 });
 
-it('a record that compaction leaves holds no memory of those that went', async () => {
+it('a record that survives compaction does not pin the memory of deleted records', async () => {
   const storage = new MemoryShardStorage({ clock: systemClock });
   const held = async (cleanup: 'compact' | 'keep') => {
     const shard = await storage.createShard(cleanup, { cleanup });

@@ -15,7 +15,7 @@ it.each([
   });
 });
 
-it('a URL that names a certificate which is not there is refused, and not taken for a server that is away', async () => {
+it('a URL that names a missing certificate is rejected, and not reported as an unreachable server', async () => {
   const options = resolvePostgresStorageOptions({ url: 'postgres://u@127.0.0.1:1/db?sslrootcert=/nowhere/ca.pem' });
   await expect(PostgresConnections.open(options, nullLogger)).rejects.toMatchObject({
     code: 'INVALID_ARGUMENT',

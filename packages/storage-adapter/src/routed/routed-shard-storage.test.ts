@@ -20,7 +20,7 @@ const open = async (directory: string, clock: ManualClock): Promise<RoutedShardS
 describeShardStorage('several storages as one', { persistent: true, clock: 'given', open });
 
 describe('several storages as one', () => {
-  it('keep each shard where its rule says, and what is in memory is gone with the process', async () => {
+  it('route each shard by its rule, and lose memory shards with the process', async () => {
     const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'routed-'));
     const clock = new ManualClock();
     let storage = await open(directory, clock);

@@ -31,7 +31,7 @@ export function appendSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['before']);
     });
 
-    it('stops at the number of records and of bytes asked for, and says where to go on', async () => {
+    it('stops at the record and byte limits, and returns the next offset', async () => {
       const shard = await context.shard();
       await context.append(shard, 'aaaa', 'bbbb', 'cccc', 'dddd');
       const read = (from: number, maxRecords: number, maxBytes: number) =>
@@ -56,7 +56,7 @@ export function appendSuite(context: SuiteContext): void {
         expect(await bad).toBe('INVALID_ARGUMENT');
     });
 
-    it('does not know shards nobody created', async () => {
+    it('rejects unknown shards', async () => {
       const unknown = 'unknown' as ShardId; // never created
       expect(await codeOf(context.storage.append(unknown, [record('a')]))).toBe('SHARD_NOT_FOUND');
       expect(await codeOf(context.storage.read(unknown, { from: offset(0), maxRecords: 1, maxBytes: 1 }))).toBe(
@@ -66,7 +66,7 @@ export function appendSuite(context: SuiteContext): void {
       expect(await codeOf(context.storage.trim(unknown, offset(0)))).toBe('SHARD_NOT_FOUND');
     });
 
-    it('takes a large record and many records, and refuses more than the limits', async () => {
+    it('accepts a large record and many records, and rejects more than the limits', async () => {
       const shard = await context.shard();
       const large = Buffer.alloc(5 * 1024 * 1024, 'large');
       await context.storage.append(shard, [{ payload: large }]);
@@ -120,7 +120,7 @@ export function appendSuite(context: SuiteContext): void {
       }
     });
 
-    it('shows readers nothing that is not durable yet, and times that never fall', async () => {
+    it('shows readers only durable records, with non-decreasing timestamps', async () => {
       const shard = await context.shard();
       let durable = 0;
       const listened: number[] = [];
@@ -142,7 +142,7 @@ export function appendSuite(context: SuiteContext): void {
   });
 
   describe('tail', () => {
-    it('tells the new end when the records can be read, until it is told to stop', async () => {
+    it('reports the new log end once the records are readable, until unsubscribed', async () => {
       const shard = await context.shard();
       const other = await context.shard('other');
       const seen: Promise<string[]>[] = [];

@@ -10,7 +10,7 @@ export function claimSuite(context: SuiteContext): void {
   describe('claims', () => {
     const isPrivate = () => context.options.openers !== 'many';
 
-    it('refuse every kind of write of one that claimed less, and tell it once', async () => {
+    it('reject every kind of write with a lower epoch, and notify the writer once', async () => {
       if (isPrivate()) return;
       const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       await first.claim(1);
@@ -53,7 +53,7 @@ export function claimSuite(context: SuiteContext): void {
       await second.deleteShard(shard);
     });
 
-    it('leave whoever never claimed alone', async () => {
+    it('do not affect a storage without a claim', async () => {
       if (isPrivate()) return;
       const [first, second] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       const shard = await first.createShard('shard', keep);
@@ -64,7 +64,7 @@ export function claimSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a', 'b']);
     });
 
-    it('show the one that follows all that was acknowledged before, however busy the one before is', async () => {
+    it('show the new writer all earlier acknowledged records, however busy the old writer is', async () => {
       if (isPrivate()) return;
       const writers = await context.openMany(3);
       const shard = await context.shard();
@@ -111,7 +111,7 @@ export function claimSuite(context: SuiteContext): void {
       }
     }, 60_000);
 
-    it('are remembered when everybody is gone', async () => {
+    it('survive a restart', async () => {
       if (isPrivate() || !context.options.persistent) return;
       await context.storage.claim(3);
       const shard = await context.shard();

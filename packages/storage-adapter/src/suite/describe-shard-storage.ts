@@ -26,7 +26,7 @@ export function describeShardStorage(name: string, options: SuiteOptions): void 
   describe(`shard storage on ${name}`, () => {
     const context = new SuiteContext(options);
 
-    it('claims what it can', () => {
+    it('declares its capabilities', () => {
       expect(context.storage).toBeInstanceOf(ShardStorage);
       const { durability } = context.storage.capabilities;
       expect(['replicated-fsync', 'single-fsync', 'bounded-loss', 'memory']).toContain(durability);

@@ -41,7 +41,7 @@ export function findSuite(context: SuiteContext): void {
   });
 
   describe('by key', () => {
-    it('finds the newest record of a key, or says that it cannot', async () => {
+    it('finds the latest record of a key, or reports NOT_SUPPORTED', async () => {
       const shard = await context.shard();
       const { storage } = context;
       if (!storage.capabilities.readByKey) {
@@ -62,7 +62,7 @@ export function findSuite(context: SuiteContext): void {
   });
 
   describe('by tag', () => {
-    it('finds the records that carry a tag, page by page, or says that it cannot', async () => {
+    it('finds the records with a tag, page by page, or reports NOT_SUPPORTED', async () => {
       const shard = await context.shard();
       const { storage } = context;
       const query = { tag: 'even', from: offset(0), maxRecords: 100, maxBytes: 1000 };
@@ -97,7 +97,7 @@ export function findSuite(context: SuiteContext): void {
     const compact: ShardConfig = { cleanup: 'compact' };
     const compacted = context.options.compacts === 'later' ? it.skip : it;
 
-    compacted('keeps the newest record of every key, and gaps are no end, or says that it cannot', async () => {
+    compacted('retains the latest record of every key and reads across gaps, or reports NOT_SUPPORTED', async () => {
       const { storage } = context;
       if (!storage.capabilities.compaction) {
         expect(await codeOf(context.shard('compacted', compact))).toBe('NOT_SUPPORTED');

@@ -30,7 +30,7 @@ export function followSuite(context: SuiteContext): void {
         return holds();
       });
 
-    it('gives what is there and what comes, whoever appends it, once and in order, until it is ended', async () => {
+    it('delivers existing and new records from all writers, once and in order, until stopped', async () => {
       const [one = context.storage, other = one] = await context.openMany(2);
       const shard = await context.shard();
       await context.append(shard, 'before', 'a');
@@ -49,7 +49,7 @@ export function followSuite(context: SuiteContext): void {
       expect(over).toEqual([]);
     });
 
-    it('goes on when the page before was taken', async () => {
+    it('continues once the previous page is processed', async () => {
       const shard = await context.shard();
       let take = () => {};
       const { seen, stop } = follow(shard, 0, () => new Promise<void>((taken) => (take = taken)));
@@ -69,7 +69,7 @@ export function followSuite(context: SuiteContext): void {
       take();
     });
 
-    it('says why nothing more comes', async () => {
+    it('reports why following ended', async () => {
       const shard = await context.shard();
       await context.append(shard, 'a', 'b', 'c');
       await context.storage.trim(shard, offset(2));

@@ -27,7 +27,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(await codeOf(context.storage.append(shard, [record('x')]))).toBe('SHARD_NOT_FOUND');
     });
 
-    it('take over another retention, and keep it', async () => {
+    it('adopt and persist a new retention', async () => {
       const before: ShardConfig = { cleanup: 'delete', retentionMs: 1_000_000 };
       const after: ShardConfig = { cleanup: 'delete', retentionBytes: 5_000_000 };
       const shard = await context.shard('changed', before);
@@ -93,7 +93,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       }
     });
 
-    it('refuse names that are none', async () => {
+    it('reject invalid names', async () => {
       for (const name of ['', '/a', 'a/', 'a b', 'ü', 'a\n', 'x'.repeat(256)])
         expect(await codeOf(context.shard(name))).toBe('INVALID_ARGUMENT');
       expect(await codeOf(context.shard('x'.repeat(255)))).toBe('resolved');
@@ -109,7 +109,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(await context.storage.describeShard(shard)).toMatchObject({ logStart: 0, end: 1 });
     });
 
-    it('moves logStart, never back, and offsets go on', async () => {
+    it('only advances logStart, and offsets continue', async () => {
       const shard = await context.shard();
       await context.append(shard, 'a', 'b', 'c');
       await context.storage.trim(shard, offset(2));
@@ -167,7 +167,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(await storage.committedOffsetsOf(asked)).toEqual(each);
     });
 
-    it('are those of the last call, through whichever storage it came, further on or back', async () => {
+    it('are those of the last commit through any storage, whether higher or lower', async () => {
       const committers = await context.openMany(3);
       const shard = await context.shard();
       for (const [call, position] of [5, 9, 2, 433, 57, 58, 0].entries()) {
@@ -191,7 +191,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       return shard;
     };
 
-    it('refuse whoever was replaced, and one that names none', async () => {
+    it('reject a replaced consumer, and one without a generation', async () => {
       if (!areCompared()) return;
       const shard = await sevenIn(3);
       const { storage } = context;
@@ -205,7 +205,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(await codeOf(storage.commitOffsets('g', late, { generation: 0.5 }))).toBe('INVALID_ARGUMENT');
     });
 
-    it('begin with a commit of nothing, and end with the group', async () => {
+    it('start with an empty commit, and end with the group', async () => {
       if (!areCompared()) return;
       const shard = await sevenIn(0);
       const { storage } = context;
@@ -219,7 +219,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(await storage.committedOffsets('g')).toEqual([{ shard, offset: 1 }]);
     });
 
-    it('follow each other through several storages: what one has read stays until it changes it', async () => {
+    it('fence each other across storages, so that only the latest consumer changes the offsets', async () => {
       if (!areCompared()) return;
       const members = await context.openMany(3);
       const shard = await context.shard();
@@ -294,7 +294,7 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect(await storage.append(shard, [record('d')])).toEqual({ firstOffset: 3, lastOffset: 3 });
     });
 
-    it('goes on after several lives', async () => {
+    it('continues after several restarts', async () => {
       const shard = await context.shard();
       for (let life = 0; life < 4; life++) {
         await context.append(shard, `${life}a`, `${life}b`);

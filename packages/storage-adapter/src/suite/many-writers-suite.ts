@@ -11,8 +11,8 @@ export function manyWritersSuite(context: SuiteContext): void {
   const isSupported = () => context.storage.capabilities.manyWriters === true;
   const isShared = () => isSupported() && context.options.openers === 'many';
 
-  describe('writers side by side', () => {
-    it('are refused where the driver cannot tell them apart', async () => {
+  describe('concurrent writers', () => {
+    it('are rejected by drivers without support for them', async () => {
       if (isSupported()) return;
       const shard = await context.shard();
       const { storage } = context;
@@ -22,7 +22,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       await storage.append(shard, [record('a')]);
     });
 
-    it('have names and epochs that are some', async () => {
+    it('need valid names and epochs', async () => {
       if (!isSupported()) return;
       const { storage } = context;
       for (const claim of [
@@ -36,7 +36,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       }
     });
 
-    it('are fenced by a later life of their own, and by no other writer', async () => {
+    it('are fenced only by a later instance with the same name', async () => {
       if (!isShared()) return;
       const [first, beside, again] = (await context.openMany(3)) as [ShardStorage, ShardStorage, ShardStorage];
       const told: string[] = [];
@@ -80,7 +80,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       expect(await again.committedOffsets('group')).toEqual([{ shard, offset: 3 }]);
     });
 
-    it('are fenced all together by one that claims to be the only one', async () => {
+    it('are all fenced by an exclusive claim', async () => {
       if (!isShared()) return;
       const [first, second, only] = (await context.openMany(3)) as [ShardStorage, ShardStorage, ShardStorage];
       await first.claim({ writer: 'a', epoch: 1 });
@@ -98,7 +98,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['b', 'only', 'a']);
     });
 
-    it('may be fenced by another one, which goes on as itself', async () => {
+    it('can be fenced by another writer, whose own claim is unchanged', async () => {
       if (!isShared()) return;
       const [gone, stays] = (await context.openMany(2)) as [ShardStorage, ShardStorage];
       await gone.claim({ writer: 'a', epoch: 1 });
@@ -116,7 +116,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a', 'b', 'a again', 'b again']);
     });
 
-    it('leave behind all that was acknowledged to them when they are fenced, however busy all of them are', async () => {
+    it('lose no acknowledged record when they are fenced under load', async () => {
       if (!isShared()) return;
       const storages = await context.openMany(4);
       const shard = await context.shard();
@@ -163,8 +163,8 @@ export function manyWritersSuite(context: SuiteContext): void {
     }, 60_000);
   });
 
-  describe('appends that depend on the end', () => {
-    it('are done when nothing was appended since, and otherwise not at all', async () => {
+  describe('appends with ifEnd', () => {
+    it('succeed only if the log end has not moved', async () => {
       if (!isSupported()) return;
       const shard = await context.shard();
       const append = (text: string, ifEnd: number) =>
@@ -181,7 +181,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a', 'a', 'b', 'c', 'c']);
     });
 
-    it('come behind what the same storage has under way', async () => {
+    it('account for appends in flight on the same storage', async () => {
       if (!isSupported()) return;
       const shard = await context.shard();
       const results = await Promise.all([
@@ -193,7 +193,7 @@ export function manyWritersSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a', 'b']);
     });
 
-    it('are answered as the first time when their producer repeats them', async () => {
+    it('return the original result when their producer retries', async () => {
       if (!isSupported()) return;
       const shard = await context.shard();
       const append = (sequence: number, ifEnd: number) =>

@@ -24,7 +24,7 @@ export function producerSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a', 'b', 'c', 'somebody else', 'd']);
     });
 
-    it('may repeat a batch while the first try is under way', async () => {
+    it('may retry a batch while the first attempt is in flight', async () => {
       if (unlessSupported()) return;
       const shard = await context.shard();
       const tries = await Promise.all(
@@ -70,7 +70,7 @@ export function producerSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(['a', 'b']);
     });
 
-    it('race for a shard, 16 at a time: one wins every round, and the others cannot write behind it', async () => {
+    it('race for a shard, 16 at a time: one wins every round, and the others cannot write after it', async () => {
       if (unlessSupported()) return;
       const shard = await context.shard();
       const storages = await context.openMany(WRITERS);
@@ -96,7 +96,7 @@ export function producerSuite(context: SuiteContext): void {
       expect(texts(await context.readAll(shard))).toEqual(expected);
     }, 400_000); // thousands of sequential transactions, possibly on a busy machine
 
-    it('race with the same batch, 16 at a time: it is stored once, and all are told where', async () => {
+    it('race with the same batch, 16 at a time: it is stored once, and all get its offsets', async () => {
       if (unlessSupported()) return;
       const shard = await context.shard();
       const storages = await context.openMany(WRITERS);
@@ -112,7 +112,7 @@ export function producerSuite(context: SuiteContext): void {
       expect((await context.readAll(shard)).length).toBe(20);
     });
 
-    it('do not know of each other, nor of other shards', async () => {
+    it('are independent of each other and of other shards', async () => {
       if (unlessSupported()) return;
       const [one, two] = [await context.shard('one'), await context.shard('two')];
       const { storage } = context;
