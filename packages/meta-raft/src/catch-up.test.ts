@@ -3,8 +3,7 @@ import { catchUp } from './catch-up.js';
 import { RaftCluster } from './testing/raft-cluster.js';
 
 /**
- * A leader, and a follower that needs a snapshot of 300 parts, which take 30 ms each. `beforePart` is called with the
- * number of each.
+ * A leader, and a follower that needs a snapshot of 300 chunks at 30 ms each. `beforePart` gets each chunk's number.
  */
 async function withOneBehind(beforePart: (part: number) => void = () => {}) {
   const cluster = await RaftCluster.start([1, 2, 3]);

@@ -1,4 +1,4 @@
-// Founders that meet, crash, and lose their disks before there is a cluster.
+// Tests the bootstrap protocol with founders that crash and lose their disks.
 
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
@@ -46,7 +46,7 @@ class Founder {
     await this.boot();
   }
 
-  /** As over the wire: what was said may be old when it arrives. */
+  /** As on a real network, an introduction may be stale when it arrives. */
   async asks(other: Founder, said: Introduction = this.founding.introduction): Promise<void> {
     await other.founding.handleIntroduction(said);
     await this.founding.handleIntroduction(other.founding.introduction);
@@ -205,7 +205,7 @@ describe('founders', () => {
     await ended;
   });
 
-  // All founders found one cluster, whatever messages are lost, late, or sent twice.
+  // All founders create one cluster, despite lost, delayed and duplicated messages.
   it.each(Array.from({ length: 60 }, (_, seed) => seed))('never bootstrap two clusters (seed %d)', async (seed) => {
     const prng = createPrng(`founding ${seed}`);
     const founders = await three(seed);
@@ -232,7 +232,7 @@ describe('founders', () => {
         expect(met.get(node)).toBe(incarnation);
       }
       expect(file.identity.node).toBe(a.id);
-      // A second one only of nodes of which none was in the first: all three were emptied.
+      // A second cluster is possible only if all three nodes were wiped.
       const all = [...clusters.values()].flatMap((met) =>
         (JSON.parse(met) as [number, string][]).map(([, inc]) => inc),
       );

@@ -1,4 +1,4 @@
-// How a cluster comes to be, and what becomes of a node whose directory is lost, with real sockets and disks.
+// Tests bootstrap and the loss of a node's directory, with real sockets and disks.
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -95,7 +95,7 @@ describe('a node that is told to bootstrap', () => {
     await nodes.start(second, all, { join: true });
     await voters(second, [1, 2]);
     expect(await second.service?.client.range({ prefix: '' })).toMatchObject({ count: 1 });
-    // Said again at a later start it means nothing.
+    // The option is ignored at a later startup.
     const first = await nodes.again(one);
     await nodes.start(first, all, { bootstrap: true });
     await voters(first, [1, 2]);
@@ -183,7 +183,7 @@ describe('a node that lost its directory', () => {
     await call((done) => nodes.cluster(one).memberRemove({ ID: '4' }, done));
     const five = await nodes.node(5);
     const url = `http://127.0.0.1:${five.port}`;
-    // As an operator does who uses a stock client: the node has no incarnation until it comes by itself.
+    // Added with a stock client, so the node has no incarnation until it connects.
     const byHand = await call<{ member: { ID: string } | undefined }>((done) =>
       nodes.cluster(one).memberAdd({ peerURLs: [url], isLearner: true }, done),
     );

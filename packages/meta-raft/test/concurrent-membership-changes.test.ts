@@ -1,4 +1,4 @@
-// The etcd member API while its changes cannot be made: the real driver, on a clock that stands still until told.
+// Tests the etcd member API while changes are blocked, with the real driver and a manual clock.
 
 import { EventEmitter } from 'node:events';
 import { Metadata } from '@grpc/grpc-js';
@@ -13,10 +13,7 @@ import { createClusterService } from '../src/service/cluster-service.js';
 import type { ServiceContext } from '../src/service/service-context.js';
 import { type ClusterNode, RaftCluster } from '../src/testing/raft-cluster.js';
 
-/**
- * The service of a node that knows the others' addresses from the membership. `special` takes the place of what the
- * node does.
- */
+/** The service of a node that gets its peers' addresses from the membership. `special` overrides its methods. */
 function serviceOf(node: ClusterNode, cluster: RaftCluster, special: Partial<ClusterAccess> = {}): ClusterServer {
   const status = () => node.group.status();
   const access: ClusterAccess = {
@@ -107,7 +104,7 @@ it('a leader with an outdated membership rejects no member', async () => {
   const leader = await cluster.leader();
   await cluster.pass(500);
   const followers = cluster.nodes.filter((node) => node !== leader);
-  // They have the change in their logs, and do not hear that it is committed.
+  // They have the change in their logs, but do not learn that it is committed.
   const { commitIndex: known } = leader.group.status();
   cluster.wires.loses = ({ message }) => 'commitIndex' in message && message.commitIndex > known;
   const { member } = await cluster.settled(add(serviceOf(leader, cluster), 1));

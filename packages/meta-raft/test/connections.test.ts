@@ -1,4 +1,4 @@
-// How connections to other nodes are made: past proxies, to a name that has moved, and over TLS to an address.
+// Tests connections to other nodes: bypassing proxies, following a moved name, and TLS to an IP address.
 
 import dns from 'node:dns';
 import { createServer, type Server } from 'node:net';

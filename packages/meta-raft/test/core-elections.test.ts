@@ -1,5 +1,5 @@
-// Elections as conversations: who says what to whom. `1>2 vote-request t2 log 1/1` is node 1 asking node 2 for its vote
-// in term 2, with the last entry of its log at index 1, term 1.
+// Tests elections as scripted message exchanges. `1>2 vote-request t2 log 1/1` is node 1 requesting node 2's vote in
+// term 2, with its last log entry at index 1, term 1.
 
 import { describe, expect, it } from '@jest/globals';
 import { RaftNetwork } from '../src/testing/raft-network.js';
@@ -115,7 +115,7 @@ describe('an election', () => {
     network.tick(10, 2).campaign(2).settle();
     network.heal().isolate(1).tick(10, 2, 3);
     network.campaign(3).settle();
-    // A refused pre-vote tells the voter's own term: without it, node 3 would ask about term 3 for ever.
+    // A rejected pre-vote carries the voter's term. Otherwise node 3 would request term 3 forever.
     expect(network.peer(3).raft.term).toBe(network.peer(2).raft.term);
   });
 

@@ -269,7 +269,7 @@ describe('a change of the membership', () => {
 
   it('is learned to be committed from the rejection of a removed voter, without which no node could win', () => {
     const network = elected([1, 3], { appendBytesMax: 1 });
-    // Node 1 leaves to node 3 alone; one more entry comes in, and node 3 hears neither of it nor of the commit.
+    // Node 1 leaves node 3 as the only voter. One more entry follows, and node 3 receives neither it nor the commit.
     propose(network, { kind: 'joint', leave: 'auto', steps: [{ change: 'add-learner', node: 1 }] });
     network.lose(
       (message) =>
@@ -315,7 +315,7 @@ describe('a change of the membership', () => {
     network.tick(50, 3, 4);
     network.settle();
     expect(network.said()).toEqual([]);
-    // Nor does it go on naming a leader it no longer hears.
+    // It also stops reporting a leader that it no longer reaches.
     expect(network.peer(3).raft.leader).toBeUndefined();
   });
 

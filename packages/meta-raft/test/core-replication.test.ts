@@ -1,5 +1,5 @@
-// Replication as conversations. `1>2 append-request t2 after 3/1 [4/2 x] commit 3` carries entry 4 of term 2, a command
-// `x`, to be put behind entry 3 of term 1.
+// Tests replication as scripted message exchanges. `1>2 append-request t2 after 3/1 [4/2 x] commit 3` carries entry 4
+// of term 2, the command `x`, to follow entry 3 of term 1.
 
 import { describe, expect, it } from '@jest/globals';
 import type { Entry, Message } from '../src/core/types.js';
@@ -172,7 +172,7 @@ describe('a follower', () => {
 describe('a new leader', () => {
   it('finds the point of divergence by skipping whole terms, and replaces uncommitted entries', () => {
     const network = new RaftNetwork({ voters: [1, 2, 3, 4, 5] });
-    // Raft figure 7: logs of many shapes, by leaders that were cut off with what they had taken.
+    // Raft figure 7: divergent logs, left by partitioned leaders.
     network.campaign(5).settle();
     for (let round = 0; round < 4; round++) {
       network.isolate(5).propose(5, 'lost', 'lost', 'lost').tick(10).campaign(1).settle();

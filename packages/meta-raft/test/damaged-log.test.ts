@@ -1,4 +1,4 @@
-// A bit flips in the middle of a node's Raft log: it must not vote with what is left of it. Real sockets and disks.
+// Flips a bit in the middle of a node's Raft log, after which the node must not vote. Uses real sockets and disks.
 
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

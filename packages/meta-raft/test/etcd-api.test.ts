@@ -1,4 +1,4 @@
-// What etcd's own clients rely on, asked in etcd's words: answers, status codes and texts.
+// Tests the responses, status codes and error texts that etcd clients rely on.
 
 import { credentials, Metadata, Server, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';

@@ -1,4 +1,4 @@
-// Differences when the metadata is in a real etcd: lost answers, logins, TLS, limits, pings.
+// Tests what differs with a real etcd: lost responses, authentication, TLS, limits and pings.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { setTimeout as realTime } from 'node:timers/promises';
@@ -36,7 +36,7 @@ afterEach(async () => {
 
 type Loss = 'none' | 'before it is passed on' | 'after it was applied';
 
-/** Stands before an etcd and loses requests or answers, as a connection does. */
+/** A proxy in front of etcd that drops requests or responses. */
 class LossyWire {
   readonly #server = new Server();
   readonly #kv: KVClient;

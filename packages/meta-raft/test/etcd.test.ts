@@ -1,4 +1,4 @@
-// The contract of the metadata on a real etcd, and what is different there: retries, logins, TLS, limits.
+// Runs the client contract against a real etcd.
 
 import { setTimeout as realTime } from 'node:timers/promises';
 import { credentials } from '@grpc/grpc-js';

@@ -1,4 +1,4 @@
-// Several groups whose cluster changes its members: the real driver, on a clock that stands still until told.
+// Tests membership changes across several groups, with the real driver and a manual clock.
 
 import { expect, it } from '@jest/globals';
 import { GROUP_IDS, type GroupName } from '../src/driver/group-id.js';
@@ -64,7 +64,7 @@ it('a removed node that leads a group transfers its leadership', async () => {
   // It does not get rid of the second group before it has forgotten who leads the first.
   cluster.wires.loses = ({ message }) => message.type === 'timeout-now' && message.to !== stranger.id;
   await cluster.settled(leader.groupOf('mqtt').transferLeadership(stranger.id));
-  // Past the alignment, as if it had been let in again a moment before.
+  // Bypass the alignment, as if the node had just been added back.
   const steps = [{ change: 'remove', node: stranger.id }] as const;
   await cluster.settled(leader.group.changeMembership({ kind: 'simple', steps }));
   await cluster.until('it hears of no leader', () => stranger.group.status().leader === undefined);

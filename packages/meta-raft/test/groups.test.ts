@@ -1,4 +1,4 @@
-// Several Raft groups on three nodes with real sockets and disks: stores of their own, one cluster.
+// Tests several Raft groups on three nodes, with real sockets and disks.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

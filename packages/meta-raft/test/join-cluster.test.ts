@@ -1,4 +1,4 @@
-// Which answers of members end a node's wish to join, and which do not.
+// Tests which responses make a joining node give up, and which make it retry.
 
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, expect, it } from '@jest/globals';
@@ -16,7 +16,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.forceShutdown();
 });
 
-/** A member that refuses with each of the codes, one call after the other, and then takes the node in. */
+/** A member that rejects successive calls with the given codes, and then admits the node. */
 async function member(...refusals: readonly MetaErrorCode[]): Promise<string> {
   const left = [...refusals];
   const header = { clusterId: '7', memberId: '1', revision: 0, raftTerm: 1 };

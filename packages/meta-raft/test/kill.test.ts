@@ -1,4 +1,4 @@
-// kill -9 of a node under load, on the real disk, again and again.
+// Repeatedly kills a node under load with kill -9, on a real disk.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -67,7 +67,7 @@ describe('kill -9 under a load of puts', () => {
     const found = new Map(kvs.map(({ key, modRevision }) => [key, modRevision]));
     const lost = [...acknowledged].filter(([key, revision]) => found.get(key) !== revision);
     expect(lost).toEqual([]);
-    // One unanswered put per writer and life may have been kept as well, and no more.
+    // At most one unacknowledged put per writer and run may also have been stored.
     expect(found.size - acknowledged.size).toBeLessThanOrEqual(64 * CYCLES);
     for (const { key, value } of kvs) expect(value.toString()).toBe(key.repeat(10));
   }, 300_000);

@@ -1,4 +1,4 @@
-// Leases while the metadata itself stands still: nobody can renew one then.
+// Tests leases while the metadata service is stalled and no lease can be renewed.
 
 import { expect, it } from '@jest/globals';
 import type { MetaClient } from '../src/client/index.js';

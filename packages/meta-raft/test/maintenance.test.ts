@@ -1,4 +1,4 @@
-// The Maintenance service of a real node, asked over gRPC as etcdctl asks it.
+// Tests the Maintenance service of a real node over gRPC, as etcdctl uses it.
 
 import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -172,7 +172,7 @@ it('reports NOSPACE while low on disk, accepts only writes that free space, and 
   const noSpace = { code: status.RESOURCE_EXHAUSTED, details: 'etcdserver: mvcc: database space exceeded' };
   await expect(put('c', '3')).rejects.toMatchObject(noSpace);
   await expect(ask(lease.leaseGrant.bind(lease), { TTL: 10, ID: '1' })).rejects.toMatchObject(noSpace);
-  // As with etcd: reading, removing and compacting go on.
+  // As in etcd, reads, deletes and compaction still work.
   const doomed = { ...DeleteRangeRequest.decode(new Uint8Array()), key: Buffer.from('b') };
   expect(await ask(kv.deleteRange.bind(kv), doomed)).toMatchObject({ deleted: 1 });
   await ask(kv.compact.bind(kv), { revision: 2, physical: false });

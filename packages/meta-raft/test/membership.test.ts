@@ -1,4 +1,4 @@
-// Nodes that come, go and are replaced, with real sockets and disks.
+// Tests adding, removing and replacing nodes, with real sockets and disks.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -26,7 +26,7 @@ interface Node {
 }
 
 let directory = '';
-/** What a leader says to who asks for its vote. */
+/** The leader's response to a promotion request. */
 let promotions: 'made' | 'refused' = 'made';
 /** The warnings of all nodes. */
 const warnings: string[] = [];
@@ -140,7 +140,7 @@ describe('a cluster whose members change', () => {
     await start(two, [one, two], { join: true });
     await voters(two, [1, 2]);
     const three = await newNode(3);
-    // It knows only node 2, which hands the wish on to the leader.
+    // It knows only node 2, which forwards the request to the leader.
     await start(three, [two, three], { join: true });
     await voters(three, [1, 2, 3]);
     expect(await three.service?.client.range({ prefix: '' })).toMatchObject({ count: 1 });
@@ -161,7 +161,8 @@ describe('a cluster whose members change', () => {
     await call((done) => cluster(one).memberRemove({ ID: '3' }, done));
     expect(await three.failure).toMatchObject({ code: 'REMOVED' });
     expect(three.service?.isReady()).toBe(false);
-    await three.service?.client.put('after', Buffer.from('x')); // through the others: it has to stop in order
+    // through the remaining members, for a graceful shutdown
+    await three.service?.client.put('after', Buffer.from('x'));
     expect(await one.service?.client.range({ prefix: '' })).toMatchObject({ count: 3 });
   }, 60_000);
 

@@ -1,4 +1,4 @@
-// What every MetaClient promises, whatever is behind it. Used by the tests of the memory, local and gRPC clients.
+// The contract of every MetaClient, used by the tests of the memory, local and gRPC clients.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { MetaClient, WatchBatch } from '../src/client/meta-client.js';

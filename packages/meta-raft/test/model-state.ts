@@ -1,5 +1,4 @@
-// For tests: the rules of the state once more, as plainly as they can be written. Every read walks everything,
-// every transaction works on a copy.
+// A naive reference model of the state. Every read scans everything, and every transaction works on a copy.
 
 import type { CommandBody, CommandResult, Condition, RangeQuery, StateOperation } from '../src/state/command.js';
 import { rejected } from '../src/state/command.js';

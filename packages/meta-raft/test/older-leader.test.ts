@@ -1,4 +1,4 @@
-// A follower whose leader is of a version that keeps leases alive by a call for each only.
+// Tests a follower whose leader runs a version that renews leases only with unary calls.
 
 import { credentials, Server, ServerCredentials } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';

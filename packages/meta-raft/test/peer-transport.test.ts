@@ -313,7 +313,7 @@ describe('GrpcPeerTransport over real sockets', () => {
   });
 
   it('drops a peer that accepts connections but stays silent, and reconnects when it recovers', async () => {
-    // A process that stands still, whose machine is then reset: nobody ends the connections that it had.
+    // A stalled process whose machine is then reset, so that its connections are never closed.
     const standing: Socket[] = [];
     const still = createServer((socket) => standing.push(socket));
     const port = await new Promise<number>((resolve) => {
@@ -498,12 +498,12 @@ describe('GrpcPeerTransport over real sockets', () => {
   });
 });
 
-/** For what tells nobody when it changes. */
+/** Polls for a condition that has no notification. */
 async function until(test: () => boolean): Promise<void> {
   while (!test()) await new Promise((resolve) => systemClock.setTimer(5, () => resolve(undefined)));
 }
 
-/** A way to a port of this machine on which answers may be lost. */
+/** A local proxy that can drop responses. */
 async function relayTo(port: number) {
   const pairs: (readonly [near: Socket, far: Socket])[] = [];
   let state: 'come' | 'are lost' = 'come';

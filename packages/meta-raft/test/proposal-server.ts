@@ -1,4 +1,4 @@
-// A metadata service that offers streams of proposals and nothing behind them but a state, or what a test puts there.
+// A metadata server that offers only proposal streams, backed by a state or a test's stub.
 
 import { type Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { DEFAULT_REQUEST_LIMITS } from '../src/client/connect-options.js';
@@ -10,12 +10,12 @@ import { ProposalCounters, type ProposalTarget, type ProposalWindow } from '../s
 
 export interface ProposalServer {
   readonly address: string;
-  /** host:port of whom it says to lead. */
+  /** The host:port that it reports as the leader. */
   leader: string | undefined;
   /** How many messages with proposals it was sent on all streams, and the sizes of them. */
   readonly batches: number[];
   readonly measure: ProposalCounters;
-  /** What it answers when it is asked who the members are; by default nothing. */
+  /** Its response to a member list request; by default none. */
   members: KnownMembers | undefined;
   /** Breaks every stream. */
   stop(): void;

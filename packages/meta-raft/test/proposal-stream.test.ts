@@ -1,4 +1,4 @@
-// Writes over a stream: what is batched, bounded, repeated and given up, against a service whose inside the test holds.
+// Tests batching, limits, retries and timeouts on the proposal stream, against a server that the test controls.
 
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -38,7 +38,7 @@ interface Asked {
   readonly answer: (result: CommandResult | Error) => void;
 }
 
-/** The state, with its writes in the test's hands. */
+/** The state, with writes controlled by the test. */
 function submittingBy(access: MemoryStateAccess, submit: ProposalTarget['submit']): ProposalTarget {
   return {
     ...{ state: access.state, readBarrier: () => access.readBarrier(), proposeHere: submit, submit },
@@ -239,7 +239,7 @@ describe('a stream of proposals', () => {
     const deaf = await serve(
       submittingBy(access, async (command) => {
         const result = await access.submit(command);
-        if (!command.includes('once')) return result; // the introduction
+        if (!command.includes('once')) return result; // the registration
         applied.push('once');
         deaf.stop();
         return new Promise(() => {});
@@ -263,7 +263,7 @@ describe('a stream of proposals', () => {
     );
     const second = await serve(access);
     const client = connect([first, second]);
-    await client.put('a', VALUE); // after the introduction
+    await client.put('a', VALUE); // after the registration
     expect([first.batches.length, second.batches.length]).toEqual([2, 0]);
     first.leader = second.address;
     await client.put('b', VALUE);

@@ -1,5 +1,5 @@
-// Starts a node alone in argv[2], puts keys 64 at a time, and says each on its own line once it is acknowledged:
-// `key revision .` Runs until it is killed.
+// Starts a single node in argv[2] and puts keys, 64 at a time, until it is killed. Prints `key revision .` for each
+// acknowledged put.
 
 import { startMeta } from '../src/index.js';
 

@@ -1,4 +1,4 @@
-// A majority is lost for good: the survivor is repaired, offline, and new nodes join it. Real sockets and disks.
+// Tests offline quorum repair and the joining of new nodes, with real sockets and disks.
 
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';

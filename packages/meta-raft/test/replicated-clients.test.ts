@@ -172,7 +172,8 @@ describe('three nodes', () => {
     const watch = second.watch({ prefix: 'n/' }, { fromRevision: 1 })[Symbol.asyncIterator]();
     const lease = await first.grantLease(5_000);
     const { revision } = await first.put('n/1', Buffer.from('x'), { lease: lease.id });
-    expect(await first.get('n/1', { consistency: 'serializable' })).toMatchObject({ modRevision: revision }); // who writes here reads it here
+    // read your own writes
+    expect(await first.get('n/1', { consistency: 'serializable' })).toMatchObject({ modRevision: revision });
     expect(await second.get('n/1')).toMatchObject({ lease: lease.id });
     expect(await second.keepLeaseAlive(lease.id)).toEqual({ ttlMs: 5_000 });
     await second.revokeLease(lease.id);
@@ -248,7 +249,7 @@ describe('three nodes', () => {
     await watcher.close();
   }, 60_000);
 
-  /** Looks again now and then: what it waits for comes from other event loops' turns, and tells nobody. */
+  /** Polls, because the awaited condition has no notification. */
   async function reaches(test: () => boolean): Promise<void> {
     for (let looks = 0; !test(); looks++) {
       if (looks > 2_000) throw new Error('it does not come');

@@ -112,7 +112,7 @@ describe('three nodes on simulated disks', () => {
     const leader = await cluster.leader();
     const outcomes = new Set<string>();
     for (let i = 0; !outcomes.has('NO_SPACE'); i++) outcomes.add(await put(`k${i}`));
-    // For longer than a leader whose disk merely hangs would speak.
+    // For longer than a leader with a stalled disk would send heartbeats.
     await cluster.clock.advanceAndSettle(3_000);
     expect(await put('late')).toBe('NO_SPACE');
     expect(await cluster.settled(cluster.service(leader).client.get('first'))).toMatchObject({ key: 'first' });
@@ -135,7 +135,7 @@ describe('three nodes on simulated disks', () => {
     for (const id of IDS) cluster.disk(id).capacityBytes = cluster.disk(id).usedBytes;
     const dies = await cluster.leader();
     const { client } = cluster.service(dies);
-    client.put('k', Buffer.alloc(1_000_000)).catch(() => {}); // what is under way when they become full
+    client.put('k', Buffer.alloc(1_000_000)).catch(() => {}); // writes in flight when they fill up
     await cluster.clock.advanceAndSettle(3_000);
     await cluster.kill(dies);
     const next = await cluster.leader();

@@ -1,5 +1,5 @@
-// The whole service, three times in one thread: the real log on disks that lose what was not synced, the real state and
-// clients, on a clock that stands still until told.
+// Runs three full nodes in one thread on a manual clock, with the real log, state and clients, on disks that lose
+// unsynced data.
 
 import { expect } from '@jest/globals';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
@@ -18,7 +18,7 @@ import { SimpleNetwork } from '../src/testing/simple-network.js';
 export const IDS = [1, 2, 3];
 const PEERS = Object.fromEntries(IDS.map((id) => [id, `node-${id}:1`]));
 
-/** A clock that can stop the process: what came due meanwhile fires at once when it goes on, as in Node. */
+/** A clock that can pause the process. As in Node, overdue timers fire as soon as it resumes. */
 class PausableClock extends ManualClock {
   #goesOnMs = 0;
 
@@ -43,7 +43,7 @@ export class SimCluster {
   readonly #disks = new Map(IDS.map((id) => [id, new SimDisk(this.#prng.fork(`disk ${id}`))]));
   readonly #services = new Map<number, MetaService>();
   readonly failures = new Map<number, MetaError>();
-  /** Kept across lives only where the log is cut: otherwise the log must have everything. */
+  /** Preserved across restarts only if the log is compacted. Otherwise the log must have everything. */
   readonly #databases = new Map<number, LevelDatabase>();
   readonly #compaction: CompactionLimits | undefined;
   #lives = 0;
@@ -71,7 +71,7 @@ export class SimCluster {
     throw new Error('no leader was elected');
   }
 
-  /** Through the leader: handing on to it takes a gRPC of its own, which is tried in three-nodes.test.ts. */
+  /** Goes through the leader, because forwarding needs gRPC, which three-nodes.test.ts covers. */
   async put(key: string, value: string, leftOut = 0): Promise<number> {
     const { client } = this.service(await this.leader(leftOut));
     return (await this.settled(client.put(key, Buffer.from(value)))).revision;
@@ -114,7 +114,7 @@ export class SimCluster {
     if (kept) return kept;
     const database = await openMemoryDatabase();
     if (!this.#compaction) return database;
-    // Closing it would forget it: a database of memory has no disk to come back from.
+    // Closing an in-memory database would discard it.
     Object.assign(database, { close: async () => {} });
     this.#databases.set(id, database);
     return database;

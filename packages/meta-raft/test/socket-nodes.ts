@@ -80,7 +80,7 @@ export class SocketNodes {
     node.server.forceShutdown();
   }
 
-  /** The node's server anew at the same address, its directory as it is. */
+  /** Restarts the node's server at the same address, with the same directory. */
   async again(node: SocketNode): Promise<SocketNode> {
     await this.stop(node);
     return this.node(node.id, node.port);

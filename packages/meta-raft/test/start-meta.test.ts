@@ -87,7 +87,7 @@ async function putAtLast(node: MetaService, key: string): Promise<void> {
   }
 }
 
-/** What a put comes to, once one fails: the client repeats it for as long as a call may take. */
+/** Returns the error of the first failing put, which the client retries until its timeout. */
 async function refusal(node: MetaService): Promise<unknown> {
   for (;;) {
     const error = await node.client.put('late', Buffer.from('x')).then(

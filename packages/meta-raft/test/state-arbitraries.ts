@@ -1,4 +1,4 @@
-// For tests: commands as fast-check draws them, few keys and leases so that they meet.
+// fast-check generators for commands. They use few keys and leases, so that commands collide.
 
 import fc from 'fast-check';
 import type { CommandBody, Condition, RangeQuery, StateOperation } from '../src/state/command.js';

@@ -1,4 +1,4 @@
-// An object store of a few requests, in this process, for what a real one answers on a bad day only.
+// A minimal in-process object store, for responses that a real one rarely returns.
 
 import { createHash } from 'node:crypto';
 import http from 'node:http';
@@ -29,7 +29,7 @@ export interface Question {
   readonly answer: Answer;
 }
 
-/** `lost`: the connection ends without an answer. `silent`: it stays, and nothing comes. */
+/** `lost`: the connection closes without a response. `silent`: it stays open without a response. */
 export type Fault = Answer | 'lost' | 'silent' | undefined;
 
 export class SmallS3 implements AsyncDisposable {
@@ -37,7 +37,7 @@ export class SmallS3 implements AsyncDisposable {
   readonly questions: Question[] = [];
   /** How far the store's clock is ahead of this machine's, in milliseconds. */
   aheadMs = 0;
-  /** Asked after a request was carried out; gives what is answered instead. */
+  /** Called after a request was executed. Returns a replacement response. */
   fault: (question: Question) => Fault = () => undefined;
   readonly #server: http.Server;
 

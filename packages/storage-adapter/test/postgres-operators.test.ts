@@ -1,4 +1,5 @@
-// What operators do with a PostgreSQL: fail over, cancel, pool, restrict, encrypt, and other defaults.
+// Tests PostgreSQL under operator actions: failover, cancellation, pooling, restricted privileges, TLS and other
+// defaults.
 
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';

@@ -60,7 +60,7 @@ withRedis('redis', () => {
   });
 
   describe('when its data is rolled back', () => {
-    /** Returns what puts the shard back to its present state, as a failover to a replica with that state does. */
+    /** Returns a function that restores the shard's current state, like a failover to a lagging replica. */
     function snapshot(prefix: string): () => void {
       const copy = (from: string, to: string) => {
         const script = `for _, part in ipairs({'h', 'r', 'w'}) do

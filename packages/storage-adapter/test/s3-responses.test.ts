@@ -1,4 +1,4 @@
-// What stores answer on a bad day, or by rules of their own.
+// Tests error responses and vendor-specific behavior of object stores.
 
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
@@ -9,7 +9,7 @@ import { type Question, SmallS3 } from './fake-s3-server.js';
 
 const all = { from: parseOffset(0), maxRecords: 100, maxBytes: 1e9 };
 
-/** The fault for the first question that fits; none after it. */
+/** Injects the fault into the first matching request only. */
 function once<T>(fits: (question: Question) => boolean, fault: T): (question: Question) => T | undefined {
   let state: 'waits' | 'done' = 'waits';
   return (question) => {

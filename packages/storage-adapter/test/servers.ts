@@ -1,4 +1,4 @@
-// What the tests of external engines need to start real servers.
+// Utilities that start real servers for the tests of external backends.
 
 import { spawnSync } from 'node:child_process';
 import net from 'node:net';
@@ -22,12 +22,12 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-/** Until a server that was just started answers. */
+/** Waits until a newly started server responds. */
 export async function whenItListens(port: number, answers: () => boolean | Promise<boolean>): Promise<void> {
   if (!(await comesTrue(answers))) throw new Error(`no server answers on port ${port}`);
 }
 
-/** Until something outside of this process holds that nobody tells of. */
+/** Polls until an external condition holds. */
 export async function until(holds: () => Promise<boolean>): Promise<void> {
   if (!(await comesTrue(holds))) throw new Error(`this never held: ${holds}`);
 }
@@ -45,8 +45,8 @@ async function comesTrue(holds: () => boolean | Promise<boolean>): Promise<boole
 }
 
 /**
- * The way to a server. It can fall silent: connections stay and nothing arrives any more. Or late: what is sent arrives
- * when it is delivered, also when its sender is gone. New connections may lead elsewhere.
+ * A TCP proxy to a server. It can go silent, keeping connections open without delivering data. It can also delay data
+ * and deliver it after the sender is gone, or route new connections elsewhere.
  */
 export class SilentWay implements Disposable {
   readonly #server: net.Server;
@@ -89,7 +89,7 @@ export class SilentWay implements Disposable {
     return this.#late.size > 0;
   }
 
-  /** Ends all connections for those who made them; the server hears what is late of them. */
+  /** Closes all connections on the client side. The server still receives their delayed data. */
   breakOff(): void {
     for (const socket of this.#sockets) if (!this.#late.has(socket)) socket.destroy();
   }

@@ -22,12 +22,12 @@ it('registers an idle client again, so that a retry of its next write is accepte
   };
   await quiet.ensureRegistered(introduce);
   clock.advance(61 * MINUTE_MS);
-  apply({ client: 'other', sequence: 1, settledBelow: 1, attempt: 1 }); // the state forgets who is idle
+  apply({ client: 'other', sequence: 1, settledBelow: 1, attempt: 1 }); // the state evicts idle clients
   await quiet.ensureRegistered(introduce);
   // The first attempt was lost with the leader.
   expect(apply({ ...quiet.begin(), attempt: 2 })).toMatchObject({ kind: 'transacted' });
 
-  // One write is under way: after an introduction the state would take a repeat of it for a new one.
+  // A write is in flight. After a new registration, the state would treat its retry as a new write.
   clock.advance(61 * MINUTE_MS);
   await quiet.ensureRegistered(introduce);
   expect(introductions).toHaveLength(2);

@@ -19,7 +19,7 @@ describe('the log of a node', () => {
     const withLearner = limitsFor(limits, { ...members, voters: [1], learners: [2] });
     expect(compactionPoint(withLearner, log)).toBeUndefined();
     expect(compactionPoint(withLearner, { ...log, appliedIndex: 10_101 })).toBe(5_101);
-    // While that one catches up from a snapshot, only bytes bound what it is to be sent, and more of them than else.
+    // While the follower catches up from a snapshot, only a raised byte limit bounds the log.
     const long = { ...log, appliedIndex: 100_100 };
     expect(compactionPoint(withLearner, long, 2_000)).toBeUndefined();
     expect(compactionPoint(withLearner, { ...long, bytes: 65_000_000 }, 2_000)).toBeUndefined();

@@ -16,7 +16,7 @@ const OPTIONS = { nodeId: 1, clusterName: 'test', diskReserveBytes: 0 };
 const TRIES = 12;
 
 let root: string;
-/** As an orderly stop leaves them: a log that begins with the first change, and one that was cut since. */
+/** Logs after a graceful shutdown: one uncompacted and one compacted. */
 const used: { directory: string; values: ReadonlyMap<string, string> }[] = [];
 
 beforeAll(async () => {

@@ -11,7 +11,7 @@ import { MetaState } from '../state/meta-state.js';
 import type { VersionStore } from '../state/version-store.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 
-/** A group of one that applies what is proposed, while it leads. */
+/** A single-node group that applies proposals while it is the leader. */
 class LoneGroup {
   readonly state = new MetaState();
   readonly compactions: number[] = [];
@@ -46,7 +46,7 @@ class LoneGroup {
     this.#listener(leadership);
   }
 
-  /** So many transactions, each with a new version of so many keys. */
+  /** Runs transactions that each write a new version of several keys. */
   put(times: number, keys = 1): void {
     const then = Array.from({ length: keys }, (_, n) => {
       const key = keyFromText(`k${n}`);

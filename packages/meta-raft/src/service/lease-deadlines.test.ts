@@ -52,7 +52,7 @@ it('permanently late checks extend an unrenewed lease only a limited number of t
     await clock.advanceAndSettle(500);
     expect(deadlines.keepAlive('held').outcome).toBe('renewed');
   }
-  // The second look ended at 4000 and put off its end to 7000. The first that began after that did so at 7500.
+  // The second check ended at 4000 and extended the lease to 7000. The first check after that started at 7500.
   expect(expired).toEqual(['gone at 9000']);
   deadlines.follow();
 });

@@ -129,7 +129,7 @@ it('a leader whose clock is ahead does not evict deduplication records', async (
     const [result] = await machine.apply({ entries: [entry], membership });
     return result as CommandResult;
   };
-  /** The machine of one state after the other: each leads in its turn. */
+  /** The state machines of successive leaders. */
   const leaderAt = (wallTimeMs: number) => {
     const replication = {
       status: () => ({ node: 1, leader: 1 }),

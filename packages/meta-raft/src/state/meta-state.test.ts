@@ -304,7 +304,7 @@ describe('watch (the validators of etcd)', () => {
   });
 });
 
-/** Takes until nothing is left; checks that no revision is split and none comes back. */
+/** Drains the watch, and checks that no revision is split or repeated. */
 function drain(watcher: ReturnType<WatchHub['open']>, into: string[], versionsMax: number): void {
   for (
     let taken = watcher.take({ versions: versionsMax, bytes: 1000 });

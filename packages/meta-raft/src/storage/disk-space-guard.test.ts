@@ -16,7 +16,7 @@ async function startGuard(disk: SimDisk, clock: ManualClock, reserveBytes = 4 * 
   return guard;
 }
 
-/** Takes free space as another program would. */
+/** Consumes free space like another process. */
 async function fill(disk: SimDisk, bytes: number): Promise<void> {
   const file = await disk.open('/data/other', 'read-write');
   await file.write([Buffer.alloc(bytes)], await file.size());

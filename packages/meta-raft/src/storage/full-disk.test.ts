@@ -1,4 +1,4 @@
-// The state's database on a disk that is full: as LevelDB behaves, which goes on behind a torn record and forgets.
+// Tests the state database on a full disk, where LevelDB appends after a torn record and loses those writes.
 
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -34,10 +34,7 @@ function puts(from: number, through: number, value: string | Buffer = 'x'): Entr
   });
 }
 
-/**
- * LevelDB in memory: the first write without space tears its log; what it accepts after that is gone when it is opened
- * next.
- */
+/** An in-memory LevelDB. The first write without space tears its log, and later writes are lost at the next open. */
 class TearingDatabase {
   readonly #stored: LevelDatabase;
   isFull = false;

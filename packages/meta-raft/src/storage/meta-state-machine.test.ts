@@ -45,7 +45,7 @@ function put(key: string, value: string, lease?: string): CommandBody {
   return { kind: 'transact', when: [], then: [operation], otherwise: [] };
 }
 
-/** Everything that can be seen of a state, as text: jest compares large buffers byte by byte. */
+/** Renders a state as text, because jest compares large buffers byte by byte. */
 function visible(state: MetaState): string {
   const all = prefixRange(keyFromText(''));
   const reads: unknown[] = [];
@@ -80,7 +80,7 @@ async function* each(chunks: readonly Buffer[]): AsyncGenerator<Buffer> {
   yield* chunks;
 }
 
-/** The database, which does something before each batch. Where that fails, the batch does. */
+/** A database that runs a hook before each batch. If the hook fails, so does the batch. */
 function beforeBatches(db: LevelDatabase, act: () => Promise<unknown>): LevelDatabase {
   return new Proxy(db, {
     get: (target, property) => {

@@ -38,7 +38,7 @@ const EMPTY: ModelLog = {
   hardState: { term: 0, votedFor: undefined, commitIndex: 0 },
 };
 
-/** The rules of the seam once more, on plain arrays. */
+/** A reference model of the log store, on plain arrays. */
 function afterWrite(log: ModelLog, { reset, entries, hardState }: LogWrite): ModelLog {
   const base = reset ?? log.base;
   const before = reset ? [] : log.entries;

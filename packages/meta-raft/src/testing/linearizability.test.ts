@@ -181,7 +181,7 @@ describe('randomly generated histories', () => {
 
   it('finds one lost write among them', () => {
     const planted = plantInMany((history, prng) => {
-      // Acknowledged, read by somebody who began later, and gone: as if it had never been called.
+      // Simulates a lost write: it was acknowledged, but a later read does not see it.
       const lost = shuffled(history, prng).find(
         (write) =>
           write.output?.op === 'put' &&
@@ -199,7 +199,7 @@ describe('randomly generated histories', () => {
   });
 });
 
-/** Plants in the histories of 60 seeds; every planted one must be found. */
+/** Injects a fault into the histories of 60 seeds. Every fault must be found. */
 function plantInMany(
   plant: (history: readonly RegisterOperation[], prng: Prng) => readonly RegisterOperation[] | undefined,
 ): number {
@@ -221,7 +221,7 @@ function shuffled<T>(list: readonly T[], prng: Prng): T[] {
     .map(({ item }) => item);
 }
 
-/** Few operations with outputs out of thin air: about half of the histories make no sense. */
+/** A few operations with random outputs. About half of the histories are not linearizable. */
 function tinyHistory(prng: Prng): RegisterOperation[] {
   const revisions = [1, 2, 3];
   return Array.from({ length: prng.between(1, 5) }, () => {
@@ -245,10 +245,7 @@ function tinyHistory(prng: Prng): RegisterOperation[] {
   });
 }
 
-/**
- * Tells whether some order explains the history, by trying every order of every choice of the operations without an
- * outcome.
- */
+/** Checks linearizability by brute force, over every order and every subset of the operations without an outcome. */
 function explainable(history: readonly RegisterOperation[]): boolean {
   const search = (state: RegisterState, left: readonly RegisterOperation[]): boolean => {
     if (left.every(({ output }) => output === undefined)) return true;
@@ -269,11 +266,14 @@ function explainable(history: readonly RegisterOperation[]): boolean {
 }
 
 type Call = { -readonly [Field in keyof RegisterOperation]: RegisterOperation[Field] } & {
-  /** `adrift`: the client went away, and it may still take effect. `lost`: it has, and the client never hears of it. */
+  /**
+   * `adrift`: the client left, and the operation may still take effect. `lost`: it took effect, but the response was
+   * lost.
+   */
   phase: 'called' | 'done' | 'returned' | 'adrift' | 'lost';
 };
 
-/** A store whose operations take effect at one moment between call and return, and clients that may lose the answer. */
+/** An atomic store, with clients that may lose responses. */
 class AtomicStore {
   readonly #prng: Prng;
   readonly #keys = new Map<string, { value: string; modRevision: number; version: number }>();

@@ -8,7 +8,7 @@ import { parseOffset } from '../contract/argument-validation.js';
 import { codeOf, record, texts } from '../suite/suite-context.js';
 import { LevelShardStorage } from './level-shard-storage.js';
 
-/** What the next calls to LevelDB meet; taken from the front. */
+/** The faults for the next LevelDB calls, in order. */
 let faults: { call: 'batch' | 'open' | 'clear'; message: string; written?: 'whole'; skip?: number }[] = [];
 /** Awaited by each batch after LevelDB has taken it. */
 let hold: Promise<void> | undefined;
@@ -35,7 +35,7 @@ interface LooseLevel {
 // The real class with fewer types: its overloads cannot be overridden one by one.
 const LooseLevel = Level as unknown as new (...args: unknown[]) => LooseLevel;
 
-/** LevelDB that fails when told to. */
+/** A LevelDB with injectable faults. */
 class FailingLevel extends LooseLevel {
   override async batch(...args: unknown[]): Promise<void> {
     batchOptions.push(args[1]);
@@ -96,7 +96,7 @@ async function keysLeft(): Promise<string> {
   return keys.map((key) => key.toString('latin1', 0, 1)).join('');
 }
 
-/** Lets time pass and looks at the keys until they are these: sweeping goes on in the background, over lives. */
+/** Advances time until the keys match, because sweeping runs in the background and across restarts. */
 async function expectKeysInTime(expected: string): Promise<void> {
   let found = '';
   for (let round = 0; round < 50 && found !== expected; round++) {

@@ -53,8 +53,8 @@ describe('several storages as one', () => {
         [shard],
       );
     await storage.createShard('fleeting', { cleanup: 'keep', durability: { kind: 'memory' } });
-    // logStart does not go down over restarts either: a reader that comes back with an offset of the old life is told
-    // that it is gone, not yet to come.
+    // logStart does not decrease across restarts, so a reader's old offset is reported as deleted, not as in the
+    // future.
     expect((await storage.describeShard(fleeting)).logStart).toBeGreaterThan(end);
     await storage.close();
     await fs.rm(directory, { recursive: true });

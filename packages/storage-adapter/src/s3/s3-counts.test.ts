@@ -4,7 +4,7 @@ import { parseOffset } from '../contract/argument-validation.js';
 import { decodeLogObject, encodeLogObject, SUMMARY_BYTES } from './s3-log-object.js';
 import { decodeProducers, encodeProducers } from './s3-producer-snapshot.js';
 
-/** With a count that lies, under a checksum that fits. */
+/** With a wrong count and a valid checksum. */
 function withCountAt(bytes: Buffer, at: number): Buffer {
   bytes.writeUInt32BE(0x01ff_ffff, at);
   bytes.writeUInt32BE(crc32(bytes.subarray(0, bytes.length - 4)), bytes.length - 4);
