@@ -15,7 +15,7 @@ export interface ProposalServer {
   /** How many messages with proposals it was sent on all streams, and the sizes of them. */
   readonly batches: number[];
   readonly measure: ProposalCounters;
-  /** Its response to a member list request; by default none. */
+  /** The response to a member list request; by default none. */
   members: KnownMembers | undefined;
   /** Breaks every stream. */
   stop(): void;
