@@ -115,7 +115,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${ENGINE}/session-handover.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
-      ['await this.#surroundings.leftBehind?.settled(clientId);', '', `${ENGINE}/session-registry.ts`],
+      ['await this.#surroundings.leftBehind.settled(clientId);', '', `${ENGINE}/session-registry.ts`],
     ],
   },
   {
