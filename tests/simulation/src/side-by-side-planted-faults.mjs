@@ -3,7 +3,7 @@
 
 const BROKER = 'packages/mqtt-broker/src';
 const CLUSTER = `${BROKER}/cluster`;
-const ENGINE = `${BROKER}/engine`;
+const MIGRATION = `${BROKER}/session-lifecycle/migration`;
 
 export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
@@ -17,7 +17,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'handshakes-die-with-their-machine',
     what: 'what was under way at QoS 2 is forgotten with the machine that had the session',
     from: 1018,
-    file: `${ENGINE}/session-moves.ts`,
+    file: `${MIGRATION}/session-moves.ts`,
     changes: [['recovered: recovered.get(clientId) });', 'recovered: undefined });']],
   },
   {
@@ -56,7 +56,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'lent-messages-lost',
     what: 'what members at a broker that died had not acknowledged goes to nobody',
     from: 27,
-    file: `${CLUSTER}/remote-members.ts`,
+    file: `${BROKER}/shared-subscriptions/remote-members.ts`,
     changes: [
       [
         "for (const loan of loans) this.#end(loan, 'returned');",
@@ -68,7 +68,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'group-begins-anew',
     what: 'the next broker that hands out for a group forgets what waited',
     from: 34,
-    file: `${ENGINE}/group-coordinator.ts`,
+    file: `${BROKER}/shared-subscriptions/group-coordinator.ts`,
     changes: [
       ['(await cursors.find(consumer)) ?? since', '(await cursors.find(consumer).then(() => undefined)) ?? since'],
     ],
@@ -105,17 +105,17 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'the old broker of a session takes its filters back before all know those of the new one',
     seconds: 1,
     from: 3,
-    file: `${ENGINE}/session-fetcher.ts`,
+    file: `${MIGRATION}/session-fetcher.ts`,
     changes: [['void told.then(taken, taken);', 'void told, taken();']],
   },
   {
     name: 'given-before-settled',
     what: 'a session is given away while messages of its client are on their way to storage',
     seconds: 1,
-    file: `${ENGINE}/session-handover.ts`,
+    file: `${MIGRATION}/session-handover.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
-      ['await this.#surroundings.leftBehind.settled(clientId);', '', `${ENGINE}/session-registry.ts`],
+      ['await this.#surroundings.leftBehind.settled(clientId);', '', `${BROKER}/session-lifecycle/session-registry.ts`],
     ],
   },
   {
@@ -224,7 +224,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'log-of-the-dead-stays',
     what: 'the session log of a broker that has ended is never removed',
     seconds: 5,
-    file: `${ENGINE}/adoption.ts`,
+    file: `${MIGRATION}/adoption.ts`,
     changes: [['await logs.remove(epoch);', 'void logs;']],
   },
   {
