@@ -117,6 +117,18 @@ it('a faulty plug-in fails the start and config check, with its file and line', 
   }
 }, 120_000);
 
+it('only the configuration file can name a plug-in', async () => {
+  const cwd = dirname(await write({ 'empty.mjs': 'export default () => {};' }));
+  for (const options of [
+    { set: { 'mqtt.plugins': './empty.mjs' } },
+    { env: { ROBUSTMQ_MQTT__PLUGINS: './empty.mjs' } },
+  ]) {
+    const server = start(undefined, { ...options, cwd });
+    expect((await server.exited).code).not.toBe(0);
+    expect(server.text).toContain('only the configuration file may name it');
+  }
+});
+
 it('broker-only loads every kind of module, survives their errors, and installs them again after a failover', async () => {
   const config = await write({
     ...listing('timer.cjs', 'esm-only', './compiled.cjs'),

@@ -46,11 +46,15 @@ export async function preloadPlugins({ loaded, clock, log, context }: StartingNo
 /** Node.js caches modules, so a second call evaluates nothing. Errors: CONFIG_INVALID. */
 export async function importPlugins({ config, origins, file }: LoadedConfig, clock: Clock): Promise<Plugin[]> {
   const origin = origins.get('mqtt.plugins') ?? '';
-  const base = file === undefined || /^(flag|environment) /.test(origin) ? process.cwd() : dirname(file);
+  const base = dirname(file ?? '');
   const plugins: Plugin[] = [];
   for (const name of config.mqtt.plugins) {
     const invalid = (why: string, cause?: unknown) =>
       new RuntimeError('CONFIG_INVALID', `${origin}: mqtt.plugins: ${name} ${why}`, { cause });
+    if (file === undefined || /^(flag|environment) /.test(origin))
+      throw invalid(
+        "runs with the server's rights, so only the configuration file may name it: move the setting there",
+      );
     const path = await findModule(name, base);
     if (path === undefined)
       throw invalid(
