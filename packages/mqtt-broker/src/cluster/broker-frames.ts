@@ -1,30 +1,30 @@
-// The frames that two brokers send each other: u32 length, u8 type, content. The length counts type and content;
-// numbers are big-endian.
+// Defines the wire format between brokers. A frame is a u32 length, a u8 type and the content. The length includes the
+// type and the content. Numbers are big-endian.
 //
-//   1  hello       JSON: broker-greeting.ts
-//   2  beat        u32 number, u64 highest ticket,         asks for an answer
-//                  u32 sessions that are kept, u64 time in ms,
-//                  u8 1: other brokers serve clients better, u8 1: it understands 9 and 10
-//   3  answer      as 2, with the number of the beat that it answers
-//   4  in force    u64: how many numbered frames the sender of this one has in force
-//   5  message     stored-message.ts                       QoS 0
-//   6  lent        to one client, at QoS 0                 group-frames.ts
-//   7  readings    JSON: told-readings.ts
-//   8  removed     tells the receiver that it is off the list; no frame follows
+//   1  hello       JSON                                    handshake (broker-greeting.ts)
+//   2  beat        u32 number, u64 highest ticket,         heartbeat request
+//                  u32 persistent session count, u64 wall time in ms,
+//                  u8 1 if the sender is impaired, u8 1 if it supports frames 9 and 10
+//   3  answer      like 2, with the number of the request  heartbeat response
+//   4  in force    u64 count of numbered frames applied    cumulative acknowledgement
+//   5  message     stored-message.ts                       QoS 0 message
+//   6  lent        QoS 0 message for one group member      group-frames.ts
+//   7  readings    JSON                                    told-readings.ts
+//   8  removed     last frame; the receiver was removed from the broker list
 //   9  wait        client id                               far-publishers.ts
 //   10 go on       client id                               far-publishers.ts
-//   11 piece, 12 taken, 13 behind, 14 unused                payloads-ahead.ts
-//   16 stored      u32 shard, u64 offset, the same: a      numbered, like all that follow
-//                  message of QoS 1 or 2 that lies there
-//   17 filter      u8 change, u8 kinds, text               filter-table.ts
+//   11 piece, 12 taken, 13 behind, 14 unused               payloads-ahead.ts
+//   16 stored      u32 shard, u64 offset, then like 5      QoS 1 or 2 message stored at that position
+//   17 filter      u8 change, u8 kind, text                filter-table.ts
 //   18 question, 19 reply, 20 outcome: JSON                session-questions.ts
 //   21 member, 22 counted, 23 lent, 24 returned            group-frames.ts
-//   26 once        u16 length, producer id, the same as 5 of a message that another broker may have sent before
+//   26 once        u16 length, producer id, then like 5    message that another broker may already have sent
 //   27, 29         u32 number                              retained-questions.ts
-//   28 unstored    the same as 5 of a message of QoS 1 or 2 that lies in no log
-//   30 stored once u32 shard, u64 offset, the same as 26
+//   28 unstored    like 5                                  QoS 1 or 2 message that is not in the log
+//   30 stored once u32 shard, u64 offset, then like 26
 //
-// Numbered frames are counted from 1 on, not written with a number (unconfirmed-frames.ts).
+// Frames of type 16 and above are numbered. The sequence number is implicit: both sides count these frames, starting at
+// 1 (unconfirmed-frames.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -67,9 +67,9 @@ const FIRST_NUMBERED = 16;
 export const FRAME_LENGTH_BYTES = 4;
 const HEAD_BYTES = FRAME_LENGTH_BYTES + 1;
 
-/** Enough for the largest message that `mqtt.limits.max_packet_bytes` may allow, and what is stored beside it. */
+/** Fits the largest message that `mqtt.limits.max_packet_bytes` can allow, plus its stored metadata. */
 export const FRAME_BYTES_MAX = 264 * MiB;
-/** Bytes of a frame until it is known which broker is there. */
+/** Maximum frame size until the peer is authenticated. */
 export const HELLO_BYTES_MAX = 1024;
 
 assert(FRAME_BYTES_MAX > CONNECTION_OPTIONS.packetBytesMax.high, 'the largest message fits a frame');
@@ -77,7 +77,7 @@ assert(new Set(Object.values(FrameType)).size === Object.keys(FrameType).length,
 
 export interface BrokerFrame {
   readonly type: number;
-  /** A view of what was read, or a copy: code that keeps it has to copy it. */
+  /** May be a view of the read buffer. Copy it before storing it. */
   readonly content: Buffer;
 }
 
@@ -96,16 +96,16 @@ export function encodeFrame(type: number, ...parts: readonly Uint8Array[]): Buff
   return bytes;
 }
 
-/** Cuts a stream of bytes into frames. A frame that does not fit a chunk is copied once, when all of it is there. */
+/** Splits a byte stream into frames. A frame that spans chunks is copied once, when it is complete. */
 export class BrokerFrameReader {
-  /** No frame may be longer. */
+  /** Maximum frame length. */
   bytesMax = HELLO_BYTES_MAX;
-  /** The parts of a frame that is not whole, from its first byte on. */
+  /** Chunks of the incomplete frame, starting at its first byte. */
   #chunks: Buffer[] = [];
   #length = 0;
   #neededBytes = HEAD_BYTES;
 
-  /** The frames that are whole now: to be read to the end. Errors: MALFORMED_PACKET. */
+  /** Yields the complete frames. The caller must exhaust the generator. Errors: MALFORMED_PACKET. */
   *read(chunk: Buffer): Generator<BrokerFrame> {
     this.#chunks.push(chunk);
     this.#length += chunk.length;
@@ -119,7 +119,7 @@ export class BrokerFrameReader {
         this.#neededBytes = end - at;
         break;
       }
-      yield { type: bytes[at + 4] as number, content: bytes.subarray(at + HEAD_BYTES, end) }; // a frame has a head
+      yield { type: bytes[at + 4] as number, content: bytes.subarray(at + HEAD_BYTES, end) }; // in the header
       at = end;
     }
     this.#length = bytes.length - at;

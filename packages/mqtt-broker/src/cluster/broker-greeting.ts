@@ -1,14 +1,15 @@
-// How two brokers learn that they belong together, before anything else is said:
+// Implements the handshake with which two brokers authenticate each other on a new connection:
 //
-//   who dials    {"cluster","node","epoch","to","toNode","protocol","nonce"}
-//   who answers  {"cluster","node","epoch","to","protocol","nonce","proof"}
-//   who dials    {"proof","inForce","payloads"}
-//   who answers  {"inForce","payloads"}
-//   or either    {"refusal","again"}, and the end; `again`: it may be otherwise in a moment
+//   initiator    {"cluster","node","epoch","to","toNode","protocol","nonce"}
+//   acceptor     {"cluster","node","epoch","to","protocol","nonce","proof"}
+//   initiator    {"proof","inForce","payloads"}
+//   acceptor     {"inForce","payloads"}
+//   either side  {"refusal","again"}, then it closes the connection; `again` marks a temporary failure
 //
-// A proof is HMAC-SHA-256 over who proves, both nonces and both epochs, with the secret of the cluster: it holds for
-// one connection. `inForce` is how many numbered frames of the other side are in force here: it goes on behind them.
-// `payloads` is "ahead" where large ones may come before their messages (payloads-ahead.ts).
+// A proof is an HMAC-SHA-256 of the sender's role, both nonces and both epochs, keyed with the cluster secret. It is
+// therefore valid for one connection only. `inForce` is the number of numbered frames that the sender has applied; the
+// other side resumes after them. `payloads` is "ahead" if the sender accepts large payloads before their messages
+// (payloads-ahead.ts).
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -18,9 +19,9 @@ import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, FRAME_BYTES_MAX, FrameType } from './broker-frames.js';
 import { FramedTransport } from './framed-transport.js';
 
-/** The version of what brokers say to each other: it must be equal on both sides. */
+/** Version of the inter-broker protocol. Both sides must use the same version. */
 const PROTOCOL = 2;
-/** Time limit for a greeting: enough for a slow network and a busy broker. Afterwards the connection is tried again. */
+/** Handshake timeout, long enough for a slow network and a busy broker. After a timeout the connection is retried. */
 export const GREETING_MS_MAX = 5_000;
 const NONCE_BYTES = 16;
 
@@ -33,7 +34,7 @@ export interface BrokerIdentity {
 export interface GreetingDeps {
   readonly clock: Clock;
   readonly self: BrokerIdentity;
-  /** Empty: every broker that reaches the port is let in. */
+  /** If empty, any broker that can reach the port is accepted. */
   readonly secret: string;
 }
 
@@ -46,11 +47,11 @@ export interface GreetedPeer {
 export interface Greeted {
   readonly peer: GreetedPeer;
   readonly frames: FramedTransport;
-  /** How many numbered frames of this broker are in force at the other one. */
+  /** Number of this broker's numbered frames that the peer has applied. */
   readonly inForce: number;
-  /** How the payloads of large messages are sent to the other broker. */
+  /** How the payloads of large messages are sent to the peer. */
   readonly payloads: 'ahead' | 'with their messages';
-  /** Frames that came right behind the greeting. */
+  /** Frames that arrived immediately after the handshake. */
   readonly early: readonly BrokerFrame[];
 }
 
@@ -59,19 +60,19 @@ interface Greeting {
   readonly node?: unknown;
   readonly epoch?: unknown;
   readonly to?: unknown;
-  /** Earlier versions do not say it. */
+  /** Not sent by earlier versions. */
   readonly toNode?: unknown;
   readonly protocol?: unknown;
   readonly nonce?: unknown;
   readonly proof?: unknown;
   readonly inForce?: unknown;
-  /** Earlier versions do not say it. */
+  /** Not sent by earlier versions. */
   readonly payloads?: unknown;
   readonly refusal?: unknown;
   readonly again?: unknown;
 }
 
-/** Errors: CONNECTION_CLOSED, NOT_AUTHORIZED, with what to do. */
+/** Performs the handshake as the initiator. Errors: CONNECTION_CLOSED, NOT_AUTHORIZED. */
 export async function greet(
   transport: ClientTransport,
   peer: GreetedPeer & { readonly inForce: number },
@@ -87,7 +88,7 @@ export async function greet(
   });
 }
 
-/** Whether this life of a broker answers at the other end; nothing is said beyond that. */
+/** Returns whether the given broker instance responds on the connection. Does not complete the handshake. */
 export async function isThere(transport: ClientTransport, peer: GreetedPeer, deps: GreetingDeps): Promise<boolean> {
   const conversation = new Conversation(transport, deps);
   try {
@@ -102,7 +103,7 @@ export async function isThere(transport: ClientTransport, peer: GreetedPeer, dep
   }
 }
 
-/** The first words of the broker that dials, and the proof of the broker that answers. */
+/** Sends the initiator's first message and verifies the acceptor's proof. */
 async function meet(conversation: Conversation, peer: GreetedPeer, { self, secret }: GreetingDeps) {
   const nonce = newNonce();
   conversation.say({ ...self, to: peer.epoch, toNode: peer.node, protocol: PROTOCOL, nonce });
@@ -116,7 +117,10 @@ async function meet(conversation: Conversation, peer: GreetedPeer, { self, secre
   return { found, nonces, epochs };
 }
 
-/** `inForceOf` says how many numbered frames of a broker are in force here; undefined when it is not on the list. */
+/**
+ * Performs the handshake as the acceptor. `inForceOf` returns how many numbered frames of a peer were applied here, or
+ * undefined if the peer is not on the broker list.
+ */
 export async function answerGreeting(
   transport: ClientTransport,
   inForceOf: (peer: GreetedPeer) => number | undefined,
@@ -145,7 +149,7 @@ export async function answerGreeting(
   });
 }
 
-/** Exchanges frames one after the other, within GREETING_MS_MAX. */
+/** Exchanges handshake frames sequentially, within GREETING_MS_MAX. */
 class Conversation {
   readonly #deps: GreetingDeps;
   readonly #frames: FramedTransport;
@@ -178,7 +182,7 @@ class Conversation {
     }
   }
 
-  /** Called when the other broker has proved that it belongs to the cluster. */
+  /** Called when the peer is authenticated. */
   trust(): void {
     assert(this.#early === undefined, 'the other broker proves itself once');
     this.#frames.reader.bytesMax = FRAME_BYTES_MAX;
@@ -206,14 +210,14 @@ class Conversation {
   #onFrame(frame: BrokerFrame): void {
     const { type, content } = frame;
     if (type !== FrameType.hello && this.#early !== undefined) {
-      this.#early.push(frame); // of what was read with the last greeting
+      this.#early.push(frame); // read together with the last handshake frame
       return;
     }
     if (type !== FrameType.hello) throw new MqttError('PROTOCOL_ERROR', `a frame of type ${type} before the greeting`);
     const written: unknown = JSON.parse(content.toString('utf8'));
     if (typeof written !== 'object' || written === null)
       throw new MqttError('PROTOCOL_ERROR', 'a greeting is no object');
-    this.#heard.push(written); // every field is looked at before use
+    this.#heard.push(written); // every field is validated before use
     this.#next?.();
   }
 
@@ -223,7 +227,7 @@ class Conversation {
   }
 }
 
-/** Reads the last part of the other broker's greeting. */
+/** Parses the peer's last handshake message. */
 function agreed({ inForce, payloads }: Greeting): Pick<Greeted, 'inForce' | 'payloads'> {
   return { inForce: countOf(inForce), payloads: payloads === 'ahead' ? 'ahead' : 'with their messages' };
 }

@@ -1,14 +1,14 @@
-// The brokers that serve a cluster together, as the metadata has them.
+// Defines the broker list: the cluster membership as stored in the metadata.
 //
 //   mqtt/brokers/<node>    {"epoch":17,"address":"host:1229","state":"joining|serving|drained","unheard":{"12":"refused"}}
-//                          under the lease of the broker: it vanishes with it
+//                          attached to the broker's lease, and deleted when the lease ends
 //   mqtt/epochs/<epoch>    {"node":3,"lostAt":1766…,"fenced":true}
-//                          one life of a broker: from its start to its end, when `lostAt` and `fenced` are added. The key
-//                          stays until nobody needs the sessions that the broker has left
+//                          one broker instance; `lostAt` and `fenced` are added when it stops. The key
+//                          remains until the sessions of that instance are no longer needed
 //   mqtt/fences/<node>     the lowest epoch of this node that may write
 //
-// Each broker writes into its entry which others it does not hear. Which broker has to leave is a function of the list
-// alone, so all brokers come to the same result.
+// Each broker reports in its entry which peers it cannot reach. The choice of brokers to evict depends only on the
+// list, so all brokers reach the same decision.
 
 import { object, text, wholeNumber } from '../session/written-fields.js';
 
@@ -16,42 +16,45 @@ export const BROKER_KEYS = {
   brokers: 'mqtt/brokers/',
   epochs: 'mqtt/epochs/',
   fences: 'mqtt/fences/',
-  /** The newest epoch that was drawn. */
+  /** The highest epoch allocated so far. */
   newest: 'mqtt/broker-epoch',
 } as const;
 
-/** `refused`: its port took a connection, and is closed now. `silent`: not heard for SILENCE_MS. `gone`: both. */
+/**
+ * `refused`: the peer's port accepted a connection earlier and is now closed. `silent`: no response for SILENCE_MS.
+ * `gone`: both.
+ */
 export type Unheard = 'refused' | 'silent' | 'gone';
 
-/** `drained`: its clients are sent to the others, and it takes no more. */
+/** `drained`: the broker moves its clients to its peers and accepts no new clients. */
 export type BrokerState = 'joining' | 'serving' | 'drained';
 
 export interface ListedBroker {
   readonly node: number;
   readonly epoch: number;
-  /** The address at which other brokers reach this one. */
+  /** The address at which peers connect to this broker. */
   readonly address: string;
   readonly state: BrokerState;
-  /** By epoch, the brokers that this one does not hear. */
+  /** The peers that this broker cannot reach, by epoch. */
   readonly unheard: ReadonlyMap<number, Unheard>;
 }
 
 export interface BrokerLife {
   readonly epoch: number;
   readonly node: number;
-  /** When its clients had no connection to the broker any more, at the latest; in milliseconds since 1970. */
+  /** The latest time at which clients can still have been connected to the broker, in milliseconds since 1970. */
   readonly lostAtMs: number | undefined;
-  /** `fenced`: nothing of it can be written any more. */
+  /** `fenced`: writes from this instance are rejected. */
   readonly state: 'running' | 'fenced';
 }
 
 /**
- * The brokers that have to leave the list. A broker whose port refuses all others has ended. Of two brokers that do not
- * hear each other, the one leaves that more brokers do not hear; if that is equal, the younger one.
+ * Returns the brokers to evict. A broker whose port refuses all peers has stopped. If two brokers cannot reach each
+ * other, the broker with more unreachable peers is evicted. On a tie, the younger broker is evicted.
  */
 export function whoLeaves(brokers: readonly ListedBroker[]): readonly ListedBroker[] {
   const leaving: ListedBroker[] = [];
-  const left = [...brokers].sort((one, other) => other.epoch - one.epoch); // the youngest first
+  const left = [...brokers].sort((one, other) => other.epoch - one.epoch); // youngest first
   for (;;) {
     const next = left.find((one) => isRefusedByAll(one, left)) ?? leastHeard(left);
     if (next === undefined) return leaving;
@@ -61,8 +64,8 @@ export function whoLeaves(brokers: readonly ListedBroker[]): readonly ListedBrok
 }
 
 /**
- * Whether all others find the port of the broker closed. A broker whose own port is closed has ended, and its word does
- * not count, unless that is true of all.
+ * Returns whether all peers report the broker's port as closed. Reports from a peer whose own port is closed are
+ * ignored because that peer has stopped, unless this applies to all peers.
  */
 function isRefusedByAll(broker: ListedBroker, all: readonly ListedBroker[]): boolean {
   const others = all.filter((one) => one !== broker);
@@ -71,7 +74,9 @@ function isRefusedByAll(broker: ListedBroker, all: readonly ListedBroker[]): boo
   return judges.length > 0 && judges.every((judge) => isRefused(judge, broker));
 }
 
-/** Whether the first broker finds the port of the second one closed: that process has ended. */
+/**
+ * Returns whether the first broker reports the port of the second as closed, which means that its process has exited.
+ */
 export function isRefused({ unheard }: ListedBroker, { epoch }: Pick<ListedBroker, 'epoch'>): boolean {
   const found = unheard.get(epoch);
   return found === 'refused' || found === 'gone';
@@ -95,7 +100,7 @@ export function encodeBroker({ epoch, address, state, unheard }: ListedBroker): 
   return Buffer.from(JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard) }));
 }
 
-/** Undefined for an entry that cannot be read: a version has written it that is not known here. */
+/** Returns undefined if the entry cannot be parsed, because an unknown version wrote it. */
 export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefined {
   try {
     const fields = object(JSON.parse(bytes.toString('utf8')), 'broker');
@@ -119,7 +124,7 @@ const UNHEARD: readonly unknown[] = ['refused', 'silent', 'gone'] satisfies Unhe
 
 function unheardOf(written: unknown): Unheard {
   if (!UNHEARD.includes(written)) throw new TypeError('unheard is refused, silent or gone');
-  return written as Unheard; // one of them
+  return written as Unheard; // checked above
 }
 
 export function encodeLife({ node, lostAtMs, state }: BrokerLife): Buffer {

@@ -1,11 +1,12 @@
-// Keeps the place of this broker on the list (broker-list.ts), and takes brokers off the list that have ended.
+// Maintains this broker's entry on the broker list (broker-list.ts) and evicts brokers that have failed.
 //
 // Invariants:
-//   - Each start draws an epoch above all before it, and the metadata and storage refuse a broker that is off the list
-//     before another one takes what it had.
-//   - Each step of taking a broker off is harmless when it is repeated: all others do it at the same time.
-//   - The lease is counted from when its renewal was sent, by the clock of this process: until it ends no other broker
-//     can have taken this one for dead for want of it. After a suspend only the wall clock tells that (moment.ts).
+//   - Each start allocates an epoch higher than all earlier epochs. An evicted broker is fenced in the metadata and in
+//     storage before a peer takes over its state.
+//   - Every eviction step is idempotent, because all peers run the eviction concurrently.
+//   - The lease is measured on the local clock from the time at which the renewal was sent. Until that deadline, no
+//     peer can have seen the lease expire. After a system suspend, only the wall clock shows that the deadline has
+//     passed (moment.ts).
 
 import {
   type Compare,
@@ -39,23 +40,23 @@ import {
   whoLeaves,
 } from './broker-list.js';
 
-/** A machine that died is off the list after it. */
+/** Lease TTL. The broker of a failed machine is removed from the list after this time. */
 export const LEASE_MS = 10_000;
 const RENEW_MS = 2_500;
 const AGAIN_MS = 500;
 /**
- * A broker that is cut off may be off the list and still serve its clients for this long: until it has heard no other
- * broker for 15 s.
+ * How long a partitioned broker may keep serving its clients after its eviction. It stops after 15 s without contact
+ * with any peer.
  */
 export const SERVES_ON_MS = 15_000;
 /**
- * Brokers that do not hear a broker any more write that down one after the other. Which broker has to leave is decided
- * after this time, when all have written, and not from the first note.
+ * Delay before an eviction. Brokers report an unreachable peer at slightly different times, and the decision must be
+ * based on all reports.
  */
 const SAID_BY_ALL_MS = 2_000;
 /**
- * Time limit for telling the others that this broker ends. Without a majority of the metadata that is impossible, and
- * does not hold up its stop.
+ * Timeout for deregistering at shutdown. Deregistering is impossible without a metadata quorum, and must not block the
+ * shutdown.
  */
 const LEAVE_MS_MAX = 500;
 
@@ -63,14 +64,14 @@ assert(3 * RENEW_MS < LEASE_MS, 'two renewals may fail before a broker is off th
 
 export interface MembershipDeps {
   readonly meta: MetaClient;
-  /** The metadata that have the sessions; may be `meta`. */
+  /** The metadata store that holds the sessions; may be `meta`. */
   readonly sessions: MetaClient;
   readonly storages: readonly ShardStorage[];
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Called when other brokers have come or gone, or a life is over. */
+  /** Called when a peer joins or leaves, or when a broker instance ends. */
   readonly onChange: () => void;
-  /** Called when this broker is off the list. */
+  /** Called when this broker has lost its membership. */
   readonly onLost: (error: unknown) => void;
 }
 
@@ -86,21 +87,21 @@ export class BrokerMembership {
   readonly #fence: Fence;
   readonly #brokers = new Map<number, ListedBroker>();
   readonly #lives = new Map<number, BrokerLife>();
-  /** The highest epoch that is known here, also of a life that is forgotten. */
+  /** The highest known epoch, including the epochs of deleted instances. */
   #newest: number;
   readonly #watches: WatchedPrefix[] = [];
-  /** The epochs of brokers that this one is taking off the list. */
+  /** Epochs of the brokers that this broker is evicting. */
   readonly #ending = new Set<number>();
-  /** By epoch, since when a broker has to leave that others do not hear. */
+  /** The time at which each unreachable broker was selected for eviction, by epoch. */
   readonly #silentSinceMs = new Map<number, number>();
   readonly #lease: LeaseId;
   readonly #renewer: LeaseRenewer;
   #state: BrokerState = 'joining';
   #unheard: ReadonlyMap<number, Unheard> = new Map();
-  /** The entry on the list as it was written last. */
+  /** The last list entry written. */
   #written = '';
   #writing: Promise<void> = Promise.resolve();
-  /** Waits for the one that is under way. */
+  /** The write that is queued after the write in flight. */
   #nextWrite: Promise<void> | undefined;
   #closed: 'no' | 'yes' = 'no';
   readonly #leaving = new AbortController();
@@ -127,8 +128,8 @@ export class BrokerMembership {
   }
 
   /**
-   * Resolves when this broker is on the list, and whatever ran on this node before is refused; with nothing where
-   * `expected` does not hold any more. Errors: MetaError, StorageError.
+   * Resolves when this broker is on the list and earlier instances on this node are fenced. Resolves with undefined if
+   * `expected` no longer holds. Errors: MetaError, StorageError.
    */
   static async join(
     place: OwnPlace,
@@ -147,12 +148,12 @@ export class BrokerMembership {
     return membership;
   }
 
-  /** Until this time no other broker can have taken this one for dead for want of its lease. */
+  /** The time until which no peer can have seen this broker's lease expire. */
   get heldUntil(): Moment {
     return this.#renewer.heldUntil;
   }
 
-  /** The other brokers on the list. */
+  /** The peers on the list. */
   get others(): readonly ListedBroker[] {
     return this.all.filter(({ epoch }) => epoch !== this.epoch);
   }
@@ -162,109 +163,109 @@ export class BrokerMembership {
   }
 
   /**
-   * Whether the broker is on the list. Epochs become known in their order, so one above all known epochs counts as
-   * listed.
+   * Returns whether the broker is on the list. Epochs are observed in order, so an epoch above all known epochs is
+   * treated as listed.
    */
   isListed(epoch: number): boolean {
     return epoch > this.#newest || this.all.some((broker) => broker.epoch === epoch);
   }
 
-  /** Whether the life of this epoch is over. That may be known before its place on the list is free. */
+  /** Returns whether the instance has ended. This may be known before its list entry is deleted. */
   #isOver(epoch: number): boolean {
     const life = this.#lives.get(epoch);
     return life === undefined ? epoch < this.#newest : life.state === 'fenced';
   }
 
-  /** The epochs of all lives of which a broker may still need something. */
+  /** Epochs of all instances whose state may still be needed. */
   get lives(): readonly number[] {
     return [...this.#lives.keys()];
   }
 
-  /** Lives of other brokers that are over, and for which nothing can be written any more. */
+  /** Peer instances that have ended and are fenced. */
   get ended(): readonly BrokerLife[] {
     return [...this.#lives.values()].filter(({ epoch, state }) => state === 'fenced' && epoch !== this.epoch);
   }
 
-  /** Whether a broker is off the list, or about to be, that may still write. */
+  /** Whether a broker that is leaving or has left the list is not yet fenced. */
   get isSettling(): boolean {
     return [...this.#lives.values()].some(({ epoch, state }) => state === 'running' && !this.isListed(epoch));
   }
 
-  /** Changes through it are refused once this broker is off the list. */
+  /** Returns a client whose writes are rejected once this broker is evicted. */
   behindFence(meta: MetaClient): MetaClient {
     return new FencedMetaClient(meta, this.#fence);
   }
 
   /**
-   * Whether a renewal has had no answer for RENEW_MS. The metadata answers them within milliseconds, however much is
-   * written, because they queue behind nothing. Says nothing of sessions that are kept elsewhere.
+   * Whether a lease renewal has been unanswered for RENEW_MS. Renewals do not queue behind writes, so they normally
+   * complete within milliseconds under any load. Always false if sessions are in a separate store.
    */
   get isMetaSilent(): boolean {
     const { meta, sessions, clock } = this.#deps;
     return sessions === meta && clock.now() - this.#renewer.unansweredSinceMs >= RENEW_MS;
   }
 
-  /** A renewal is sent now, where none is under way. */
+  /** Sends a lease renewal now, unless one is in flight. */
   askMeta(): void {
     this.#renewer.renewNow();
   }
 
-  /** Tells the others that they may count on this broker. Errors: MetaError. */
+  /** Announces to the peers that this broker is serving. Errors: MetaError. */
   async serve(): Promise<void> {
     assert(this.#state === 'joining', 'a broker joins until the others may count on it');
     this.#state = 'serving';
     await this.#write();
   }
 
-  /** Whether clients may come. The others hear of it as soon as the metadata can be written. */
+  /** Sets whether this broker accepts clients. Peers see the change as soon as the metadata is writable. */
   takeClients(answer: 'yes' | 'no'): void {
     this.#state = answer === 'yes' ? 'serving' : 'drained';
     const { node } = this.#place;
     const own = this.#brokers.get(node);
     if (own !== undefined) this.#brokers.set(node, { ...own, state: this.#state });
-    void this.#write().catch(() => {}); // the next renewal does it again
+    void this.#write().catch(() => {}); // retried at the next renewal
   }
 
   /**
-   * Called when the metadata, or another broker that reaches it, says that this broker is off the list: it does not
-   * come back to it.
+   * Called when the metadata or a peer reports that this broker was evicted. The eviction is permanent for this
+   * instance.
    */
   removed(): void {
     this.#lost(new MetaError('FENCED', 'the others have taken this broker off the list'));
   }
 
   /**
-   * Gives up the place on the list, because neither the metadata nor another broker is heard: the others have gone on
-   * without this broker.
+   * Abandons the membership because the metadata and all peers are unreachable. The peers have continued without this
+   * broker.
    */
   giveUp(): void {
     this.#lost(new MetaError('UNAVAILABLE', 'neither the metadata nor another broker was heard for 15 s'));
   }
 
-  /** Writes on the list which brokers this one does not hear, by epoch. */
+  /** Publishes the unreachable peers, by epoch, in this broker's list entry. */
   report(unheard: ReadonlyMap<number, Unheard>): void {
     assert(!unheard.has(this.epoch), 'a broker hears itself: else it would be a reason for it to leave');
     this.#unheard = unheard;
-    if (this.#text() !== this.#written) void this.#write().catch(() => {}); // the next look does it again
-    if (isOver(this.heldUntil, this.#deps.clock)) this.askMeta(); // after a suspend the next renewal may be far away
+    if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next check
+    if (isOver(this.heldUntil, this.#deps.clock)) this.askMeta(); // the timer may be late after a suspend
     this.#look();
   }
 
-  /** Removes the epoch of a broker that has ended, once nobody needs anything of it. */
+  /** Deletes the epoch key of a stopped broker whose state is no longer needed. */
   async forget(epoch: number): Promise<void> {
     assert(epoch !== this.epoch, 'what a life has left is needed while it runs');
     await this.#fenced.delete({ key: BROKER_KEYS.epochs + epoch });
     this.#lives.delete(epoch);
   }
 
-  /** Takes this broker off the list, because it stops in order. */
+  /** Removes this broker from the list during a graceful shutdown. */
   async leave(): Promise<void> {
     this.#closed = 'yes';
     this.#renewer.stop();
     for (const watch of this.#watches) watch.close();
     const timer = this.#deps.clock.setTimer(LEAVE_MS_MAX, () => this.#leaving.abort());
     await this.#writing;
-    await this.#renewer.revoke({ signal: this.#leaving.signal }).catch(() => {}); // it runs out by itself
+    await this.#renewer.revoke({ signal: this.#leaving.signal }).catch(() => {}); // the lease expires anyway
     timer.cancel();
   }
 
@@ -309,7 +310,7 @@ export class BrokerMembership {
 
   #changed(): void {
     if (this.#closed === 'yes') return;
-    // The free place on the list and the end of this life may become known in either order.
+    // The deletion of the list entry and the end of this instance may be observed in either order.
     if (this.#watches.length === 2 && !this.isListed(this.epoch)) {
       this.removed();
       return;
@@ -318,9 +319,9 @@ export class BrokerMembership {
     this.#look();
   }
 
-  /** Takes brokers off the list that have to leave, and finishes with those whose lease ran out. */
+  /** Evicts the brokers selected for eviction, and fences brokers whose lease has expired. */
   #look(): void {
-    if (this.#watches.length < 2) return; // not everything is known yet
+    if (this.#watches.length < 2) return; // the watches are not loaded yet
     const leaving = this.#whoLeavesNow();
     for (const life of this.#lives.values()) {
       const mayHaveEnded = life.epoch !== this.epoch && life.state === 'running';
@@ -334,7 +335,7 @@ export class BrokerMembership {
     const leaving = whoLeaves(all).map(({ epoch }) => epoch);
     for (const epoch of this.#silentSinceMs.keys()) if (!leaving.includes(epoch)) this.#silentSinceMs.delete(epoch);
     return leaving.filter((epoch) => {
-      if (all.some((one) => isRefused(one, { epoch }))) return true; // its process has ended
+      if (all.some((one) => isRefused(one, { epoch }))) return true; // its process has exited
       const sinceMs = this.#silentSinceMs.get(epoch) ?? nowMs;
       this.#silentSinceMs.set(epoch, sinceMs);
       return nowMs - sinceMs >= SAID_BY_ALL_MS;
@@ -367,11 +368,11 @@ export class BrokerMembership {
     const next = { key: fenceOf(node), epoch: epoch + 1 };
     const keys = { listed: BROKER_KEYS.brokers + node, life: BROKER_KEYS.epochs + epoch };
     const [listed, fence, life] = await Promise.all([meta.get(keys.listed), meta.get(next.key), meta.get(keys.life)]);
-    if (life === undefined) return; // others were faster
-    const { state, lostAtMs } = decodeLife(epoch, life.value); // one of them may have raised the fence
+    if (life === undefined) return; // a peer has completed the eviction
+    const { state, lostAtMs } = decodeLife(epoch, life.value); // a peer may have raised the fence
     if (state === 'fenced') return;
     const stands = listed && decodeBroker(node, listed.value)?.epoch === epoch;
-    if (stands && !whoLeaves(this.all).some((one) => one.epoch === epoch)) return; // it has just come
+    if (stands && !whoLeaves(this.all).some((one) => one.epoch === epoch)) return; // it just joined
     const hasRestarted = Number(fence?.value.toString() ?? 0) > epoch;
     const mayServeOn = !hasRestarted && !this.all.some((one) => isRefused(one, { epoch }));
     const known = { node, epoch, lostAtMs: lostAtMs ?? clock.wallTime() + (mayServeOn ? SERVES_ON_MS : 0) };
@@ -383,12 +384,12 @@ export class BrokerMembership {
         { put: { key: keys.life, value: encodeLife({ ...known, state: 'running' }) } },
       ],
     });
-    if (!succeeded) return; // another one was faster; the change comes, and with it the next look
+    if (!succeeded) return; // a peer won the race; its change triggers the next check
     await raiseFence(sessions, next).catch(unlessHigher);
     for (const storage of storages)
       await storage.fence({ writer: writerOf(node), epoch: next.epoch }).catch(unlessHigher);
     const { succeeded: isFirst } = await this.#fenced.transact({
-      // if another broker has deleted the key, nothing needs it any more: it stays away
+      // Do not recreate the key if a peer has deleted it as no longer needed.
       when: [{ key: keys.life, target: 'createRevision', is: 'greater', than: 0 }],
       then: [{ put: { key: keys.life, value: encodeLife({ ...known, state: 'fenced' }) } }],
     });
@@ -401,8 +402,8 @@ export class BrokerMembership {
   }
 
   /**
-   * Writes this broker's entry. A write that waits takes the newest entry when it begins, so at most one waits, however
-   * long the metadata is away.
+   * Writes this broker's list entry. A queued write uses the latest state when it starts, so at most one write is
+   * queued while the metadata is unavailable.
    */
   #write(): Promise<void> {
     if (this.#nextWrite !== undefined) return this.#nextWrite;
@@ -415,15 +416,15 @@ export class BrokerMembership {
     });
     this.#nextWrite = write;
     this.#writing = write.catch((error: unknown) => {
-      this.#written = ''; // it may still be applied
+      this.#written = ''; // the write may still be applied
       this.#onFailed(error);
     });
     return write;
   }
 
   #onFailed(error: unknown): void {
-    // Without its lease this broker is off the list, and the others have dropped its state: its peers would not fit
-    // theirs.
+    // Without its lease this broker is off the list. It cannot rejoin, because the peers have discarded their state for
+    // it.
     if (error instanceof MetaError && (error.code === 'FENCED' || error.code === 'LEASE_NOT_FOUND')) this.#lost(error);
   }
 
@@ -453,7 +454,7 @@ async function drawEpoch(
   for (;;) {
     const [{ id: lease, ttlMs }, newest, fence] = await Promise.all([granting, ...keys.map((key) => meta.get(key))]);
     const last = Math.max(...[newest, fence].map((found) => Number(found?.value.toString() ?? 0)));
-    // storage may remember epochs of metadata that was lost
+    // Storage may hold epochs from metadata that has since been lost.
     const epoch = Math.max(last + 1, Math.floor(clock.wallTime()));
     const own = { node, epoch, address, state: 'joining', unheard: new Map() } as const;
     const { succeeded } = await meta.transact({
@@ -477,14 +478,14 @@ async function drawEpoch(
       await meta.revokeLease(lease);
       return undefined;
     }
-    // Otherwise another broker drew an epoch: epochs only rise, so this ends.
+    // Otherwise a peer allocated an epoch concurrently. Retry with a higher epoch.
   }
 }
 
 const fenceOf = (node: number): string => BROKER_KEYS.fences + node;
 const writerOf = (node: number): string => `broker/${node}`;
 
-/** Ignores the error of a lower epoch: the node has started again, or another broker was faster. */
+/** Ignores fencing errors. A higher epoch means that the node has restarted or that a peer raised the fence first. */
 function unlessHigher(error: unknown): void {
   const isHigher =
     (error instanceof MetaError && error.code === 'FENCED') ||

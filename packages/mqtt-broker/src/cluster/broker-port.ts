@@ -1,4 +1,4 @@
-// The port at which the other brokers of a cluster reach this one: TCP, or TLS with certificates on both sides.
+// Listens for and opens connections between brokers, over TCP or mutual TLS.
 
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
@@ -13,18 +13,18 @@ import { SILENCE_MS } from './peer-brokers.js';
 
 export interface BrokerPortOptions {
   readonly host: string;
-  /** 0 takes a free one. */
+  /** 0 selects a free port. */
   readonly port: number;
-  /** PEM. A broker that shows no certificate of this authority is refused. Default: plain text. */
+  /** PEM data. A peer without a certificate from this CA is refused. Default: no TLS. */
   readonly tls?: { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } | undefined;
   readonly clock?: Clock;
 }
 
-/** A machine that does not answer is asked again. */
+/** Connect timeout. The caller retries after it. */
 const DIAL_MS_MAX = 3_000;
 /**
- * When the port closes, connections that the other side has not closed after this time are cut off: the other machine
- * may be gone, or the client is no broker.
+ * Grace period after the port closes. Connections that are still open are then destroyed, because the remote machine
+ * may be down or the client may not be a broker.
  */
 const HANG_UP_MS_MAX = 500;
 assert(3 * DIAL_MS_MAX < SILENCE_MS, 'a broker is dialled several times before others part with it');
@@ -36,7 +36,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
   readonly #accepted = new Set<Socket>();
   #accept: (transport: ClientTransport) => void = (transport) => {
     transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
-    transport.destroy(); // this broker is not ready; it is tried again
+    transport.destroy(); // not ready yet; the peer retries
   };
 
   private constructor({ tls, clock = systemClock }: BrokerPortOptions) {
@@ -53,7 +53,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     });
   }
 
-  /** Errors: those of the system, such as EADDRINUSE. */
+  /** Starts listening. Errors: system errors such as EADDRINUSE. */
   static async open(options: BrokerPortOptions): Promise<BrokerPort> {
     const opened = new BrokerPort(options);
     await new Promise<void>((resolve, reject) => {
@@ -111,6 +111,6 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
 }
 
 function transportOver(socket: Socket, kind: 'tcp' | 'tls'): StreamTransport {
-  socket.on('error', () => {}); // told by the end of the connection
+  socket.on('error', () => {}); // reported when the connection closes
   return new StreamTransport(socket, kind, peerOfSocket(socket));
 }

@@ -1,12 +1,13 @@
-// Which way stored messages come to a session that outlives its connection, when one of its subscriptions has changed.
+// Selects the delivery path for stored messages after a subscription of a persistent session changes.
 //
-// Above QoS 0 such a session reads stored messages from the log; at QoS 0 the brokers of their publishers send them.
-// These brokers hear of a change later, and neither way is always the faster one. So for a while messages come both
-// ways, and the place of a message in the log says which way counts: each comes once. [MQTT-3.8.4-4]
+// At QoS 1 and 2, a persistent session reads stored messages from the log. At QoS 0, the publisher's broker forwards
+// them directly. Peers learn of a change with a delay, and either path can be faster, so messages temporarily arrive on
+// both paths. The log position of a message decides which path applies, so that each message is delivered once.
+// [MQTT-3.8.4-4]
 //
-//   raised from QoS 0   the log counts from the end on that was known then
-//   lowered to QoS 0    the log counts until the client has left, and the other brokers need not know before
-//   ended               the log counts up to the end that was known then, for others at QoS 0 that match the messages
+//   raised from QoS 0   the log applies from the log end known at the time of the change
+//   lowered to QoS 0    the log applies until the client disconnects; peers are notified only then
+//   unsubscribed        the log applies up to the log end known then, for other matching QoS 0 subscriptions
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { HandedOut } from '../log/handed-out.js';
@@ -18,27 +19,27 @@ import type { ToldFilters } from './filter-announcer.js';
 import type { FilterKind } from './filter-table.js';
 import { SILENCE_MS } from './peer-brokers.js';
 
-/** By reading the log, or directly from the broker of the publisher. */
+/** The delivery path: from the log, or directly from the publisher's broker. */
 export type Way = 'log' | 'direct';
 
 type Places = SubscriptionRecord['since'];
 
-/** A subscription as it was before it changed. */
+/** A subscription before it changed. */
 interface Former {
   readonly filter: string;
   readonly way: Way;
-  /** The places of its messages. */
+  /** The offset range of its messages, by shard. */
   readonly since: Places;
   readonly until: readonly number[];
   readonly changedMs: number;
 }
 
 /**
- * Former subscriptions that are remembered of one session. When so many more have changed, all messages of the oldest
- * one have come.
+ * Maximum number of former subscriptions per session. After this many changes, all messages of the oldest subscription
+ * have arrived.
  */
 const FORMER_MAX = 1_000;
-/** After this time a broker has sent what was stored, or storage does not answer it. */
+/** Time within which a broker forwards a stored message, unless its storage is unresponsive. */
 const SENT_MS_MAX = 5_000;
 
 export interface ChangedSubscriptionsDeps {
@@ -47,41 +48,41 @@ export interface ChangedSubscriptionsDeps {
   readonly handedOut: Pick<HandedOut, 'ends' | 'knownEnds'>;
 }
 
-/** Remembers the changed subscriptions of one broker among others. */
+/** Tracks recently changed subscriptions on a clustered broker. */
 export class ChangedSubscriptions {
   readonly #deps: ChangedSubscriptionsDeps;
-  /** By session, in the order of their changes. */
+  /** Former subscriptions by session, oldest change first. */
   readonly #former = new WeakMap<Session, Former[]>();
-  /** By session and filter, where subscriptions begin that were lowered to QoS 0 and are read from the log. */
+  /** Start offsets of subscriptions that were lowered to QoS 0 and still read from the log, by session and filter. */
   readonly #lowered = new Map<Session, Map<string, Places>>();
 
   constructor(deps: ChangedSubscriptionsDeps) {
     this.#deps = deps;
   }
 
-  /** Whether messages for a subscription at QoS 0 are read from the log. */
+  /** Returns whether a QoS 0 subscription still reads its messages from the log. */
   isLowered(session: Session, filter: string): boolean {
     return this.#lowered.get(session)?.has(filter) === true;
   }
 
-  /** By message shard, where a subscription begins that is raised from QoS 0. */
+  /** Returns the start offsets, by message shard, of a subscription that is raised from QoS 0. */
   sinceRaised(session: Session, { topicFilter, since }: SubscriptionRecord, filter = topicFilter): Places {
     const { handedOut } = this.#deps;
     if (!this.isLowered(session, filter)) return new Map(handedOut.knownEnds().entries());
-    // it has read the log so far
+    // The session has been reading from the log.
     const ends = new Map(handedOut.ends().entries());
     for (const [shard, end] of since) ends.set(shard, Math.max(end, ends.get(shard) ?? 0));
     return ends;
   }
 
-  /** A subscription takes the place of one whose messages came as `kind` says. */
+  /** Records that a subscription replaces `before`, which had the given filter kind. */
   replaced(
     session: Session,
     before: HeldSubscription,
     { kind, qos }: { readonly kind: FilterKind; readonly qos: number },
   ) {
     const { filter } = before.target;
-    if (kind === 'shared') return; // a plain one with the same filter is another
+    if (kind === 'shared') return; // distinct from a non-shared subscription to the same filter
     if (kind === 'live') {
       if (qos > 0 && session.lifetime === 'durable') this.#remember(session, before, 'direct');
     } else if (qos > 0) {
@@ -92,24 +93,27 @@ export class ChangedSubscriptions {
     }
   }
 
-  /** A subscription has ended for which the session read the log. */
+  /** Records the end of a subscription that read from the log. */
   ended(session: Session, held: HeldSubscription): void {
     this.#remember(session, held, 'log');
     this.#forgetLowered(session, held.target.filter);
   }
 
-  /** Has other brokers go on sending messages of the filter for a while: the session may not read these in the log. */
+  /**
+   * Releases a live filter after a delay. Peers must keep forwarding its messages meanwhile, because the session may
+   * not read them from the log.
+   */
   releaseLive(filter: string): void {
     const { clock, told } = this.#deps;
     clock.setTimer(SENT_MS_MAX, () => told.release(filter, 'live'));
   }
 
-  /** The way of a stored message for former subscriptions; undefined where none matches. */
+  /** Returns the delivery path of a stored message for former subscriptions, or undefined if none matches. */
   wayOf(session: Session, topicName: string, { shard, offset }: StoredAt): Way | undefined {
     for (const [filter, since] of this.#lowered.get(session) ?? [])
       if (offset >= (since.get(shard) ?? 0) && topicMatches(filter, topicName)) return 'log';
     const all = this.#former.get(session);
-    if (all === undefined || offset >= (all.at(-1)?.until[shard] ?? 0)) return undefined; // nearly all messages
+    if (all === undefined || offset >= (all.at(-1)?.until[shard] ?? 0)) return undefined; // the common case
     const found = all.filter(
       ({ filter, since, until }) =>
         offset < (until[shard] ?? 0) && offset >= (since.get(shard) ?? 0) && topicMatches(filter, topicName),
@@ -118,9 +122,9 @@ export class ChangedSubscriptions {
   }
 
   /**
-   * Called when the session's client has left: it misses nothing at QoS 0. When all brokers know that, the log is not
-   * read for lowered subscriptions any more. Former ones are forgotten later: the client may be back before their
-   * messages have come.
+   * Called when the client disconnects; an offline client is not entitled to QoS 0 messages. Lowered subscriptions stop
+   * reading the log once all peers are notified. Former subscriptions are deleted later, because the client may
+   * reconnect before their messages arrive.
    */
   async onLeft(session: Session): Promise<void> {
     const { clock, told } = this.#deps;
@@ -137,11 +141,11 @@ export class ChangedSubscriptions {
   }
 
   #remember(session: Session, { target: { filter }, record: { since } }: HeldSubscription, way: Way): void {
-    if (session.link === undefined) return; // its client is away, and gets nothing at QoS 0 anyway
+    if (session.link === undefined) return; // an offline client receives no QoS 0 messages
     const changedMs = this.#deps.clock.now();
     const all = this.#former.get(session) ?? [];
     this.#former.set(session, all);
-    // what was sent so long ago comes no more; some clients subscribe for each request, and end that with its answer
+    // Drop entries whose messages can no longer arrive. Some clients subscribe and unsubscribe for every request.
     while (all[0] !== undefined && (all.length === FORMER_MAX || changedMs - all[0].changedMs >= SILENCE_MS))
       all.shift();
     all.push({ filter, way, since, until: this.#deps.handedOut.knownEnds(), changedMs });

@@ -1,10 +1,11 @@
-// The cluster of a broker without peers: a fixed list with one member, which nobody can join.
+// Creates the cluster of a standalone broker: a fixed broker list with one member, which no peer can join.
 //
-//   - Every start continues the same life, BEFORE. So its sessions and its session log belong to the new process without
-//     a write, and session records name no holder.
-//   - What brokers agree on through the metadata (log floors, exclusive filters, the shard layout) stays in memory.
-//   - There is no lease: a pause of the process ends nothing. Whoever runs such brokers one after the other on the same
-//     storage claims that storage, and says for how long no successor can exist.
+//   - Every start uses the same epoch, BEFORE. The new process therefore owns the sessions and the session log without
+//     a write, and session records name no owner.
+//   - State that brokers normally share through the metadata (low watermarks, exclusive filters, the shard layout) is
+//     held in memory.
+//   - There is no lease, so a process pause has no effect. A caller that runs standalone brokers in succession on the
+//     same storage must claim that storage, and must report until when no successor can exist.
 
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { BEFORE } from '../session/session-record.js';

@@ -1,13 +1,13 @@
-// Decides which client has an exclusive filter to itself, where several brokers serve.
+// Grants each exclusive filter to at most one client in the cluster.
 //
 //   mqtt/<tenant>/exclusive/<filter>    {"client":"dev","epoch":1766…,"broker":17}
 //
 // Invariants:
-//   - A broker that changes a key compares it, so of two clients that come at the same time one has the filter.
-//   - A filter whose broker has ended is free, unless a session that is kept still has the subscription: that one goes
-//     on elsewhere.
-//   - `epoch` is that of the session when it took the filter. It rises with every connection, wherever the client
-//     connects: what an older connection takes or gives back late takes nothing from a newer one.
+//   - Keys are changed by compare-and-swap, so only one of two concurrent clients acquires a filter.
+//   - A filter is free once its broker has stopped, unless a persistent session still has the subscription. That
+//     session continues on another broker.
+//   - `epoch` is the session epoch at the time of acquisition. It increases with every connection to any broker, so a
+//     late acquire or release by an older connection does not affect a newer connection.
 
 import { createHash } from 'node:crypto';
 import {
@@ -25,7 +25,7 @@ import { ClientTurns } from '../session/client-turns.js';
 import { object, text, wholeNumber } from '../session/written-fields.js';
 import type { OtherBrokers } from './other-brokers.js';
 
-/** The session that asks for a filter, as far as it matters here. */
+/** The session that requests a filter. */
 export interface FilterOwner {
   readonly clientId: string;
   readonly epoch: number;
@@ -37,7 +37,9 @@ export interface ExclusiveFiltersDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly others: Pick<OtherBrokers, 'behindFence' | 'epoch' | 'mayAct'>;
-  /** Whether a session is kept of the client that has `$exclusive/<filter>`. Errors: MetaError. */
+  /**
+   * Returns whether the client has a persistent session that subscribes to `$exclusive/<filter>`. Errors: MetaError.
+   */
   readonly isKept: (clientId: string, filter: string) => Promise<boolean>;
 }
 
@@ -46,18 +48,18 @@ interface Holder extends FilterOwner {
 }
 
 const GIVE_BACK_AGAIN_MS = 1_000;
-/** A key of the metadata has 4,096 bytes; a longer filter stands there as its hash. */
+/** Longer filters are hashed, because metadata keys are limited to 4,096 bytes. */
 const FILTER_BYTES_MAX = 2_048;
 assert(2 * FILTER_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key has room for a filter and its prefix');
 
 export class ExclusiveFilters {
   readonly #deps: ExclusiveFiltersDeps;
   readonly #meta: MetaClient;
-  /** Runs the changes of one filter one after the other. */
+  /** Serializes the changes to each filter. */
   readonly #turns = new ClientTurns();
-  /** Filter and client of all subscriptions that were asked for here, and not given back since. */
+  /** Filter and client id of each subscription that was requested on this broker and not yet released. */
   readonly #held = new Set<string>();
-  /** Keys that this broker has changed without an answer. */
+  /** Keys whose last write has an unknown outcome. */
   readonly #unsure = new Set<string>();
   #state: 'open' | 'closed' = 'open';
 
@@ -66,9 +68,9 @@ export class ExclusiveFilters {
     this.#meta = deps.others.behindFence(deps.meta);
   }
 
-  /** Errors: MetaError. */
+  /** Acquires the filter for `owner`. Errors: MetaError. */
   async take(filter: string, owner: FilterOwner): Promise<'taken' | 'refused'> {
-    this.#held.add(heldBy(filter, owner)); // now: who gives it back meanwhile does not have it afterwards
+    this.#held.add(heldBy(filter, owner)); // set first, so that a concurrent release clears it
     let outcome: 'taken' | 'refused' = 'refused';
     try {
       outcome = await this.#take(filter, owner);
@@ -90,14 +92,14 @@ export class ExclusiveFilters {
         if (!isNoted || this.#unsure.has(key)) {
           const value = encodeHolder({ ...owner, broker });
           const succeeded = await this.#change(key, found, { put: { key, value } });
-          if (!succeeded) continue; // another one was faster, so this ends
+          if (!succeeded) continue; // lost a race; retry
         }
         return 'taken';
       }
     });
   }
 
-  /** Resolves when others may have it, or when that is tried again later. Never rejects. */
+  /** Releases the filter. Resolves when the filter is free or a retry is scheduled. Never rejects. */
   async giveBack(filter: string, owner: FilterOwner): Promise<void> {
     this.#held.delete(heldBy(filter, owner));
     await this.#freeUnlessHeld(filter, owner);
@@ -105,7 +107,7 @@ export class ExclusiveFilters {
 
   async #freeUnlessHeld(filter: string, owner: FilterOwner): Promise<void> {
     await this.#turns.take(filter, async () => {
-      if (this.#held.has(heldBy(filter, owner)) || this.#state === 'closed') return; // it has taken it again
+      if (this.#held.has(heldBy(filter, owner)) || this.#state === 'closed') return; // acquired again, or closed
       try {
         await this.#remove(filter, owner);
       } catch (error) {
@@ -119,18 +121,19 @@ export class ExclusiveFilters {
     });
   }
 
-  /** The session goes on elsewhere, and has it there. */
+  /** Drops the local record only, because the session migrates to another broker with the filter. */
   leave(filter: string, owner: FilterOwner): void {
     this.#held.delete(heldBy(filter, owner));
   }
 
-  /** Resolves when nothing is under way. */
+  /** Resolves when no operation is in flight. */
   settled(): Promise<void> {
     return this.#turns.settled();
   }
 
   /**
-   * Resolves when nothing is under way. A filter that could not be given back is free when this broker is off the list.
+   * Resolves when no operation is in flight. A filter whose release failed becomes free when this broker leaves the
+   * list.
    */
   async close(): Promise<void> {
     await this.settled();
@@ -138,8 +141,8 @@ export class ExclusiveFilters {
   }
 
   async #isFreeFor({ clientId, epoch }: FilterOwner, holder: Holder, filter: string): Promise<boolean> {
-    // A client id has one connection, the newest. What is kept of a session may lack the last epochs of a broker that
-    // has ended.
+    // The newest connection of a client id wins. A stored session may lack the last epochs that a stopped broker
+    // allocated.
     if (holder.clientId === clientId) return holder.epoch <= epoch || !this.#deps.others.mayAct(holder.broker);
     return !this.#deps.others.mayAct(holder.broker) && !(await this.#deps.isKept(holder.clientId, filter));
   }
@@ -151,14 +154,14 @@ export class ExclusiveFilters {
       const holder = found && decodeHolder(found.value);
       const isOwn = holder?.clientId === clientId && holder.epoch <= epoch;
       if (!isOwn && !this.#unsure.has(key)) return;
-      // An earlier change without an answer may still be applied, unless the key is written once more.
+      // An earlier write with an unknown outcome may still be applied unless the key is rewritten.
       const isAnothers = found !== undefined && !isOwn;
       if (await this.#change(key, found, isAnothers ? { put: { key, value: found.value } } : { delete: { key } }))
         return;
     }
   }
 
-  /** Changes the key of a filter. A change without an answer may still be applied until the key is written again. */
+  /** Updates the key of a filter. A write with an unknown outcome may still be applied until the key is rewritten. */
   async #change(key: string, found: KeyValue | undefined, operation: Operation): Promise<boolean> {
     this.#unsure.add(key);
     const { succeeded } = await this.#meta.transact({ when: [unchanged(key, found)], then: [operation] });
@@ -171,13 +174,13 @@ export class ExclusiveFilters {
   }
 }
 
-/** How a filter, or a share group with its filter, stands in a key of the metadata. */
+/** Encodes a filter, or a share group and its filter, for use in a metadata key. */
 export function filterInKey(filter: string): string {
   const isLong = Buffer.byteLength(filter) > FILTER_BYTES_MAX;
-  return isLong ? `#${createHash('sha256').update(filter).digest('hex')}` : filter; // no filter begins like that
+  return isLong ? `#${createHash('sha256').update(filter).digest('hex')}` : filter; // no filter starts like this
 }
 
-// no name holds a line end
+// Names cannot contain a newline.
 const heldBy = (filter: string, { clientId }: FilterOwner): string => `${filter}\n${clientId}`;
 
 function encodeHolder({ clientId, epoch, broker }: Holder): Buffer {

@@ -1,21 +1,25 @@
-// Pauses publishers of one broker that fill the queue of a subscriber of another.
+// Applies backpressure to publishers on a peer that fill the queue of a local subscriber.
 //
-// The broker of the subscriber decides who waits, as for its own publishers (limits/backlog.ts), and asks their
-// broker to read them no further. Messages on their way by then find room (subscriber-queue.ts).
+// The subscriber's broker decides which publishers to pause, as it does for local publishers (limits/backlog.ts), and
+// asks the peer to stop reading from them. The queue has headroom for messages that are already in flight
+// (subscriber-queue.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Backlog, HeldPublisher } from '../limits/backlog.js';
 import { FrameType } from './broker-frames.js';
 
-/** Publishers whose earlier waits are remembered. All others may wait for the whole time when they are asked again. */
+/**
+ * Maximum number of publishers whose earlier pauses are tracked. An untracked publisher can be paused for the full time
+ * again.
+ */
 const REMEMBERED_MAX = 10_000;
 /**
- * A publisher that goes on after it was told to wait is told again after this time: it may have come back over another
- * connection, or have owed acknowledgements.
+ * Minimum interval between pause requests to a publisher that keeps sending. The publisher may have reconnected, or may
+ * have had pending acknowledgements.
  */
 const TOLD_AGAIN_MS = 20;
 
-/** Publishers of one other broker, as the queues of this one see them. */
+/** Represents the publishers of one peer to the local subscriber queues. */
 export class FarPublishers {
   readonly #clock: Clock;
   readonly #send: (type: number, content: Uint8Array) => void;
@@ -42,7 +46,9 @@ class FarPublisher implements HeldPublisher {
   readonly #send: (type: number) => void;
   readonly #waitsFor = new Set<Backlog>();
   #toldMs = 0;
-  /** Always false here: the publisher's broker knows what it owes, and does not hold it then. */
+  /**
+   * Always false. The publisher's broker tracks pending acknowledgements, and does not pause a publisher that has any.
+   */
   readonly owesAcks = false;
 
   constructor(clock: Clock, send: (type: number) => void) {

@@ -1,9 +1,10 @@
-// Tells the other brokers which filters the clients of this one have: a filter is told with its first subscription, and
-// taken back after its last one. SUBACK waits until all brokers know the filter, so that no later message misses the
-// subscription.
+// Announces the topic filters of local clients to the peers. A filter is announced with its first subscription and
+// withdrawn after its last. SUBACK is delayed until all peers have the filter, so that the subscription misses no later
+// message.
 //
-// A session may go to a broker that some others do not hear. They know its filters from this broker only. So this one
-// takes them back when SILENCE_MS have passed (leave()): by then the others hear that broker, or store all messages.
+// A session may migrate to a broker that some peers cannot reach. Those peers have the session's filters only from this
+// broker, so this broker withdraws the filters only after SILENCE_MS (see leave()). By then, each peer either reaches
+// the new broker or stores all messages.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MqttError } from '../protocol/errors.js';
@@ -13,12 +14,12 @@ import { FILTER_KINDS, type FilterKind } from './filter-table.js';
 import type { PeerBroker } from './peer-broker.js';
 import { SILENCE_MS } from './peer-brokers.js';
 
-/** `known`: this was the last of the filters that there were when the peer was made. */
+/** `known` marks the end of the initial filter snapshot sent to a new peer. */
 export type FilterNews =
   | { readonly change: 'add' | 'remove'; readonly kind: FilterKind; readonly filter: string }
   | { readonly change: 'known' };
 
-/** Whether all other brokers know the filters of a session from the one that has it now. */
+/** Whether all peers have received a session's filters from its new broker. */
 export type KnowledgeOfMove = 'know' | 'may not know';
 
 interface LeftFilter {
@@ -39,14 +40,14 @@ export class ToldFilters {
   readonly #peers: () => Iterable<PeerBroker>;
   /** The number of subscriptions to each filter. */
   readonly #held = byKind<number>();
-  /** Filters that are being announced. Each resolves when all other brokers have it. */
+  /** Announcements in flight. Each promise resolves when all peers have the filter. */
   readonly #telling = byKind<Promise<void>>();
 
-  /** Filters of sessions that have gone to other brokers, the oldest first. */
+  /** Filters of sessions that migrated to peers, oldest first. */
   #left: LeftFilter[] = [];
   readonly #leftFilters = new TopicTrie<true>();
 
-  /** Filters that not all others know yet. */
+  /** Number of announcements in flight. */
   telling = 0;
 
   constructor(peers: () => Iterable<PeerBroker>) {
@@ -54,8 +55,7 @@ export class ToldFilters {
   }
 
   /**
-   * A subscription has come. Resolves when all others know its filter; for a live one also without those that are not
-   * heard.
+   * Adds a subscription. Resolves when all peers have its filter. For a live filter, unreachable peers are not awaited.
    */
   hold(filter: string, kind: FilterKind): Promise<void> {
     const count = this.#held[kind].get(filter) ?? 0;
@@ -85,7 +85,7 @@ export class ToldFilters {
     return telling;
   }
 
-  /** A subscription has ended. */
+  /** Removes a subscription. */
   release(filter: string, kind: FilterKind): void {
     const count = this.#held[kind].get(filter);
     assert(count !== undefined, 'a filter is taken back after it was told');
@@ -98,8 +98,8 @@ export class ToldFilters {
   }
 
   /**
-   * Keeps a filter whose session goes on at another broker, which some brokers may not hear. To be called before the
-   * release of the filter.
+   * Keeps announcing the filter of a session that migrates, because some peers may be unable to reach its new broker.
+   * Call before release().
    */
   leave(filter: string, kind: FilterKind, nowMs: number): void {
     assert(kind !== 'live', 'what is live ends with its connection, and goes nowhere');
@@ -109,7 +109,9 @@ export class ToldFilters {
     this.#leftFilters.set(filter, true);
   }
 
-  /** Whether a session that was left may want the topic, and its broker may not have said so. */
+  /**
+   * Returns whether the topic matches a filter of a migrated session, which its new broker may not have announced yet.
+   */
   isLeft(topicName: string): boolean {
     if (this.#left.length === 0) return false;
     const found: true[] = [];
@@ -118,8 +120,8 @@ export class ToldFilters {
   }
 
   /**
-   * Takes back what was left so long ago that all know it from the broker that has the session, or store everything.
-   * Returns the filters.
+   * Withdraws and returns the filters of sessions that migrated at least SILENCE_MS ago. By then, each peer has the
+   * filter from the new broker or stores all messages.
    */
   releaseLeft(nowMs: number): readonly string[] {
     const isDue = ({ sinceMs }: LeftFilter) => nowMs - sinceMs >= SILENCE_MS;
@@ -134,7 +136,7 @@ export class ToldFilters {
     return due.map(({ filter }) => filter);
   }
 
-  /** Tells a broker that has just come of all filters. */
+  /** Sends all filters to a new peer. */
   tellAll(peer: PeerBroker): void {
     for (const kind of FILTER_KINDS)
       for (const filter of this.#held[kind].keys())
@@ -146,7 +148,7 @@ export class ToldFilters {
 const CHANGES: readonly (FilterNews['change'] | undefined)[] = [undefined, 'add', 'remove', 'known'];
 const KINDS: readonly (FilterKind | undefined)[] = [undefined, ...FILTER_KINDS];
 
-/** u8 change, u8 kind, text. */
+/** Encodes a filter change as u8 change, u8 kind, filter text. */
 export function encodeNews(news: FilterNews): Buffer {
   const change = CHANGES.indexOf(news.change);
   if (news.change === 'known') return Buffer.from([change, 0]);

@@ -1,5 +1,5 @@
-// Finds the other brokers that have subscribers of a topic, by the filters that they have told (filter-announcer.ts). The
-// table may have filters that no client has any more, but it never lacks one.
+// Routing table that maps a topic to the peers with matching subscribers, based on their announced filters
+// (filter-announcer.ts). The table may contain stale filters, but never lacks an active filter.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -8,27 +8,28 @@ import { TopicTrie } from '../routing/topic-trie.js';
 import type { PeerBroker } from './peer-broker.js';
 
 /**
- * How messages come to the subscribers of a filter. `kept`: by way of storage, to sessions that outlive their
- * connection and get QoS 1 and 2. `shared`: by way of storage and of the broker that hands out for all groups
- * (group-coordinator.ts), to share groups. `live`: from broker to broker, to all others.
+ * How messages reach the subscribers of a filter:
+ *   - `kept`: through storage, to persistent sessions at QoS 1 and 2.
+ *   - `shared`: through storage and the group coordinator (group-coordinator.ts), to share groups.
+ *   - `live`: directly from broker to broker, to all other subscribers.
  */
 export const FILTER_KINDS = ['live', 'kept', 'shared'] as const;
 export type FilterKind = (typeof FILTER_KINDS)[number];
 
 /**
- * A bit for each broker, without a last one: filters of ended brokers are known until other brokers have their
- * sessions, and these may be many where nodes start again and again.
+ * Bit sets with one bit per broker. They are unbounded because the filters of a stopped broker remain until its
+ * sessions are adopted, and repeated restarts can leave many stopped brokers.
  */
 type Wanted = Record<FilterKind, bigint>;
 
 export interface BrokersWanting {
-  /** Brokers that get messages of QoS 1 and 2 from the publisher's broker. */
+  /** Peers to which the publisher's broker forwards QoS 1 and 2 messages. */
   readonly live: readonly PeerBroker[];
-  /** Brokers that get messages of QoS 0. */
+  /** Peers to which QoS 0 messages are forwarded. */
   readonly any: readonly PeerBroker[];
-  /** Whether a session reads the log for the topic. */
+  /** Whether a session reads the topic from the log. */
   readonly isKept: boolean;
-  /** Whether a share group with members on other brokers wants the topic. */
+  /** Whether a share group with remote members subscribes to the topic. */
   readonly isShared: boolean;
 }
 
@@ -37,12 +38,12 @@ const ALL = -1n;
 export class FilterTable {
   readonly #filters = new TopicTrie<Wanted>();
   readonly #found: Wanted[] = [];
-  /** The broker of each bit. */
+  /** The peer assigned to each bit. */
   readonly #slots: (PeerBroker | undefined)[] = [];
-  /** All bits but those of brokers that are off the list. */
+  /** Mask that excludes the brokers that have left the list. */
   #listed = ALL;
 
-  /** Filters with subscribers elsewhere. */
+  /** Number of filters with remote subscribers. */
   get size(): number {
     return this.#filters.size;
   }
@@ -67,14 +68,17 @@ export class FilterTable {
     this.#deleteUnwanted(filter, wanted);
   }
 
-  /** Called when a broker is off the list: its live filters end. Those for persistent sessions stay until dismiss(). */
+  /**
+   * Disables the live filters of a broker that has left the list. Its filters for persistent sessions remain until
+   * dismiss().
+   */
   endLive(peer: PeerBroker): void {
     this.#listed &= ~this.#bitOf(peer);
   }
 
   /**
-   * Removes all filters of a broker, while other brokers may tell theirs. The bit of the broker is free for another one
-   * when this has resolved: earlier, that broker would get the filters that are left.
+   * Removes all filters of a peer incrementally; other peers may announce filters meanwhile. The peer's bit is freed
+   * only at the end, because a new peer would otherwise inherit the remaining filters.
    */
   async dismiss(peer: PeerBroker, clock: Clock): Promise<void> {
     const bit = this.#bitOf(peer);
@@ -88,7 +92,7 @@ export class FilterTable {
     this.#listed |= bit;
   }
 
-  /** The brokers that want the topic; undefined when no other broker does. */
+  /** Returns the peers that subscribe to the topic, or undefined if there are none. */
   match(topicName: string): BrokersWanting | undefined {
     assert(this.#found.length === 0, 'one topic is matched at a time');
     this.#filters.collect(topicName, this.#found);

@@ -1,4 +1,4 @@
-// Frames over a stream of bytes. What is sent in a turn is written in one go.
+// Sends and receives frames over a byte stream. Frames sent in the same event-loop iteration are written together.
 
 import { assert } from '@robustmq/stdx/assert';
 import { KiB } from '@robustmq/stdx/byte-size';
@@ -7,15 +7,15 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { ClientTransport } from '../transport/transport.js';
 import { type BrokerFrame, BrokerFrameReader, encodeFrame } from './broker-frames.js';
 
-/** Up to this mean size frames are copied into one piece: writing a thousand small ones costs more. */
+/** Frames up to this average size are concatenated, which is cheaper than many small writes. */
 const COPIED_BYTES_MAX = 4 * KiB;
 
 export interface FrameReceiver {
-  /** An error thrown here ends the connection. */
+  /** Throwing an error closes the connection. */
   onFrame(frame: BrokerFrame): void;
-  /** Called when all frames that were read at once were handed over. */
+  /** Called after all frames of one read have been delivered. */
   onRead?(): void;
-  /** Called once; nothing follows. */
+  /** Called once, as the last callback. */
   onClose(cause: string): void;
 }
 
@@ -26,11 +26,11 @@ export class FramedTransport {
   #receiver: FrameReceiver;
   #outgoing: Buffer[] = [];
   #outgoingBytes = 0;
-  /** Bytes of earlier turns that were unsent when the first frame of this turn was sent. */
+  /** Bytes from earlier iterations that were unsent when the first frame of this iteration was queued. */
   #leftBytes = 0;
-  /** All bytes that have come, also of a frame that is not whole yet. */
+  /** Total bytes received, including those of an incomplete frame. */
   bytesRead = 0;
-  /** Why the connection is closed. */
+  /** The reason for which the connection was closed. */
   #cause: string | undefined;
 
   constructor(transport: ClientTransport, clock: Clock, receiver: FrameReceiver) {
@@ -45,7 +45,10 @@ export class FramedTransport {
     });
   }
 
-  /** Gives `early` and all later frames to the receiver, and tells it of the end, also of one that has come already. */
+  /**
+   * Passes `early` and all later frames to the receiver. The receiver is notified of the close even if it has already
+   * happened.
+   */
   handTo(receiver: FrameReceiver, early: Iterable<BrokerFrame> = []): void {
     this.#receiver = receiver;
     if (this.#cause === undefined) this.#handOver(early);
@@ -56,7 +59,7 @@ export class FramedTransport {
     return this.#cause !== undefined;
   }
 
-  /** Bytes that were sent and have not left. */
+  /** Bytes queued but not yet transmitted. */
   get unsentBytes(): number {
     return this.#outgoing.length === 0 ? this.#transport.unsentBytes : this.#leftBytes + this.#outgoingBytes;
   }
@@ -77,13 +80,13 @@ export class FramedTransport {
 
   close(cause: string): void {
     if (this.#cause !== undefined) return;
-    this.#flush(); // the last frame may say why
+    this.#flush(); // the last frame may carry the reason
     this.#cause = cause;
     this.#transport.end();
     this.#receiver.onClose(cause);
   }
 
-  /** Closes the connection without waiting for the other side to read what was sent. */
+  /** Closes the connection and discards unsent frames. */
   destroy(cause: string): void {
     this.#outgoing = [];
     this.#outgoingBytes = 0;
@@ -111,7 +114,7 @@ export class FramedTransport {
     try {
       for (const frame of frames) {
         this.#receiver.onFrame(frame);
-        if (this.isClosed) return; // a frame may end it
+        if (this.isClosed) return; // the handler may have closed it
       }
       this.#receiver.onRead?.();
     } catch (error) {

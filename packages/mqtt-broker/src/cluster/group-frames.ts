@@ -1,15 +1,16 @@
-// The frames about share groups. One broker hands out the messages of all groups (shared-subscriptions/group-coordinator.ts). The
-// other brokers tell it of their members, and it lends messages to these:
+// Encodes the frames for share groups. One broker, the group coordinator, dispatches the messages of all groups
+// (shared-subscriptions/group-coordinator.ts). Its peers report their members, and the coordinator lends messages to
+// those members:
 //
-//   21 member    JSON: GroupNews          where the group's messages are handed out, of a member elsewhere
-//   22 counted   JSON: GroupMembership    the answer to one that has come: the group's place in the log is kept
+//   21 member    JSON: GroupNews          reports a change of a member to the coordinator
+//   22 counted   JSON: GroupMembership    confirms a new member after the group's cursor is persisted
 //   23 lent      u32 number, u8 flags, u32 subscription identifier, u16 shard, u64 offset, u16 length of the client id, client id,
 //                stored-message.ts        a message for that client
-//   6  lent      the same at QoS 0, without a number: nobody hears what becomes of it
-//   24 returned  u32 number, u8 outcome   what has become of it
+//   6  lent      like 23, for QoS 0; it has no number and no outcome is reported
+//   24 returned  u32 number, u8 outcome   the outcome of a lent message
 //
-// Flags: the member's QoS 03, retain as published 04, it has a subscription identifier 08, the message lies in a
-// message shard 10.
+// Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
+// stored in a message shard.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionTerms } from '../delivery/session-delivery.js';
@@ -31,9 +32,10 @@ export interface GroupMembership extends GroupName {
 }
 
 /**
- * `new`: nothing was stored for the group for this member's sake before.
- * `room`: so many messages of QoS 1 and 2 a client takes at one time; 0 while it has no connection.
- * `all`: these were all members that the broker had when it began to tell.
+ * A membership update for the coordinator.
+ *   - `new`: no message has been stored for the group on behalf of this member yet.
+ *   - `room`: the client's send window for QoS 1 and 2 messages; 0 while it is offline.
+ *   - `all`: marks the end of the broker's initial member snapshot.
  */
 export type GroupNews =
   | (GroupMembership & {
@@ -50,7 +52,7 @@ export type GroupNews =
   | { readonly is: 'all' };
 
 export interface LentMessage {
-  /** 0: the lender is not told what becomes of the message. */
+  /** 0 if no outcome is reported to the coordinator. */
   readonly number: number;
   readonly clientId: string;
   readonly terms: SubscriptionTerms;
@@ -60,8 +62,8 @@ export interface LentMessage {
 }
 
 /**
- * `done`: the client has the message, or no client may have it any more. `declined`: the client may not read the topic,
- * and others may.
+ * `done`: the message was delivered, or must not be delivered to any client. `declined`: this client is not authorized
+ * to read the topic, but other members may be.
  */
 export type LoanOutcome = 'done' | 'returned' | 'declined';
 
@@ -89,7 +91,7 @@ export function decodeNews(content: Buffer): GroupNews {
     ...member,
     age: fields['age'] === 'new' ? 'new' : 'known',
     lifetime: fields['lifetime'] === 'durable' ? 'durable' : 'transient',
-    qos: Math.min(wholeNumber(fields['qos'], 'qos'), 2) as QoS, // of 0 to 2
+    qos: Math.min(wholeNumber(fields['qos'], 'qos'), 2) as QoS, // 0 to 2
     retainAsPublished: fields['retainAsPublished'] === true,
     subscriptionIdentifier: identifier === undefined ? undefined : wholeNumber(identifier, 'identifier'),
     room: wholeNumber(fields['room'], 'room'),
@@ -136,7 +138,7 @@ export function decodeLent(content: Buffer): LentMessage {
     number: content.readUInt32BE(0),
     clientId: content.toString('utf8', HEAD_BYTES, to),
     terms: {
-      qos: (flags & Flag.qos) as QoS, // as it was written
+      qos: (flags & Flag.qos) as QoS, // encoded from a QoS
       retainAsPublished: (flags & Flag.retainAsPublished) !== 0,
       subscriptionIdentifiers: (flags & Flag.identifier) === 0 ? undefined : [content.readUInt32BE(5)],
     },

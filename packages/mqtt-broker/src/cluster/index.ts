@@ -1,4 +1,4 @@
-// Exports for code that decides which processes may be brokers of a cluster: the list of brokers that serve together.
+// Exports the broker list for code that decides which processes may run as brokers of a cluster.
 
 export { sessionsPrefix } from '../session/session-keys.js';
 export { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';

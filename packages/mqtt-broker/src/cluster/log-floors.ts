@@ -1,12 +1,12 @@
-// Decides where the log is trimmed to when several brokers read it.
+// Coordinates log trimming between brokers. Each broker publishes a low watermark ("floor") per message shard:
 //
-//   mqtt/<tenant>/floors/<epoch>    [offset, …] by message shard: what lies below, this broker needs no more
+//   mqtt/<tenant>/floors/<epoch>    [offset, …] by message shard; the broker needs no message below these offsets
 //
 // Invariants:
-//   - The broker that has a session has a floor at or below the session's place: it lowers its floor before it takes a
-//     session, and raises it at the next trimming.
-//   - The oldest broker trims to the lowest of all floors, when it knows the floors of all brokers on the list, and no
-//     ended broker may have left sessions.
+//   - A broker's watermark is at or below the cursors of its sessions. The broker lowers the watermark before it takes
+//     over a session, and raises it at the next trim.
+//   - The oldest broker trims to the minimum of all watermarks. It does so only if every listed broker has a watermark
+//     and no stopped broker may have sessions left to adopt.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -24,15 +24,15 @@ export class LogFloors implements CommonLog {
   readonly #others: LogFloorsDeps['others'];
   readonly #meta: MetaClient;
   readonly #prefix: string;
-  /** The highest floor that the key of this broker may have. */
+  /** Upper bound of the watermark stored in this broker's key. */
   #published: readonly number[] = [];
-  /** The revision at which the key was last changed; undefined while an answer is missing. */
+  /** The key's last modification revision; undefined while the outcome of a write is unknown. */
   #revision: number | undefined = 0;
-  /** The needs of sessions that have come since the last trimming began, and since the one before. */
+  /** The lowest cursors of the sessions that arrived since the last trim started, and during the interval before it. */
   #lowered: readonly number[] = [];
   #loweredBefore: readonly number[] = [];
   #writing: Promise<unknown> = Promise.resolve();
-  /** The write that lowers the floor. */
+  /** The write in flight that lowers the watermark. */
   #lowering: Promise<void> | undefined;
 
   constructor({ meta, tenant, others }: LogFloorsDeps) {
@@ -48,7 +48,10 @@ export class LogFloors implements CommonLog {
     await write;
   }
 
-  /** Writes the floor. An earlier write without an answer may still be applied, but not over a later one. */
+  /**
+   * Writes the watermark. An earlier write with an unknown outcome may still be applied, but cannot overwrite a later
+   * write.
+   */
   async #write(floor: readonly number[]): Promise<void> {
     this.#published = byShard(Math.max, this.#published, floor);
     const key = this.#prefix + this.#others.epoch;
@@ -59,19 +62,19 @@ export class LogFloors implements CommonLog {
       then: [{ put: { key, value: Buffer.from(JSON.stringify(floor)) } }],
     });
     if (!succeeded) {
-      await this.#write(floor); // an earlier write was applied just now
+      await this.#write(floor); // an earlier write was just applied
       return;
     }
     this.#revision = revision;
     this.#published = floor;
   }
 
-  /** A session comes that goes on at these places. Errors: MetaError. */
+  /** Lowers the watermark to the cursors of an arriving session. Errors: MetaError. */
   async lowerTo(places: readonly number[]): Promise<void> {
     this.#lowered = lowest(this.#lowered, places);
     await this.#writing;
     while (places.some((offset, shard) => offset < (this.#published[shard] ?? 0))) {
-      this.#lowered = lowest(this.#lowered, places); // a trimming may have begun meanwhile
+      this.#lowered = lowest(this.#lowered, places); // a trim may have started meanwhile
       this.#lowering ??= this.#lower().finally(() => {
         this.#lowering = undefined;
       });
@@ -81,14 +84,14 @@ export class LogFloors implements CommonLog {
     assert(isKept, 'whoever has a session has a floor at or below its place');
   }
 
-  /** A whole fleet may come at once: one write for all who wait. */
+  /** Lowers the watermark for all waiting sessions in one write, because many clients may connect at once. */
   async #lower(): Promise<void> {
     await this.publish(lowest(this.#published, lowest(this.#loweredBefore, this.#lowered)));
   }
 
   /**
-   * Called when this broker begins to find out what it needs. A session that is about to come is not asked yet: its
-   * places count for this time.
+   * Called before this broker computes its watermark. That computation misses sessions that are still arriving, so
+   * their cursors also apply to this round.
    */
   beginTrim(): void {
     this.#loweredBefore = this.#lowered;
@@ -96,8 +99,8 @@ export class LogFloors implements CommonLog {
   }
 
   /**
-   * Tells the others that this broker needs nothing below these places. `knowsAll`: whether it knows all sessions whose
-   * places it has to keep. Returns to where the log may be trimmed. Errors: MetaError.
+   * Publishes `needed` as this broker's watermark, and returns the offsets up to which the log may be trimmed.
+   * `knowsAll` returns whether this broker has loaded all sessions that it is responsible for. Errors: MetaError.
    */
   async agree(needed: readonly number[], knowsAll: () => boolean): Promise<readonly number[]> {
     await this.publish(lowest(needed, lowest(this.#loweredBefore, this.#lowered)));
@@ -105,8 +108,8 @@ export class LogFloors implements CommonLog {
     const epochs = listed.map((broker) => broker.epoch);
     const isComplete = isSettled && knowsAll() && listed.every(({ state }) => state !== 'joining');
     if (!isComplete || epoch !== Math.min(...epochs)) return [];
-    // All floors are read in one answer: a session may go from one broker to another meanwhile, and has a floor at any
-    // one revision.
+    // Read all watermarks at one revision. A session may be migrating, but at any single revision some watermark covers
+    // it.
     const { kvs } = await this.#meta.range({ prefix: this.#prefix });
     const floors = kvs.map(({ value }) => decodeFloor(value));
     const known = new Set(kvs.map(({ key }) => key));
@@ -115,15 +118,15 @@ export class LogFloors implements CommonLog {
   }
 
   /**
-   * The floor of a broker, also of one that has ended: none of its sessions needs what lies below. Empty when it is not
-   * known. Errors: MetaError.
+   * Returns the watermark of a running or stopped broker, or an empty array if it is unknown. No session of that broker
+   * needs a message below it. Errors: MetaError.
    */
   async of(epoch: number): Promise<readonly number[]> {
     const found = await this.#meta.get(this.#prefix + epoch);
     return found === undefined ? [] : decodeFloor(found.value);
   }
 
-  /** Removes the floor of an ended broker that has left nothing that is still needed. Errors: MetaError. */
+  /** Deletes the watermark of a stopped broker whose state is no longer needed. Errors: MetaError. */
   async forget(epoch: number): Promise<void> {
     await this.#meta.delete({ key: this.#prefix + epoch });
   }

@@ -8,9 +8,9 @@ import { type BrokerFrame, encodeFrame, FrameType } from './broker-frames.js';
 import { decodeOnce, encodeOnce } from './once-messages.js';
 
 export interface SentElsewhere {
-  /** The place in the log of a message of QoS 1 or 2: some subscribers read it there. */
+  /** The log position of a stored QoS 1 or 2 message, which some subscribers read from the log. */
   readonly at: StoredAt | undefined;
-  /** Names a message that another broker may have sent before (once-messages.ts). */
+  /** Identifies a message that another broker may already have sent (once-messages.ts). */
   readonly producerId?: string | undefined;
 }
 
@@ -38,7 +38,9 @@ export function encodeMessageFrame(message: OutgoingMessage, { at, producerId }:
   return encodeFrame(producerId === undefined ? FrameType.stored : FrameType.storedOnce, place, content);
 }
 
-/** `stored` is a view, as stored-message.ts writes it. Errors: PROTOCOL_ERROR. */
+/**
+ * Decodes a message frame. `stored` is a view of the frame, in the format of stored-message.ts. Errors: PROTOCOL_ERROR.
+ */
 export function decodeMessageFrame({ type, content }: BrokerFrame): SentElsewhere & { readonly stored: Buffer } {
   const isStored = type === FrameType.stored || type === FrameType.storedOnce;
   if (isStored && content.length < PLACE_BYTES)

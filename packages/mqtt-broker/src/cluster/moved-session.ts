@@ -1,5 +1,5 @@
-// A session on its way from one broker to another: what is kept of it, and what is under way. Messages are in the log,
-// and only their places are here.
+// The state of a session that migrates between brokers: its persisted record and its in-flight state. Messages remain
+// in the log; only their positions are transferred.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { KeptKind, KeptMessage } from '../delivery/kept-message.js';
@@ -10,20 +10,23 @@ import { list, text, wholeNumber } from '../session/written-fields.js';
 
 export interface MovedSession {
   readonly record: SessionRecord;
-  /** The revision of the stored record; undefined when that is not known. */
+  /** The revision of the stored record, or undefined if unknown. */
   readonly revision: number | undefined;
   readonly subscriptions: readonly SubscriptionRecord[];
-  /** By message shard, an offset: the client has all messages below it that are not named here. */
+  /**
+   * An offset per message shard. The client has received all messages below it, except those listed in the other
+   * fields.
+   */
   readonly ends: readonly number[];
-  /** Ranges below the ends with all messages that the client has not acknowledged, and perhaps more. */
+  /** Ranges below `ends` that contain all unacknowledged messages, and possibly others. */
   readonly unread: readonly UnreadRange[];
-  /** By message shard, an offset below which messages of QoS 1 may have been sent. */
+  /** An offset per message shard below which QoS 1 messages may already have been sent. */
   readonly sentBelow: readonly number[];
-  /** QoS 2 under way. */
+  /** QoS 2 handshakes in progress. */
   readonly handshakes: readonly KeptMessage[];
-  /** QoS 2 packets of the client that it has not released, and whose messages everybody has. */
+  /** Packet ids of inbound QoS 2 messages that were fully dispatched and await PUBREL. */
   readonly received: readonly number[];
-  /** By packet id, checksums of packets that the client has not released: IncomingPackets. */
+  /** Checksums of the inbound packets that await PUBREL, by packet id. See IncomingPackets. */
   readonly contents: readonly (readonly [packetId: number, content: number])[];
 }
 
@@ -69,7 +72,7 @@ export function unpackSession(clientId: string, packed: Readonly<Record<string, 
       at: { shard, offset, publishedAtMs },
     })),
     received: numbers(packed['received'], 'received'),
-    // a broker of a version before names none
+    // Earlier versions omit this field.
     contents:
       packed['contents'] === undefined
         ? []

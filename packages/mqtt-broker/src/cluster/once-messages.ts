@@ -1,24 +1,23 @@
-// Drops messages that this broker has had before, when another broker publishes them in the place of one that has died:
-// delayed messages, wills, and packets of QoS 2 that their client sends again. It is unknown which brokers have such a
-// message. So the message names its producer, as it does towards storage, or its place in the log, and brokers that
-// have had it drop it.
+// Deduplicates messages that a peer republishes on behalf of a failed broker: delayed messages, wills and retransmitted
+// QoS 2 packets. The peer cannot tell which brokers have already received such a message. The message therefore carries
+// its storage producer id or its log position, and each broker drops the ids that it has seen.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from '../log/stored-at.js';
 import { MqttError } from '../protocol/errors.js';
 
 /**
- * Messages that are remembered: what 10,000 clients send at QoS 2 in the 10 s and more until another broker takes the
- * place of one that has died.
+ * Number of ids to remember. It covers the QoS 2 traffic of 10,000 clients during a failover, which takes at least 10
+ * s.
  */
 const KNOWN = 100_000;
 
 export class OnceMessages {
-  /** The newest messages, up to twice as many as are needed: older ones go all at once. */
+  /** Two generations of recent ids. The older generation is dropped as a whole. */
   #known = new Set<string>();
   #older = new Set<string>();
 
-  /** `again`: the message of this producer was here before. */
+  /** Records the id. Returns `again` if it was seen before. */
   remember(producerId: string): 'first' | 'again' {
     if (this.#known.has(producerId) || this.#older.has(producerId)) return 'again';
     if (this.#known.size === KNOWN) {
@@ -31,7 +30,7 @@ export class OnceMessages {
   }
 }
 
-/** The name of a stored message that has no producer. */
+/** Returns the id of a stored message that has no producer id. */
 export function idOfPlace({ shard, offset }: StoredAt): string {
   return `${shard}/${offset}`;
 }
@@ -43,7 +42,7 @@ export function encodeOnce(producerId: string, stored: Buffer): Buffer {
   return Buffer.concat([length, id, stored]);
 }
 
-/** Views. Errors: PROTOCOL_ERROR. */
+/** Splits off the producer id. `stored` is a view of `content`. Errors: PROTOCOL_ERROR. */
 export function decodeOnce(content: Buffer): { readonly producerId: string; readonly stored: Buffer } {
   const end = 2 + (content.length < 2 ? 0 : content.readUInt16BE(0));
   if (content.length <= end) throw new MqttError('PROTOCOL_ERROR', 'another broker sends a message without its end');

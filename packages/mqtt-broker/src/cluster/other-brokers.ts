@@ -1,5 +1,5 @@
-// The other brokers of the cluster, as the engine of this one sees them: the filters that they want, their questions,
-// and the brokers that have ended.
+// The engine's interface to the cluster. It combines membership, the peers' topic filters, requests between brokers and
+// the tracking of stopped brokers.
 
 import type { Compare, MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -25,26 +25,26 @@ import { RetainedQuestions } from './retained-questions.js';
 import { type GiveSession, SessionQuestions, type SessionQuestionsDeps } from './session-questions.js';
 import { ToldReadings } from './told-readings.js';
 
-/** The place of this broker among the others. */
+/** The identity and cluster settings of this broker. */
 export interface ClusterPlace {
-  /** Brokers of a cluster with another name are refused. */
+  /** Brokers with a different cluster name are refused. */
   readonly clusterName: string;
   readonly node: number;
-  /** The address at which the others reach this broker. */
+  /** The address at which peers connect to this broker. */
   readonly address: string;
-  /** Proves that a broker belongs to the cluster; empty: every broker that reaches the port does. */
+  /** The shared secret that authenticates brokers. If empty, any broker that can reach the port is accepted. */
   readonly secret: string;
   readonly network: BrokerNetwork;
-  /** Bytes of messages that may wait for one other broker. */
+  /** Maximum bytes of unconfirmed messages per peer. */
   readonly unconfirmedBytesMax: number;
-  /** Whether something is wrong with this node, so that others serve clients better; default: never. */
+  /** Returns whether this node is unhealthy, so that clients are better served by peers. Default: always false. */
   readonly isImpaired?: () => boolean;
-  /** Called when this broker is off the list: it serves no clients any more. */
+  /** Called when this broker has lost its membership and stops serving clients. */
   readonly onLost: (error: unknown) => void;
 }
 
 export interface BrokerNetwork extends BrokerDialer {
-  /** Hands over the connections that others open to the address of this broker, from now on. */
+  /** Sets the handler for incoming connections from peers. */
   onTransport(accept: (transport: ClientTransport) => void): void;
 }
 
@@ -59,39 +59,36 @@ export interface OtherBrokersDeps {
   readonly fixedList?: Membership;
 }
 
-/** The list of brokers, as one of its members sees it. */
+/** One member's view of the broker list. */
 export type Membership = Pick<BrokerMembership, keyof BrokerMembership>;
 
-/** How a message came from another broker. */
+/** Describes how a message arrived from a peer. */
 export interface FromElsewhere extends SentElsewhere {
   readonly sender: PeerBroker;
-  /** `late`: a session that came here meanwhile may have had it. */
+  /** `late`: a session that has since migrated here may already have received the message. */
   readonly came: 'in time' | 'late';
 }
 
-/** The work of the engine for other brokers. */
+/** The engine callbacks that serve peers. */
 export interface EngineForOthers {
-  /** A message of a client elsewhere; a view that is valid in this turn. */
+  /** Called with a message published on a peer. The buffer is valid only during this event-loop iteration. */
   onMessage(message: Buffer, from: FromElsewhere): void;
-  /** Subscribers elsewhere have come or gone: what was found for the topics of this filter holds no more. */
+  /** Called when the remote subscribers of a filter change, which invalidates the cached matches of its topics. */
   onFilterChanged(filter: string): void;
   readonly give: GiveSession;
   readonly ticketOf: SessionQuestionsDeps['ticketOf'];
   readonly ends: SessionQuestionsDeps['ends'];
-  /** How many sessions it has that outlive their connections. */
+  /** Returns the number of local persistent sessions. */
   sessions(): number;
-  /** Resolves when the messages are kept that clients retain here now. Undefined when there are none. */
+  /** Resolves when the pending writes of retained messages are stored. Returns undefined if none is pending. */
   retaining(): Promise<void> | undefined;
-  /** The connection of a client. */
+  /** Returns the connection of a client. */
   publisher(clientId: string): HeldPublisher | undefined;
-  /**
-   * Called with frames of another broker about share groups. Errors: PROTOCOL_ERROR, TypeError, SyntaxError,
-   * RangeError.
-   */
+  /** Called with a share group frame from a peer. Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
   onGroupFrame(frame: BrokerFrame, from: PeerBroker): void;
-  /** Brokers have come or gone. */
+  /** Called when the membership changes. */
   onChange(): void;
-  /** Called a few times a second: a broker that was silent may be heard again. */
+  /** Called several times per second, because an unreachable peer may have become reachable. */
   onLook(): void;
 }
 
@@ -106,13 +103,13 @@ const GROUP_FRAMES: readonly number[] = [
 ];
 
 /**
- * A broker that is cut off gives up its place this long after the end of its lease: by then the others have taken it
- * off the list, if they could.
+ * A partitioned broker abandons its membership this long after its lease expires. By then the peers have evicted it, if
+ * they were able to.
  */
 const ALONE_MS = 5_000;
 /**
- * The part of ALONE_MS in which this broker listens. After a standstill of the process all that it has heard is old,
- * and frames of others are yet to be read. Where all brokers stood still together, some go on a little later.
+ * The minimum part of ALONE_MS during which this process must have been running. After a process stall, the peers'
+ * state is stale and their frames are still unread. If all brokers stalled together, some resume slightly later.
  */
 const LISTENS_MS = 4_000;
 assert(LEASE_MS + ALONE_MS <= SERVES_ON_MS, 'who is cut off has ended when others publish the wills of its clients');
@@ -122,33 +119,33 @@ export class OtherBrokers {
   readonly #place: ClusterPlace;
   readonly #deps: OtherBrokersDeps;
   readonly #table = new FilterTable();
-  /** Brokers that have told all filters that they had when the peer was made. */
+  /** Peers whose initial filter snapshot is complete. */
   readonly #known = new Set<PeerBroker>();
-  /** The lives of brokers whose filters are known here. */
+  /** Epochs of the broker instances whose filters were received. */
   readonly #heardLives = new Set<number>();
-  /** `some`: a broker runs, or has ended, of whose sessions this one has not heard. */
+  /** `some`: the filters of a running or stopped broker have not been received. */
   #unheardFilters: 'none' | 'some' = 'some';
   /**
-   * Brokers that are off the list. Their filters for persistent sessions count until other brokers have these
-   * sessions, and this one has heard so. The value is the time from which on they had them.
+   * Brokers that have left the list, each with the time at which its sessions were adopted. Their filters for
+   * persistent sessions apply until the adopting brokers have announced them.
    */
   readonly #past = new Map<PeerBroker, number | undefined>();
-  /** The highest ticket and session epoch that is known in the cluster. */
+  /** The highest known ticket or session epoch in the cluster. */
   readonly tickets = { highest: 0 };
   readonly backlogs: BacklogKinds;
   readonly told = new ToldFilters(() => this.#peers?.values() ?? []);
   readonly readings: ToldReadings;
   readonly #retainedQuestions = new RetainedQuestions();
-  /** Rejects when this broker is off the list. */
+  /** Rejects when this broker loses its membership. */
   readonly lost: Promise<never>;
   #lose: (error: unknown) => void = () => {};
-  /** Messages from other brokers. */
+  /** Number of messages received from peers. */
   messagesReceived = 0;
   #membership: Membership | undefined;
   #peers: PeerBrokers | undefined;
   #questions: SessionQuestions | undefined;
   #engine: EngineForOthers | undefined;
-  /** Since this time each look has found the lease over, and no other broker heard. */
+  /** The time since which every check has found the lease expired and no peer reachable. */
   #aloneSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(place: ClusterPlace, deps: OtherBrokersDeps) {
@@ -159,13 +156,13 @@ export class OtherBrokers {
     this.lost = new Promise((_, reject) => {
       this.#lose = reject;
     });
-    this.lost.catch(() => {}); // most of the time nobody waits for it
+    this.lost.catch(() => {}); // usually not awaited
     place.network.onTransport((transport) => this.#accept(transport));
   }
 
   /**
-   * Resolves with the epoch of this broker when whatever ran on this node before is refused; with nothing where
-   * `expected` does not hold any more. Errors: MetaError, StorageError.
+   * Joins the cluster, and resolves with this broker's epoch once earlier instances on this node are fenced. Resolves
+   * with undefined if `expected` no longer holds. Errors: MetaError, StorageError.
    */
   async join(expected?: readonly Compare[]): Promise<number | undefined> {
     assert(this.#membership === undefined, 'a broker joins the others once');
@@ -180,9 +177,7 @@ export class OtherBrokers {
     return membership.epoch;
   }
 
-  /**
-   * Whether a certain life of another broker runs, as far as it can be reached. May be asked before this broker joins.
-   */
+  /** Returns whether the given broker instance is running and reachable. May be called before join(). */
   async answers(other: ListedBroker): Promise<boolean> {
     const { clusterName: cluster, node, secret, network } = this.#place;
     const transport = await network.dial(other.address).catch(() => 'refused' as const);
@@ -190,7 +185,7 @@ export class OtherBrokers {
     return await isThere(transport, other, { clock: this.#deps.clock, secret, self: { cluster, node, epoch: 0 } });
   }
 
-  /** From now on this broker hears the others, and they hear it. */
+  /** Starts communicating with the peers. */
   start(engine: EngineForOthers): void {
     assert(this.#peers === undefined, 'a broker begins to hear the others once');
     const { clock, logger, reached } = this.#deps;
@@ -231,7 +226,7 @@ export class OtherBrokers {
         }
         engine.onLook();
         this.#dismissPast();
-        if (!this.isSettled) return; // a session may be nobody's yet
+        if (!this.isSettled) return; // a session may still have no owner
         for (const filter of this.told.releaseLeft(clock.now())) engine.onFilterChanged(filter);
       },
     });
@@ -239,12 +234,12 @@ export class OtherBrokers {
     this.#onChange();
   }
 
-  /** Whether other brokers can join. Work that only they need, such as polling storage, is skipped otherwise. */
+  /** Whether peers can join. If not, work that only a cluster needs, such as polling storage, is skipped. */
   get admitsPeers(): boolean {
     return this.#deps.fixedList === undefined;
   }
 
-  /** The metadata in which the brokers agree on log floors, exclusive filters and the shard layout. */
+  /** The metadata store that holds the low watermarks, exclusive filters and shard layout. */
   get meta(): MetaClient {
     return this.#deps.meta;
   }
@@ -253,7 +248,7 @@ export class OtherBrokers {
     return this.#joined.epoch;
   }
 
-  /** The node of this broker. */
+  /** The node id of this broker. */
   get node(): number {
     return this.#place.node;
   }
@@ -263,22 +258,22 @@ export class OtherBrokers {
     return this.#questions;
   }
 
-  /** Whether what this life of a broker left may still be needed, or it runs. */
+  /** Returns whether the broker instance is running, or its state may still be needed. */
   isRemembered(epoch: number): boolean {
     return this.#joined.lives.includes(epoch);
   }
 
-  /** Whether this life of a broker runs, or may still change something. */
+  /** Returns whether the broker instance is running, or is not yet fenced. */
   mayAct(epoch: number): boolean {
     return this.isListed(epoch) || (this.isRemembered(epoch) && !this.ended.some((life) => life.epoch === epoch));
   }
 
-  /** Whether no broker has ended whose sessions are still to be found. */
+  /** Whether the sessions of all stopped brokers have been adopted. */
   get isSettled(): boolean {
     return !this.#joined.isSettling && this.ended.length === 0;
   }
 
-  /** Lives of brokers that are over, and that may have left sessions. */
+  /** Stopped broker instances that may have sessions left to adopt. */
   get ended(): readonly BrokerLife[] {
     return this.#joined.ended;
   }
@@ -288,7 +283,7 @@ export class OtherBrokers {
     return this.#joined.all;
   }
 
-  /** The broker that does work of which one is enough: among those that serve, the one that has been there longest. */
+  /** The epoch of the oldest broker that has finished joining. That broker runs the cluster-wide singleton tasks. */
   get oldest(): number | undefined {
     const serving = this.listed.filter(({ state }) => state !== 'joining');
     return serving.length === 0 ? undefined : Math.min(...serving.map(({ epoch }) => epoch));
@@ -298,37 +293,37 @@ export class OtherBrokers {
     return this.#joined.isListed(epoch);
   }
 
-  /** The other brokers on the list. */
+  /** The peers on the list. */
   get peers(): readonly Pick<PeerBroker, 'node' | 'isHeard' | 'isImpaired' | 'clockSkewMs' | 'unconfirmedBytes'>[] {
     return [...(this.#peers?.values() ?? [])];
   }
 
-  /** The nodes of those that are not heard. */
+  /** Node ids of the unreachable peers. */
   get silent(): readonly number[] {
     return [...(this.#peers?.values() ?? [])].flatMap(({ isHeard, node }) => (isHeard ? [] : [node]));
   }
 
-  /** Sessions of the others that outlive their connections, half a second ago. */
+  /** Number of persistent sessions on peers, as of their last heartbeats. */
   get sessionsElsewhere(): number {
     return [...(this.#peers?.values() ?? [])].reduce((sum, { sessions }) => sum + sessions, 0);
   }
 
-  /** Whether the filters of all others are known, and no broker has ended whose sessions are still to be found. */
+  /** Whether the filters of all peers were received and the sessions of all stopped brokers were adopted. */
   get isReady(): boolean {
     const peers = [...(this.#peers?.values() ?? [])];
     return this.isSettled && peers.every((peer) => this.#known.has(peer));
   }
 
   /**
-   * A time of this process's clock. Until then no other broker has taken over anything of this one, and all that is
-   * known of the others holds.
+   * A deadline on the monotonic clock. Until then, no peer can have taken over state from this broker, and the state
+   * received from peers is valid.
    */
   get certainUntilMs(): number {
     if (this.#membership === undefined || this.#peers === undefined || this.#unheardFilters === 'some') return 0;
     return Math.min(this.#membership.heldUntil.nowMs, this.#peers.certainUntil('nowMs'));
   }
 
-  /** Like `certainUntilMs`, by the wall clock, which goes on while the machine is suspended. */
+  /** Like `certainUntilMs`, but on the wall clock, which advances during a system suspend. */
   get certainUntilWallMs(): number {
     if (this.#membership === undefined || this.#peers === undefined) return 0;
     return Math.min(this.#membership.heldUntil.wallMs, this.#peers.certainUntil('wallMs'));
@@ -343,8 +338,8 @@ export class OtherBrokers {
   }
 
   /**
-   * Whether this broker may be off the list without knowing it. While the metadata is away for all, no broker is taken
-   * off, and all hear each other.
+   * Whether this broker may have been evicted without being notified. False if all peers are reachable, because no
+   * broker is evicted while the metadata is unavailable to all.
    */
   get mayBeOffTheList(): boolean {
     const { clock } = this.#deps;
@@ -353,12 +348,12 @@ export class OtherBrokers {
     return peers.length === 0 || peers.some(({ lastHeard }) => isOver(later(lastHeard, HEARD_MS), clock));
   }
 
-  /** Whether the metadata has not answered this broker for seconds. */
+  /** Whether the metadata has been unresponsive for several seconds. */
   get isMetaSilent(): boolean {
     return this.#joined.isMetaSilent;
   }
 
-  /** Asks the metadata for a sign of life, so that `isMetaSilent` tells sooner whether it is there. */
+  /** Probes the metadata now, so that `isMetaSilent` is updated sooner. */
   askMeta(): void {
     this.#joined.askMeta();
   }
@@ -368,8 +363,8 @@ export class OtherBrokers {
   }
 
   /**
-   * The other brokers that want the topic; undefined when there are none. `isShared`: a share group with members here
-   * wants it.
+   * Returns the peers that need messages of the topic, or undefined if there are none. `isShared` is true if a share
+   * group with local members subscribes to the topic.
    */
   wanting(topicName: string, isShared: boolean): BrokersWanting | undefined {
     if (isReading(topicName)) return undefined;
@@ -382,25 +377,22 @@ export class OtherBrokers {
     return { live, any, isKept: true, isShared: false };
   }
 
-  /**
-   * The epoch of the broker that came first, of all on the list: it hands out the messages of share groups, until it
-   * ends.
-   */
+  /** The epoch of the oldest listed broker. That broker is the share group coordinator until it stops. */
   get firstListed(): number {
     return Math.min(...this.listed.map(({ epoch }) => epoch));
   }
 
-  /** The other broker with this epoch; undefined for this broker, and for one that is not on the list. */
+  /** Returns the peer with this epoch. Returns undefined for this broker's own epoch or an unlisted epoch. */
   peerOf(epoch: number): PeerBroker | undefined {
     return this.#peers?.get(epoch);
   }
 
-  /** Whether a broker has ended that may still write. */
+  /** Whether a stopped broker is not yet fenced. */
   get isSettling(): boolean {
     return this.#joined.isSettling;
   }
 
-  /** Tells the others that they may count on this broker. */
+  /** Announces to the peers that this broker is serving. */
   async serve(): Promise<void> {
     await this.#joined.serve();
   }
@@ -410,14 +402,14 @@ export class OtherBrokers {
   }
 
   /**
-   * Resolves when the other brokers have kept the messages that their clients retain now: subscribers may have got
-   * these before this broker wanted them. Brokers that are not heard are not waited for.
+   * Resolves when all reachable peers have stored their pending retained messages. A peer may have dispatched such a
+   * message before it received this broker's filter.
    */
   async keepRetained(): Promise<void> {
     await this.#retainedQuestions.ask([...(this.#peers?.values() ?? [])].filter(({ isHeard }) => isHeard));
   }
 
-  /** Removes the filters of an earlier start of a broker, once all its sessions were taken over. */
+  /** Removes the filters of a stopped broker instance after all its sessions were adopted. */
   async forget(epoch: number): Promise<void> {
     await this.#joined.forget(epoch);
     this.#dismissPast();
@@ -435,9 +427,9 @@ export class OtherBrokers {
     return this.#membership;
   }
 
-  /** Whether this broker is cut off from all others. To be asked at every look. */
+  /** Returns whether this broker is partitioned from all peers. Must be called at every periodic check. */
   #isCutOff(nowMs: number): boolean {
-    const { nowMs: heldUntilMs } = this.#joined.heldUntil; // a clock that is set ahead ends no broker
+    const { nowMs: heldUntilMs } = this.#joined.heldUntil; // monotonic, so a clock jump has no effect
     const isAlone = nowMs >= heldUntilMs && !this.peers.some(({ isHeard }) => isHeard);
     this.#aloneSinceMs = isAlone ? Math.min(this.#aloneSinceMs, nowMs) : Number.POSITIVE_INFINITY;
     if (nowMs <= heldUntilMs + ALONE_MS || nowMs - this.#aloneSinceMs < LISTENS_MS) return false;
@@ -450,7 +442,7 @@ export class OtherBrokers {
       return;
     }
     transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
-    transport.destroy(); // it is tried again
+    transport.destroy(); // the peer retries
   }
 
   #onChange(): void {
@@ -483,8 +475,8 @@ export class OtherBrokers {
   }
 
   /**
-   * Forgets ended brokers whose sessions others have. A session that such a broker gave away in its last moments may be
-   * at a broker that was not heard since then.
+   * Removes the filters of stopped brokers whose sessions were adopted. Waits for a later heartbeat from every peer,
+   * because a session may have migrated to an unreachable peer just before its broker stopped.
    */
   #dismissPast(): void {
     const left = new Set(this.#joined.lives);
@@ -512,15 +504,15 @@ export class OtherBrokers {
     else if (type === FrameType.removed) this.#joined.removed();
     else if (type === FrameType.wait || type === FrameType.goOn) this.#onFarQueue(frame, from);
     else if (GROUP_FRAMES.includes(type)) this.#engine?.onGroupFrame(frame, from);
-    else if (isNumbered(type)) this.questions.onFrame(frame, from); // a later version may say more that is not
+    else if (isNumbered(type)) this.questions.onFrame(frame, from); // unknown unnumbered frames are ignored
   }
 
-  /** The queue of a subscriber there is nearly full, or not any more, and a client here has filled it. */
+  /** Pauses or resumes a local publisher that has filled a subscriber queue on the peer. */
   #onFarQueue({ type, content }: BrokerFrame, from: PeerBroker): void {
     const publisher = this.#engine?.publisher(content.toString());
     if (publisher === undefined) return;
     if (type === FrameType.goOn) from.queues.release(publisher);
-    else if (!publisher.owesAcks) from.queues.hold(publisher); // others may wait for acknowledgements that it owes
+    else if (!publisher.owesAcks) from.queues.hold(publisher); // pausing would block its acks
   }
 
   #onFilter(content: Buffer, from: PeerBroker): void {

@@ -1,12 +1,12 @@
-// Payloads of large messages pass to another broker in pieces, before their messages are published (send-elsewhere.ts):
+// Transfers large payloads to a peer in chunks, before their messages are published (send-elsewhere.ts):
 //
-//   sender      piece      u32 number of the payload, some bytes of it
-//   receiver    taken                                                     to each piece
-//   sender      behind     u32 number, u8 type, content                   a frame that ends with that payload
-//   or          unused     u32 number                                     no such frame comes
+//   sender      piece      u32 payload number, bytes              one chunk
+//   receiver    taken                                             acknowledges one chunk
+//   sender      behind     u32 payload number, u8 type, content   a frame that ends with this payload
+//   sender      unused     u32 payload number                     discards the payload instead
 //
-// What else passes between the two brokers comes between the pieces, and waits for UNTAKEN_MAX of them at most. Frames
-// keep their order all the same: none is begun before the payload that it ends with is there.
+// Other frames are interleaved with the chunks and wait for at most UNTAKEN_MAX chunks. Frame order is preserved,
+// because a frame is sent only after its entire payload.
 
 import { assert } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
@@ -16,21 +16,23 @@ import { MqttError } from '../protocol/errors.js';
 import { type BrokerFrame, encodeFrame, FRAME_BYTES_MAX, FRAME_LENGTH_BYTES, FrameType } from './broker-frames.js';
 
 const PIECE_BYTES = 128 * KiB;
-/** Pieces on their way: 40 MB/s where an answer takes 25 ms, and a beat waits for 0.4 s with 20 Mbit/s. */
+/**
+ * Maximum unacknowledged chunks. Allows 40 MB/s at a 25 ms round trip, and delays a heartbeat by 0.4 s at 20 Mbit/s.
+ */
 const UNTAKEN_MAX = 8;
 /**
- * The publisher is not read meanwhile, and its client waits for an answer to PINGREQ: then the rest goes at once. All
- * that the memory for large packets holds passes in half of the time with 100 Mbit/s.
+ * Time after which the rest of a payload is sent at once. The publisher is paused during the transfer, so its PINGREQ
+ * is not answered. At 100 Mbit/s, the entire memory budget for large packets transfers in half this time.
  */
 const COMING_MS_MAX = 20_000;
 /**
- * A payload whose frame has not followed after this time is dropped. The publisher waits for the slowest broker; after
- * that the message is stored and its frame sent, or the message is refused.
+ * Time after which a payload is dropped if its frame has not followed. It covers the transfer to the slowest peer, plus
+ * the time to store or reject the message.
  */
 const UNUSED_MS_MAX = COMING_MS_MAX + 10_000;
 /**
- * Bytes of all payloads on their way to one broker. Those of connected publishers are bounded by the memory for large
- * packets.
+ * Maximum payload bytes in transit to one peer. The memory budget for large packets also bounds the payloads of
+ * connected publishers.
  */
 const AHEAD_BYTES_MAX = 256 * MiB;
 const NUMBER_BYTES = 4;
@@ -38,7 +40,7 @@ assert(AHEAD_BYTES_MAX >= CONNECTION_OPTIONS.packetNodeBytesMax.standard, 'all l
 
 /** A payload that is sent before its message. */
 export interface PayloadAhead {
-  /** Resolves when its message may follow, and never rejects. */
+  /** Resolves when the message may be sent. Never rejects. */
   readonly there: Promise<unknown>;
   /** Sends the rest of the payload at once, because its message follows now. */
   readonly sendRest: () => void;
@@ -48,19 +50,16 @@ interface Payload {
   readonly number: number;
   readonly bytes: Buffer;
   sentBytes: number;
-  /**
-   * Limits how long the message waits for its payload, and afterwards how long the payload waits for the frame of its
-   * message.
-   */
+  /** Limits first the transfer time, and then the time until the frame of the message follows. */
   timer: Timer;
   readonly onThere: () => void;
 }
 
-/** Payloads that this broker sends to one other, over one connection. */
+/** Sends payloads to one peer over one connection. */
 export class PayloadsAhead {
   readonly #clock: Clock;
   readonly #send: (frame: Buffer) => void;
-  /** Payloads on their way. Each sends a piece in its turn: a small one does not wait for a large one. */
+  /** Payloads in transit. Chunks are sent round-robin, so that a large payload does not block a small one. */
   readonly #coming: Payload[] = [];
   readonly #there = new Set<Payload>();
   #bytes = 0;
@@ -72,7 +71,10 @@ export class PayloadsAhead {
     this.#send = send;
   }
 
-  /** Begins to send a payload. Undefined when there is no room: then all of it goes with the frame. */
+  /**
+   * Starts sending a payload. Returns undefined if AHEAD_BYTES_MAX would be exceeded; the payload is then sent in its
+   * frame.
+   */
   send(bytes: Buffer): PayloadAhead | undefined {
     if (this.#bytes > 0 && this.#bytes + bytes.length > AHEAD_BYTES_MAX) return undefined;
     this.#bytes += bytes.length;
@@ -91,9 +93,9 @@ export class PayloadsAhead {
     this.#sendPieces();
   }
 
-  /** The short frame that replaces `frame` when its payload has arrived already; undefined for all other frames. */
+  /** Returns a short replacement for `frame` if its payload was already sent, and undefined otherwise. */
   withoutPayload(frame: Buffer): Buffer | undefined {
-    if (this.#there.size === 0) return undefined; // nearly always
+    if (this.#there.size === 0) return undefined; // the common case
     for (const payload of this.#there) {
       const restBytes = frame.length - payload.bytes.length;
       if (restBytes <= FRAME_LENGTH_BYTES || !payload.bytes.equals(frame.subarray(restBytes))) continue;
@@ -103,7 +105,7 @@ export class PayloadsAhead {
     return undefined;
   }
 
-  /** Ends all waits, because the other broker is silent, or the connection gone. */
+  /** Abandons all transfers because the peer is unreachable or the connection has closed. */
   giveUp(): void {
     for (const payload of [...this.#coming.splice(0), ...this.#there]) {
       this.#forget(payload);
@@ -125,7 +127,7 @@ export class PayloadsAhead {
   #sendRest(number: number): void {
     const place = this.#coming.findIndex((payload) => payload.number === number);
     const [payload] = place < 0 ? [] : this.#coming.splice(place, 1);
-    if (payload === undefined) return; // it is there, or nobody waits for it
+    if (payload === undefined) return; // already sent or abandoned
     while (payload.sentBytes < payload.bytes.length) this.#sendPiece(payload);
     this.#onThere(payload);
   }
@@ -138,7 +140,7 @@ export class PayloadsAhead {
     this.#untaken++;
   }
 
-  /** Called when the last piece of a payload was sent: all later frames arrive behind it. */
+  /** Called when the last chunk of a payload was sent. All later frames arrive after that chunk. */
   #onThere(payload: Payload): void {
     payload.timer.cancel();
     payload.timer = this.#clock.setTimer(UNUSED_MS_MAX, () => {
@@ -163,7 +165,7 @@ function numberOf({ number }: Payload): Buffer {
   return bytes;
 }
 
-/** Payloads that come from one other broker, over one connection. */
+/** Reassembles the payloads received from one peer over one connection. */
 export class ArrivingPayloads {
   readonly #pieces = new Map<number, Buffer[]>();
 
@@ -177,7 +179,7 @@ export class ArrivingPayloads {
     this.#pieces.set(number, pieces);
   }
 
-  /** The frame that was sent without its payload. Errors: PROTOCOL_ERROR, RangeError. */
+  /** Rebuilds a frame that was sent without its payload. Errors: PROTOCOL_ERROR, RangeError. */
   complete({ content }: BrokerFrame): BrokerFrame {
     const number = content.readUInt32BE(0);
     const pieces = this.#pieces.get(number);

@@ -1,16 +1,15 @@
-// Sends frames to one other broker and takes its frames, over one connection after the other.
+// Exchanges frames and heartbeats with one peer, and reconnects when the connection fails.
 //
 // Invariants:
-//   - Numbered frames are applied there once, in the order in which they were sent, however often the connection
-//     breaks.
-//   - A broker is heard while a beat that was sent less than HEARD_MS ago was answered. Publishers and subscribers do
-//     not wait for a broker that is not heard, except for frames that must be in force there.
-//   - A message of QoS 0 that a silence has held up is dropped: a session that has come here meanwhile had it, and later
-//     ones, at the broker where it was.
-//   - The younger broker dials. The older one only tries whether the port is still open, which tells a dead process
-//     from a silent network.
-//   - The younger broker sends beats by itself. The older one sends its beats with its answers, because each write wakes
-//     a process.
+//   - The peer applies numbered frames exactly once and in order, across any number of reconnects.
+//   - A peer is reachable ("heard") if it has answered a heartbeat sent within the last HEARD_MS. Publishers and
+//     subscribers do not wait for an unreachable peer, except for frames that the peer must apply.
+//   - A QoS 0 message that was delayed by an outage is dropped. A session that has since migrated here has already
+//     received that message, and later messages, on its previous broker.
+//   - The younger broker connects. The older broker only probes whether the port is open, which distinguishes a dead
+//     process from a network failure.
+//   - The younger broker sends heartbeats on a timer. The older broker sends its heartbeats together with its
+//     responses, because each write wakes the other process.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -32,21 +31,24 @@ import { type Awaited, type FrameOutcome, UnconfirmedFrames } from './unconfirme
 export const BEAT_MS = 500;
 export const HEARD_MS = 2_000;
 /**
- * A connection over which nothing has come for so long is given up: its other end may be gone without a word. Answers
- * alone may take longer: they wait behind a large message.
+ * A connection that receives no bytes for this long is closed, because the peer may have failed silently. Heartbeat
+ * responses alone may take longer when they are queued after a large message.
  */
 export const MUTE_MS_MAX = 6_000;
-/** The largest message takes no longer than this with 20 Mbit/s. */
+/** Upper bound for transferring the largest message at 20 Mbit/s. */
 const PASSING_MS_MAX = 120_000;
 const DIAL_AGAIN_MS = 250;
-/** QoS 0 that may wait for a broker even if `unconfirmedBytesMax` is lower: some thousand clients send it in a turn. */
+/**
+ * Minimum QoS 0 buffer per peer, even if `unconfirmedBytesMax` is lower. A few thousand clients can publish this much
+ * in one event-loop iteration.
+ */
 const FLEETING_BYTES_MIN = 4 * MiB;
 
-/** The place in a beat and its answer of the sender's time, in milliseconds since 1970. */
+/** Byte offset of the sender's wall time (milliseconds since 1970) in a heartbeat or its response. */
 const WALL_TIME_AT = 16;
 const IMPAIRED_AT = WALL_TIME_AT + 8;
 const HOLDS_AT = IMPAIRED_AT + 1;
-/** Clocks that differ by more are worth a line: a message or a session that expires ends too early at one broker. */
+/** Clock skew above which a warning is logged. Skew makes messages and sessions expire early on one broker. */
 const CLOCKS_MS_MAX = 10_000;
 
 assert(2 * BEAT_MS < HEARD_MS, 'a broker is heard although a beat is lost');
@@ -54,15 +56,13 @@ assert(HEARD_MS < MUTE_MS_MAX, 'a connection is given up after its broker is not
 
 export interface BrokerDialer {
   /**
-   * `takenAt`: the IP address that took a connection before, if any did. `refused`: the port is closed there now.
-   * Rejects when the broker cannot be reached for any other reason.
+   * Opens a connection. `takenAt` is the IP address that accepted an earlier connection, if any. Resolves with
+   * `refused` if the port at that address is now closed. Rejects on any other failure.
    */
   dial(address: string, takenAt?: string): Promise<ClientTransport | 'refused'>;
 }
 
-/**
- * Whether dial() rejected because this machine knows no address for the name: that says nothing of the other broker.
- */
+/** Returns whether dial() failed to resolve the host name. Such a failure does not indicate the state of the peer. */
 export function isUnknownName(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOTFOUND' || error.code === 'EAI_AGAIN');
 }
@@ -70,24 +70,24 @@ export function isUnknownName(error: unknown): boolean {
 export interface PeerBrokerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Log lines about problems that an operator has to see to: they may come again and again. */
+  /** Rate-limited log for recurring problems that need an operator's attention. */
   readonly troubles: LimitedLog;
   readonly network: BrokerDialer;
   readonly self: BrokerIdentity;
   readonly secret: string;
-  /** Bytes that may wait for one broker, and one message more: beyond it messages are dropped. */
+  /** Maximum unconfirmed bytes per peer, not counting one message. Messages above the limit are dropped. */
   readonly unconfirmedBytesMax: number;
   readonly backlogs: BacklogKinds;
-  /** The highest ticket that is known here. */
+  /** The highest ticket known to this broker. */
   readonly tickets: { highest: number };
-  /** How many sessions this broker has that outlive their connections. */
+  /** Returns the number of local persistent sessions. */
   readonly sessionsHere: () => number;
-  /** Whether something is wrong here, so that others serve clients better. */
+  /** Returns whether this node is unhealthy, so that clients are better served by peers. */
   readonly isImpaired: () => boolean;
-  /** A message found no room. */
+  /** Called when a message is dropped because the buffer for the peer is full. */
   readonly onDropped: (node: number) => void;
   readonly onFrame: (frame: BrokerFrame, from: PeerBroker) => void;
-  /** Called when the broker is heard again, or is not heard any more. */
+  /** Called when the peer becomes reachable or unreachable. */
   readonly onHeard: (peer: PeerBroker) => void;
 }
 
@@ -98,59 +98,55 @@ export interface PeerPlace extends GreetedPeer {
 export class PeerBroker {
   readonly #place: PeerPlace;
   readonly #deps: PeerBrokerDeps;
-  /** Publishers that send more than the other broker takes wait for this. */
+  /** Applies backpressure to publishers that send faster than the peer receives. */
   readonly #backlog: Backlog;
   readonly #unconfirmed: UnconfirmedFrames;
-  /** Clients here that the other broker has asked to wait, because they fill a queue there. */
+  /** Local publishers that are paused at the peer's request, because they fill a subscriber queue there. */
   readonly queues: Backlog;
-  /** Clients of the other broker that fill a queue here. */
+  /** The peer's publishers that fill a local subscriber queue. */
   readonly publishers: FarPublishers;
   #frames: FramedTransport | undefined;
-  /**
-   * Payloads of large messages that are sent ahead over this connection; undefined where the other broker does not know
-   * of them.
-   */
+  /** Sends large payloads ahead of their messages on this connection. Undefined if the peer does not support that. */
   #payloads: PayloadsAhead | undefined;
   #arriving = new ArrivingPayloads();
-  /** How many numbered frames of the other broker are in force here, and how many of them were confirmed to it. */
+  /** How many of the peer's numbered frames were applied here, and how many of them were confirmed to the peer. */
   #inForce = 0;
   #toldInForce = 0;
   #beat = 0;
-  /** By number, when the newest beats were sent. */
+  /** Send times of the unanswered heartbeats, by number. */
   readonly #beats = new Map<number, Moment>();
   #lastBeatMs = Number.NEGATIVE_INFINITY;
   #lastHeard: Moment;
-  /** The bytes that had come over the connection when their number last rose, and the time of that. */
+  /** The bytes received on this connection, and the time at which that count last increased. */
   #read = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   /**
-   * QoS 0 that was sent since the last large message of QoS 0, or since the connection began, with large ones that were
-   * sent again, in bytes: these take no room from others.
+   * QoS 0 bytes sent since the last large QoS 0 message or since the connection opened. Counted separately so that
+   * large messages, including resent ones, do not use up the buffer for other messages.
    */
   #behindLargeBytes = 0;
-  /** QoS 0 is taken behind the answer to a beat that was sent then or later. */
+  /** QoS 0 messages are accepted only after a response to a heartbeat that was sent at or after this time. */
   #fleetingFromMs = 0;
   #state: 'open' | 'closed' = 'open';
   #wasHeard: 'yes' | 'no' = 'no';
-  /** Whether the other broker takes what is sent, so that publishers may wait for that; and when it last did. */
+  /**
+   * Whether the peer is consuming data, and when it last did. Publishers are paused only for a peer that is consuming.
+   */
   #takes: 'yes' | 'no' = 'no';
   #lastTakenMs = Number.NEGATIVE_INFINITY;
-  /** Unsent bytes half a second ago. */
+  /** Unsent bytes at the previous heartbeat tick. */
   #unsentBytes = 0;
-  /** How many sessions that outlive their connections the other broker had half a second ago. */
+  /** Number of persistent sessions on the peer, as of its last heartbeat. */
   sessions = 0;
-  /** Whether the other broker reported a problem half a second ago. Earlier versions do not report any. */
+  /** Whether the peer's last heartbeat reported it as unhealthy. Earlier versions never report this. */
   isImpaired = false;
-  /** Whether the other broker pauses its publishers on request. Earlier versions do not understand that. */
+  /** Whether the peer supports requests to pause its publishers. Earlier versions do not. */
   #holdsPublishers: 'yes' | 'no' = 'no';
-  /** How far its clock is ahead of ours; undefined while the difference is harmless. */
+  /** How far the peer's clock is ahead of the local clock; undefined while the skew is within CLOCKS_MS_MAX. */
   clockSkewMs: number | undefined;
   #port: 'open' | 'refuses' = 'open';
-  /** The IP address that took the last connection of this broker. */
+  /** The IP address that accepted the last connection to the peer. */
   #takenAt: string | undefined;
-  /**
-   * True until the operator is warned that the broker's host name may be wrong, or the broker was reached under that
-   * name.
-   */
+  /** True until the peer's host name has resolved, or a warning about the name has been logged. */
   #nameMayBeWrong = true;
   #dialing: 'no' | 'yes' = 'no';
   #beatTimer: Timer | undefined;
@@ -165,7 +161,7 @@ export class PeerBroker {
     this.publishers = new FarPublishers(deps.clock, (type, content) => {
       if (this.#holdsPublishers === 'yes') this.#frames?.send(type, content);
     });
-    this.#lastHeard = later(momentOf(deps.clock), -HEARD_MS); // nothing was heard yet
+    this.#lastHeard = later(momentOf(deps.clock), -HEARD_MS); // initially unreachable
     this.#armBeat();
     void this.#dial();
   }
@@ -182,21 +178,21 @@ export class PeerBroker {
     return this.#state === 'open' && this.#deps.clock.now() - this.#lastHeard.nowMs < HEARD_MS;
   }
 
-  /** The time, by the clock of this process, at which the newest answered beat was sent. */
+  /** The local send time of the newest answered heartbeat. */
   get lastHeard(): Moment {
     return this.#lastHeard;
   }
 
   /**
-   * Like `lastHeard`, but also counts bytes that have arrived: an answer may wait behind a large message, which takes
-   * long over a slow network.
+   * Like `lastHeard`, but also counts received bytes. On a slow network, a large message can delay a heartbeat response
+   * for a long time.
    */
   get lastSignMs(): number {
     const isPassing = this.#frames !== undefined && this.#read.atMs - this.#lastHeard.nowMs < PASSING_MS_MAX;
     return isPassing ? Math.max(this.#lastHeard.nowMs, this.#read.atMs) : this.#lastHeard.nowMs;
   }
 
-  /** True when the address at which the broker took a connection before refuses connections. */
+  /** Whether the peer's address accepted a connection earlier and now refuses connections. */
   get isRefused(): boolean {
     return this.#port === 'refuses';
   }
@@ -209,12 +205,15 @@ export class PeerBroker {
     return this.#unconfirmed.bytes;
   }
 
-  /** Whether this broker is the younger one of the two. */
+  /** Whether the local broker started after the peer. */
   get #isYounger(): boolean {
     return this.#deps.self.epoch > this.#place.epoch;
   }
 
-  /** Sends a numbered frame. `onSettled`: the frame is in force there, or its sender need not wait any longer. */
+  /**
+   * Sends a numbered frame. `onSettled` is called when the peer has applied the frame, or when the sender can stop
+   * waiting.
+   */
   send(type: number, content: Uint8Array, awaited: Awaited = 'always', onSettled?: () => void): void {
     if (this.#state === 'closed') {
       onSettled?.();
@@ -223,12 +222,12 @@ export class PeerBroker {
     this.#sendNumbered(encodeFrame(type, content), awaited, onSettled);
   }
 
-  /** Sends the payload of a large message ahead of the message. Undefined while the other broker is not heard. */
+  /** Sends a large payload ahead of its message. Returns undefined if the peer is unreachable. */
   sendAhead(payload: Buffer): PayloadAhead | undefined {
     return this.isHeard ? this.#payloads?.send(payload) : undefined;
   }
 
-  /** A frame of a message of QoS 1 or 2, made once for all brokers. */
+  /** Sends a QoS 1 or 2 message frame, which the caller encodes once for all peers. */
   sendMessage(frame: Buffer, onSettled: (outcome: FrameOutcome) => void): void {
     if (this.#state === 'closed') {
       onSettled('in force');
@@ -243,12 +242,12 @@ export class PeerBroker {
     this.#sendNumbered(frame, 'while-heard', onSettled, rest);
   }
 
-  /** Pauses the publisher if this broker is behind. To be called after its message was sent. */
+  /** Pauses the publisher if the peer is lagging. Call after sending the publisher's message. */
   holdIfBehind(publisher: HeldPublisher): void {
     if (this.#takes === 'yes') this.#backlog.holdIfFull(publisher);
   }
 
-  /** `sent`: in its place, over this connection. */
+  /** `sent` is written instead of `frame` on the current connection. */
   #sendNumbered(
     frame: Buffer,
     awaited: Awaited,
@@ -259,18 +258,18 @@ export class PeerBroker {
     const isAwaited = awaited === 'always' || this.isHeard;
     this.#unconfirmed.add(frame, awaited, isAwaited ? onSettled : undefined, sent.length);
     this.#frames?.sendEncoded(sent);
-    if (!isAwaited) onSettled?.('unheard'); // this one alone: to go through all that wait costs the square of them
+    if (!isAwaited) onSettled?.('unheard'); // only this frame; a full scan would be quadratic
   }
 
-  /** Sends a message of QoS 0: it is lost when the connection breaks. */
+  /** Sends a QoS 0 message. The message is lost if the connection fails. */
   sendFleeting(frame: Buffer): void {
-    if (this.#frames === undefined) return; // QoS 0 waits for nobody
+    if (this.#frames === undefined) return; // QoS 0 is not queued
     assert(!isNumbered(frame[4] ?? 0), 'what is gone with its connection is not counted');
     const rest = this.#payloads?.withoutPayload(frame);
     const { length } = rest ?? frame;
-    const fleetingBytes = this.#frames.unsentBytes - this.#unconfirmed.bytes; // or more: what was sent may be on its way
+    const fleetingBytes = this.#frames.unsentBytes - this.#unconfirmed.bytes; // a lower bound; some is in transit
     const bytesMax = Math.max(FLEETING_BYTES_MIN, this.#deps.unconfirmedBytesMax);
-    const isLarge = length > bytesMax; // a second one has no room
+    const isLarge = length > bytesMax; // only one such message fits
     const hasRoom = fleetingBytes <= bytesMax || (!isLarge && this.#behindLargeBytes <= bytesMax);
     if (rest === undefined && !hasRoom) {
       this.#deps.onDropped(this.#place.node);
@@ -280,7 +279,7 @@ export class PeerBroker {
     this.#behindLargeBytes = isLarge ? 0 : this.#behindLargeBytes + length;
   }
 
-  /** A new connection takes the place of the one before. */
+  /** Replaces the current connection with a new one. */
   attach({ frames, inForce, payloads, early }: Greeted): void {
     if (this.#state === 'closed') {
       frames.close('this broker has nothing more to say to that one');
@@ -293,7 +292,7 @@ export class PeerBroker {
     this.#dialTimer?.cancel();
     this.#port = 'open';
     this.#confirm(inForce);
-    this.#toldInForce = this.#inForce; // it was told in the greeting
+    this.#toldInForce = this.#inForce; // confirmed in the handshake
     this.#frames = frames;
     this.#endConnection();
     if (payloads === 'ahead')
@@ -316,8 +315,8 @@ export class PeerBroker {
   }
 
   /**
-   * Tells the other broker that it is off the list: it may not hear so from the metadata. Earlier versions do not
-   * understand it.
+   * Notifies the peer of its eviction, because it may be unable to reach the metadata, and closes the connection.
+   * Earlier versions ignore the notification.
    */
   dismiss(): void {
     this.#frames?.send(FrameType.removed, new Uint8Array(0));
@@ -341,7 +340,7 @@ export class PeerBroker {
     if (type === FrameType.beat) {
       this.#readBeat(content);
       this.#frames?.send(FrameType.answer, this.#beatOf(content.readUInt32BE(0)));
-      if (!this.#isYounger) this.#sendBeat(); // in one write with the answer
+      if (!this.#isYounger) this.#sendBeat(); // in the same write as the response
     } else if (type === FrameType.answer) {
       this.#readBeat(content);
       this.#onAnswer(content);
@@ -368,8 +367,8 @@ export class PeerBroker {
   }
 
   /**
-   * Answers to beats wait behind what was sent before: a busy broker may not be heard, and take more all the time, also
-   * of one large message.
+   * Updates whether the peer is consuming data. Heartbeats queue after earlier frames, so a busy peer can appear
+   * unreachable while it is still reading, for example a single large message.
    */
   #noteTakes(): void {
     const nowMs = this.#deps.clock.now();
@@ -382,8 +381,8 @@ export class PeerBroker {
   }
 
   /**
-   * Whether what comes now may have been sent before a silence ended. Answers that come with it were held up as well:
-   * only one to a later beat tells.
+   * Returns whether incoming frames may have been delayed by an outage. Heartbeat responses that arrive with them were
+   * delayed too, so only the response to a later heartbeat ends this state.
    */
   isHeldUp(): boolean {
     const nowMs = this.#deps.clock.now();
@@ -391,7 +390,7 @@ export class PeerBroker {
     return this.#lastHeard.nowMs < this.#fleetingFromMs;
   }
 
-  /** Tells the other broker how many frames are in force, once for all that was read together. */
+  /** Sends one cumulative acknowledgement for all frames of a read. */
   #sayInForce(): void {
     if (this.#toldInForce === this.#inForce) return;
     assert(this.#inForce > this.#toldInForce, 'what is in force stays so');
@@ -406,14 +405,14 @@ export class PeerBroker {
     const sent = this.#beats.get(number);
     if (sent === undefined) return;
     if (this.#deps.clock.now() - sent.nowMs < HEARD_MS && content.length > WALL_TIME_AT)
-      // not for one that stood still
+      // A late response carries a stale time.
       this.#compareClocks(Number(content.readBigUInt64BE(WALL_TIME_AT)));
     for (const earlier of this.#beats.keys()) if (earlier <= number) this.#beats.delete(earlier);
     if (sent.nowMs >= this.#lastHeard.nowMs) this.#lastHeard = sent;
     this.#noteHeard();
   }
 
-  /** Earlier versions do not say what time it is. */
+  /** Measures and logs clock skew. Earlier versions do not send their time. */
   #compareClocks(theirsMs: number): void {
     const aheadMs = theirsMs - this.#deps.clock.wallTime();
     const wasSkewed = this.clockSkewMs !== undefined;
@@ -434,7 +433,7 @@ export class PeerBroker {
     this.#beatTimer = this.#deps.clock.setTimer(BEAT_MS, () => {
       this.#armBeat();
       const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastBeatMs > BEAT_MS;
-      if (isDue) this.#sendBeat(); // otherwise one has gone with an answer
+      if (isDue) this.#sendBeat(); // otherwise one was sent with a response
       this.#noteHeard();
       this.#noteTakes();
       this.#noteRead();
@@ -497,7 +496,7 @@ export class PeerBroker {
     if (this.#state === 'open') void this.#dial();
   }
 
-  /** Drops payloads on their way, and waits for no word that the connection may have lost. */
+  /** Drops payloads in transit and resumes paused publishers, because the peer's resume request may have been lost. */
   #endConnection(): void {
     this.queues.releaseAll();
     this.#payloads?.giveUp();
@@ -505,7 +504,7 @@ export class PeerBroker {
     this.#arriving = new ArrivingPayloads();
   }
 
-  /** Dials until there is a connection again. */
+  /** Retries until a connection is established. */
   async #dial(): Promise<void> {
     if (this.#dialing === 'yes') return;
     this.#dialing = 'yes';
@@ -542,11 +541,11 @@ export class PeerBroker {
     if (transport === 'refused') return;
     this.#takenAt = transport.peer.address;
     if (this.#isYounger) this.attach(await greet(transport, { ...this.#place, inForce: this.#inForce }, this.#deps));
-    else hangUp(transport); // it dials this one
+    else hangUp(transport); // the younger peer connects
   }
 }
 
-/** Closes a connection. The empty listeners are needed: a socket error without a listener ends the process. */
+/** Closes a connection. The no-op listeners are required, because an unhandled socket error terminates the process. */
 function hangUp(transport: ClientTransport): void {
   const nothing = () => {};
   transport.open({ onBytes: nothing, onDrain: nothing, onEnd: nothing, onClose: nothing });

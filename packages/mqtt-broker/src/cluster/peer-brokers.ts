@@ -1,4 +1,4 @@
-// Connects this broker to all others on the list, and notes which of them it does not hear.
+// Maintains a connection to every peer on the broker list and detects unreachable peers.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -11,28 +11,28 @@ import { answerGreeting, GREETING_MS_MAX, type GreetedPeer } from './broker-gree
 import type { ListedBroker, Unheard } from './broker-list.js';
 import { MUTE_MS_MAX, PeerBroker, type PeerBrokerDeps } from './peer-broker.js';
 
-/** Two brokers that have not heard each other for this long are parted. */
+/** If two brokers cannot reach each other for this long, one of them is evicted. */
 export const SILENCE_MS = 15_000;
 /**
- * Silence allowed to a broker that is joining: it hears nobody until it has read what it needs, which takes long on a
- * busy machine.
+ * Silence allowed for a joining broker. It does not respond until it has loaded its state, which is slow on a busy
+ * machine.
  */
 const JOINING_MS_MAX = 60_000;
-/** This broker may count for this long on what others have told it. */
+/** How long the state received from a peer remains valid after its last heartbeat. */
 const CERTAIN_MS = 14_000;
 const LOOK_MS = 250;
-/** Incoming connections whose broker has not said yet who it is. */
+/** Maximum number of incoming connections that have not completed the handshake. */
 const STRANGERS_MAX = 64;
 
 assert(CERTAIN_MS < SILENCE_MS, 'nobody counts on what others have told when they may have parted');
 assert(MUTE_MS_MAX + GREETING_MS_MAX < SILENCE_MS, 'a broken connection is replaced before brokers are parted for it');
 
 export interface PeerBrokersDeps extends Omit<PeerBrokerDeps, 'troubles' | 'onHeard'> {
-  /** Called for a new peer: the caller sends first what the other broker has to know. */
+  /** Called for a new peer, so that the caller can send its initial state first. */
   readonly onCome: (peer: PeerBroker) => void;
-  /** The broker is off the list. */
+  /** Called when a peer has left the list. */
   readonly onGone: (peer: PeerBroker) => void;
-  /** Called at every look with the brokers that this one does not hear, by epoch. */
+  /** Called at every periodic check with the unreachable peers, by epoch. */
   readonly onLook: (unheard: ReadonlyMap<number, Unheard>) => void;
 }
 
@@ -40,10 +40,10 @@ export class PeerBrokers {
   readonly #deps: PeerBrokersDeps;
   readonly #troubles: LimitedLog;
   readonly #peers = new Map<number, PeerBroker>();
-  /** By epoch, since when the silence of a broker counts. */
+  /** The time from which each peer's silence is measured, by epoch. */
   readonly #hearsFromMs = new Map<number, number>();
   #strangers = 0;
-  /** Whether other brokers were on the list since this one began. */
+  /** Whether any peer has been on the list since this broker started. */
   #others: 'never any' | 'some' = 'never any';
   #timer: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
@@ -65,7 +65,7 @@ export class PeerBrokers {
     return this.#peers.size;
   }
 
-  /** Connects to the other brokers on the list. */
+  /** Connects to newly listed peers and disconnects from peers that have left the list. */
   follow(others: readonly ListedBroker[]): void {
     if (this.#state === 'closed') return;
     const listed = new Set(others.map(({ epoch }) => epoch));
@@ -97,7 +97,7 @@ export class PeerBrokers {
     assert(this.#peers.size === listed.size, 'each of the others on the list has one peer');
   }
 
-  /** Takes an incoming connection to the port for brokers. */
+  /** Accepts an incoming connection on the inter-broker port. */
   accept(transport: ClientTransport): void {
     if (this.#state === 'closed' || this.#strangers >= STRANGERS_MAX) {
       transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
@@ -116,8 +116,8 @@ export class PeerBrokers {
   }
 
   /**
-   * Whether this broker hears none of the others: then it may be cut off itself. So it may be when all others have left
-   * the list in order, because they may be back without reaching this broker.
+   * Whether no peer is reachable, so that this broker may be partitioned. Also true if all peers have shut down
+   * gracefully, because they may have restarted without being able to reach this broker.
    */
   get hearsNobody(): boolean {
     const silentFromMs = this.#deps.clock.now() - SILENCE_MS;
@@ -126,7 +126,7 @@ export class PeerBrokers {
     return this.#others === 'some';
   }
 
-  /** A time by one of the clocks of this process: until then all that others have told this broker holds. */
+  /** Returns the time, on the given local clock, until which the state received from all peers is valid. */
   certainUntil(clock: keyof Moment): number {
     let untilMs = Number.POSITIVE_INFINITY;
     for (const { lastHeard } of this.#peers.values()) untilMs = Math.min(untilMs, lastHeard[clock] + CERTAIN_MS);
@@ -147,7 +147,7 @@ export class PeerBrokers {
     else this.#deps.logger.debug(fields, 'a connection between brokers came to nothing');
   }
 
-  /** From now on checks several times a second which brokers are not heard. */
+  /** Starts checking for unreachable peers every LOOK_MS. */
   monitor(): void {
     this.#timer = this.#deps.clock.setTimer(LOOK_MS, () => {
       this.monitor();

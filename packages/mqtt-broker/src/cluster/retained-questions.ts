@@ -1,15 +1,15 @@
-// Waits until other brokers have stored the messages that their clients are retaining now. Such a message may have gone
-// to all subscribers before the other brokers knew a new subscription here, and is not among the retained messages yet.
+// A barrier that waits until peers have stored their pending retained messages. Without it, a new subscription could
+// miss a message that a peer dispatched before it received the filter, and that is not yet in the retained store.
 
 import { FrameType } from './broker-frames.js';
 import type { PeerBroker } from './peer-broker.js';
 
 export class RetainedQuestions {
-  /** By the broker that was asked and the number of the question, the caller that waits for the answer. */
+  /** Pending requests, by peer and request number. */
   readonly #asked = new Map<PeerBroker, Map<number, () => void>>();
   #number = 0;
 
-  /** Resolves when all of them have kept what they were retaining, or are not heard any more. */
+  /** Resolves when each peer has stored its pending retained messages or has become unreachable. */
   async ask(peers: readonly PeerBroker[]): Promise<void> {
     await Promise.all(peers.map((peer) => this.#askOne(peer)));
   }
@@ -27,9 +27,9 @@ export class RetainedQuestions {
     });
   }
 
-  /** `kept`: of what is being retained here; undefined where nothing is. */
+  /** Responds to a request after `kept` resolves. `kept` is undefined if no retained message is pending. */
   answer(content: Buffer, from: PeerBroker, kept: Promise<void> | undefined): void {
-    const number = Buffer.from(content); // the frame is gone when this is answered later
+    const number = Buffer.from(content); // copied because the response may be deferred
     if (kept === undefined) from.send(FrameType.areRetained, number);
     else void kept.then(() => from.send(FrameType.areRetained, number));
   }
@@ -41,7 +41,7 @@ export class RetainedQuestions {
     waiting?.delete(number);
   }
 
-  /** Ends all questions to brokers that are not heard any more. */
+  /** Resolves all requests to unreachable peers. */
   endWaits(): void {
     for (const peer of this.#asked.keys()) if (!peer.isHeard) this.onGone(peer);
   }

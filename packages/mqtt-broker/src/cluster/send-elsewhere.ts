@@ -1,4 +1,4 @@
-// Sends a message to the other brokers that want it.
+// Forwards a message to the peers that have subscribers for it.
 
 import { assert } from '@robustmq/stdx/assert';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
@@ -9,8 +9,8 @@ import type { PayloadAhead } from './payloads-ahead.js';
 import type { FrameOutcome } from './unconfirmed-frames.js';
 
 /**
- * The payload of a large message goes to the brokers that want it before it is published: what others publish passes
- * between its pieces. Undefined when its publisher need not wait.
+ * Sends a large payload to the receiving peers before its message is published, so that other messages can be
+ * interleaved with its chunks. Returns undefined if the publisher need not wait.
  */
 export function sendPayloadAhead(payload: Buffer, receivers: BrokersWanting['any']): PayloadAhead | undefined {
   assert(payload.length > LARGE_BYTES, 'nobody waits for a small message');
@@ -23,9 +23,9 @@ export function sendPayloadAhead(payload: Buffer, receivers: BrokersWanting['any
 }
 
 /**
- * Sends a message to the brokers with subscribers that do not read it from the log. `onSettled` is called once, perhaps
- * at once: all brokers have it, or those that do not are not waited for (`unheard`). Returns to how many brokers it was
- * sent.
+ * Forwards a message to the peers whose subscribers do not read it from the log, and returns the number of those peers.
+ * `onSettled` is called once, possibly synchronously, when all peers have the message. The outcome is `unheard` if some
+ * peer was not awaited.
  */
 export function sendElsewhere(
   message: OutgoingMessage,
@@ -40,8 +40,8 @@ export function sendElsewhere(
     return receivers.length;
   }
   const frame = encodeMessageFrame(message, sent);
-  // A message with a producer is confirmed, as a will is: what its client or its broker sends next must not overtake
-  // it.
+  // A message with a producer id, such as a will, is confirmed even at QoS 0, so that later messages from its client or
+  // broker cannot overtake it.
   if (message.qos === 0 && sent.producerId === undefined) {
     for (const peer of receivers) peer.sendFleeting(frame);
     onSettled('in force');

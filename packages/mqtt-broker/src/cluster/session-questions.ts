@@ -1,24 +1,25 @@
-// No registry says which broker has the session of a client id. A CONNECT asks all other brokers; the broker that has
-// the session ends the old connection, and gives the session away.
+// Implements session takeover between brokers. There is no registry of session owners. For each CONNECT, the broker
+// queries all peers, and the owner closes the old connection and hands over the session. Each CONNECT has a ticket, a
+// logical timestamp that orders competing connections.
 //
 //   question  {"id","clientId","ticket","clean","user"}
 //   reply     {"id","is":"none"|"later"|"session","session","ticket","age","highest","ends"}
-//             ticket, age: of the connection that has the session; the milliseconds since its CONNECT came
-//             highest: a session that was here and has ended began below it; the next one of the client begins above
-//             ends: by message shard, what clients may have had here lies below
-//   outcome   {"id","taken","epoch"}                             to a session that was given
+//             ticket, age: the ticket of the session's connection, and the milliseconds since its CONNECT
+//             highest: an upper bound for the epochs of ended sessions on this peer; the next session starts above it
+//             ends: by message shard, the offset below which this peer may have delivered messages
+//   outcome   {"id","taken","epoch"}    the response to a reply that carried a session
 //
 // Invariants:
-//   - A CONNECT has its ticket from when the packet has come, however long its login takes. One that finds a later one
-//     under way is refused, so tickets rise in the turns that a client id has at a broker. Of those under way at all
-//     brokers the one with the highest ticket goes on; equal ones differ in the epoch of their broker. It answers the
-//     others at once, and they wait for nobody: so none of them waits for ever.
-//   - A question may arrive after its CONNECT was given up: it takes nothing from a connection that came later.
-//   - Until its client is authenticated a CONNECT keeps nobody else out.
-//   - A ticket lies above the wall clock and above every ticket heard of: beats carry the highest (peer-broker.ts). By
-//     clocks that differ, a client that goes from one broker to the next within a beat may have the lower one there: a
-//     CONNECT that has come after the other asks again, above the ticket that it is told.
-//   - A session that was given is given back when its taker does not say that it has it.
+//   - A ticket is allocated when the CONNECT arrives, regardless of how long authentication takes. A CONNECT is
+//     rejected if a later one is in progress, so each broker processes the tickets of a client id in increasing order.
+//   - Among concurrent CONNECTs in the cluster, the highest ticket wins; the broker epoch breaks ties. The winner's
+//     broker replies to the others immediately, and they stop waiting, so no deadlock is possible.
+//   - A query may arrive after its CONNECT was abandoned. It never takes the session from a later connection.
+//   - A CONNECT blocks no other connection until its client is authenticated.
+//   - A ticket is at least the wall time and exceeds every known ticket; heartbeats carry the highest (peer-broker.ts).
+//     With clock skew, a client that switches brokers within one heartbeat interval may get a lower ticket. If its
+//     CONNECT did arrive later, the query is repeated with a ticket above the reported one.
+//   - A session that was handed over reverts to its previous owner unless the receiver confirms the takeover.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -29,25 +30,27 @@ import { type BrokerFrame, FrameType } from './broker-frames.js';
 import { type MovedSession, packSession, unpackSession } from './moved-session.js';
 import type { PeerBroker } from './peer-broker.js';
 
-/** An old connection ends in milliseconds, and its appends in a second: who takes longer is not waited for. */
+/**
+ * Timeout for a peer's reply. An old connection closes within milliseconds, and its appends complete within a second.
+ */
 export const ANSWER_MS_MAX = 10_000;
-/** Time limit for the broker that takes a session: it has to write the record. */
+/** Timeout for the receiver of a session to write the record and confirm. */
 const OUTCOME_MS_MAX = 10_000;
 /**
- * Replaces `OUTCOME_MS_MAX` while the client connects somewhere else again: the record says which broker has its
- * session.
+ * Replaces `OUTCOME_MS_MAX` while another CONNECT of the client is pending. The session record then identifies the
+ * owner.
  */
 const WANTED_OUTCOME_MS_MAX = 1_000;
 const LOOK_MS = 250;
 
-/** The place of a CONNECT among all that have come. */
+/** The position of a CONNECT in the cluster-wide order of CONNECTs. */
 export interface ConnectTicket {
   number: number;
-  /** When the CONNECT had come, by the clock of this process. */
+  /** The arrival time of the CONNECT, on the monotonic clock. */
   readonly sinceMs: number;
 }
 
-/** A login may take so long that the client has given up, and has connected anew. */
+/** Returns the error for a CONNECT whose authentication took so long that the client has reconnected. */
 export function overtaken(clientId: string): MqttError {
   const why = `client "${clientId}" has connected anew while this connection was not let in yet`;
   return new MqttError('CONNECTION_CLOSED', why, { reasonCode: ReasonCode.serverUnavailable });
@@ -59,22 +62,22 @@ export interface SessionQuestion {
   readonly username: string | undefined;
 }
 
-/** `asker`: the epoch of the broker where the client is. */
+/** `asker` is the epoch of the broker to which the client has connected. */
 export type ForeignQuestion = SessionQuestion & { readonly asker: number };
 
-/** The fate of a session that was given away. */
+/** The outcome of a session handover. */
 export interface GivenOutcome {
-  /** `unknown`: its taker has not said. */
+  /** `unknown`: the receiver did not respond. */
   readonly is: 'taken' | 'returned' | 'unknown';
   /**
-   * Of a returned session, the highest epoch under which its taker may have written. Earlier versions do not say it.
+   * For a returned session, the highest epoch with which the receiver may have written. Not sent by earlier versions.
    */
   readonly epoch?: number | undefined;
 }
 
 /**
- * Ends the connection of the client, and calls `hand` with the session where it goes on, or with nothing. Until that
- * has resolved nothing else is done for the client id.
+ * Closes the client's connection and calls `hand` with the session, or with undefined if no session continues. Other
+ * operations on the client id wait until `hand` resolves.
  */
 export type GiveSession = (
   question: ForeignQuestion,
@@ -83,15 +86,15 @@ export type GiveSession = (
 
 export interface AskedSession {
   readonly session: MovedSession | undefined;
-  /** Brokers that have said that they do not have it, by epoch. */
+  /** Epochs of the peers that replied that they do not have the session. */
   readonly without: readonly number[];
-  /** By message shard, offsets below which clients of those brokers may have had messages. */
+  /** By message shard, the offset below which those peers may have delivered messages. */
   readonly ends: readonly number[];
-  /** False when some brokers did not answer: one of them may have the session. */
+  /** False if a peer did not reply and may therefore have the session. */
   readonly isComplete: boolean;
   /**
-   * To be called once. `taken`: this broker has the session. `returned`: it has not, and may have written under this
-   * epoch.
+   * Must be called once. `taken`: this broker now owns the session. `returned`: it does not, but may have written with
+   * `epoch`.
    */
   settle(outcome: 'taken' | 'returned', epoch?: number): void;
 }
@@ -101,10 +104,10 @@ export interface SessionQuestionsDeps {
   readonly epoch: number;
   readonly peers: () => Iterable<PeerBroker>;
   readonly tickets: { highest: number };
-  /** By message shard, the end of what this broker has handed out. */
+  /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
   readonly give: GiveSession;
-  /** The ticket of the newest CONNECT that was given the client's session here. */
+  /** Returns the ticket of the newest CONNECT that obtained the client's session on this broker. */
   readonly ticketOf: (clientId: string) => ConnectTicket | undefined;
 }
 
@@ -128,21 +131,21 @@ interface Offered {
   readonly resolve: (outcome: GivenOutcome) => void;
 }
 
-/** The epoch of a session that is returned as it came. */
+/** The epoch reported for a session that is returned unmodified. */
 const UNWRITTEN = 0;
 
 export class SessionQuestions {
   readonly #deps: SessionQuestionsDeps;
-  /** By client id, the ticket of the newest CONNECT that has no answer yet. */
+  /** The ticket of the newest pending CONNECT, by client id. */
   readonly #newest = new Map<string, ConnectTicket>();
   readonly #waiting = new Map<number, Waiting>();
-  /** Sessions on their way to another broker. */
+  /** Handovers that await confirmation from a peer. */
   readonly #offered = new Map<string, Offered>();
-  /** By client id, how many questions of other brokers have no answer yet, or have their session on its way. */
+  /** Number of peer queries that await a reply or a handover confirmation, by client id. */
   readonly #asked = new Map<string, number>();
   #lastId = 0;
   #timer: Timer | undefined;
-  /** CONNECTs that wait for answers. */
+  /** Number of CONNECTs that are waiting for replies. */
   asking = 0;
   given = 0;
   taken = 0;
@@ -151,7 +154,7 @@ export class SessionQuestions {
     this.#deps = deps;
   }
 
-  /** A CONNECT has come. */
+  /** Allocates the ticket for a CONNECT that has just arrived. */
   drawTicket(): ConnectTicket {
     const { tickets, clock } = this.#deps;
     tickets.highest = Math.max(tickets.highest + 1, Math.floor(clock.wallTime()));
@@ -159,23 +162,20 @@ export class SessionQuestions {
   }
 
   /**
-   * Called when the client of a CONNECT is authenticated, and waits for its turn. Errors: CONNECTION_CLOSED when a
-   * later CONNECT waits already.
+   * Registers an authenticated CONNECT before it waits for the lock on its client id. Errors: CONNECTION_CLOSED if a
+   * later CONNECT is already waiting.
    */
   begin(clientId: string, ticket: ConnectTicket): void {
     if ((this.#newest.get(clientId)?.number ?? 0) > ticket.number) throw overtaken(clientId);
     this.#newest.set(clientId, ticket);
   }
 
-  /** Called when a CONNECT has its session, or is refused. */
+  /** Called when a CONNECT has obtained its session or was rejected. */
   end(clientId: string, ticket: ConnectTicket): void {
     if (this.#newest.get(clientId) === ticket) this.#newest.delete(clientId);
   }
 
-  /**
-   * Asks all other brokers for a session. Errors: SESSION_ELSEWHERE when a later CONNECT of this client id is there, or
-   * a broker takes too long.
-   */
+  /** Requests a session from all peers. Errors: SESSION_ELSEWHERE if a peer has a later CONNECT for this client id. */
   async ask(question: SessionQuestion, ticket: ConnectTicket): Promise<AskedSession> {
     const { clientId } = question;
     this.asking++;
@@ -204,7 +204,7 @@ export class SessionQuestions {
     }
   }
 
-  /** Ends the wait for brokers that are not heard any more, or are off the list. */
+  /** Stops waiting for peers that are unreachable, have left the list or have timed out. */
   endWaits(): void {
     const nowMs = this.#deps.clock.now();
     const peers = new Set(this.#deps.peers());
@@ -257,7 +257,7 @@ export class SessionQuestions {
   #choose(clientId: string, replies: readonly Reply[]): Pick<AskedSession, 'session' | 'settle'> {
     const sessions = replies.flatMap((reply) => (reply.is === 'session' ? [reply] : []));
     const isLate = replies.some(({ is }) => is === 'later');
-    // After a cut two brokers may have the session: the one goes on that had the last connection.
+    // After a partition, two brokers may have the session. The one with the most recent connection wins.
     const [newest, ...others] = isLate ? [] : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
     for (const { from, id } of isLate ? sessions : others)
       say(from, FrameType.outcome, { id, taken: !isLate, epoch: UNWRITTEN });
@@ -324,7 +324,8 @@ export class SessionQuestions {
     this.#waiting.delete(id);
     const is = fields['is'];
     if (waiting === undefined) {
-      if (is === 'session') say(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN }); // nobody has waited so long
+      // the request has timed out
+      if (is === 'session') say(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
     } else if (is === 'session') {
       try {
         const session = unpackSession(waiting.question.clientId, object(fields['session'], 'session'));
@@ -336,7 +337,7 @@ export class SessionQuestions {
       }
     } else if (is !== 'later') {
       const { tickets } = this.#deps;
-      // a broker of a version before names neither
+      // Earlier versions send neither `highest` nor `ends`.
       if (fields['highest'] !== undefined)
         tickets.highest = Math.max(tickets.highest, wholeNumber(fields['highest'], 'highest'));
       waiting.resolve({ is: 'none', ends: list(fields['ends'] ?? [], 'ends').map((end) => wholeNumber(end, 'ends')) });
@@ -349,30 +350,30 @@ export class SessionQuestions {
     }
   }
 
-  /**
-   * Withdraws all questions of a refused CONNECT. Otherwise two brokers that want the same client id could wait for
-   * each other.
-   */
+  /** Cancels all queries of a rejected CONNECT. Otherwise two brokers that compete for a client id could deadlock. */
   #withdraw(ticket: ConnectTicket): void {
     for (const [id, waiting] of this.#waiting) {
       if (waiting.ticket !== ticket) continue;
-      this.#waiting.delete(id); // a session that still comes is given back
+      this.#waiting.delete(id); // a session that arrives later is returned
       waiting.resolve({ is: 'silent' });
     }
   }
 
-  /** Whether only clocks that differ gave a CONNECT a lower ticket than that of the connection it would end. */
+  /**
+   * Returns whether the CONNECT arrived after the existing connection, and has the lower ticket only because of clock
+   * skew.
+   */
   #isLater({ question, ticket }: Waiting, fields: Readonly<Record<string, unknown>>): boolean {
     const { clock, tickets } = this.#deps;
-    if (fields['ticket'] === undefined) return false; // another CONNECT is under way
+    if (fields['ticket'] === undefined) return false; // another CONNECT is in progress
     tickets.highest = Math.max(tickets.highest, wholeNumber(fields['ticket'], 'ticket'));
-    // a broker of a version before says no age: then the client is refused, and its next ticket is higher
+    // Earlier versions send no age. The client is then rejected, and its next attempt gets a higher ticket.
     const ageMs = fields['age'] === undefined ? 0 : wholeNumber(fields['age'], 'age');
     return clock.now() - ticket.sinceMs < ageMs && this.#newest.get(question.clientId) === ticket;
   }
 }
 
-/** The highest offset in each message shard. */
+/** Returns the highest offset of each message shard. */
 function highestOf(lists: readonly (readonly number[])[]): readonly number[] {
   const highest: number[] = [];
   for (const ends of lists)

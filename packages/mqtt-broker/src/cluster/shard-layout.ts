@@ -1,17 +1,18 @@
-// Numbers the message shards where several brokers serve. Sessions go from one to another with their places by number
-// of shard, so all brokers that run have the same.
+// Assigns message shard numbers consistently across the cluster. Sessions migrate with cursors indexed by shard number,
+// so all running brokers must use the same numbering.
 //
 //   mqtt/<tenant>/layout    {"slots":["sensors",…],"spread":1}
-//     slots                 the labels of shard-slots.ts, in their order
-//     spread                how many shards lie before them, since some were removed (retired-shards.ts)
+//     slots                 the labels of shard-slots.ts, in order
+//     spread                the number of shards before the slots, once some were removed (retired-shards.ts)
 //
 // Invariants:
-//   - Slots are given, and shards removed, by compare and swap and while no broker is on the list. A stream that is new
-//     in the configuration of one of several brokers waits until all were stopped: its topics are kept like all others
-//     until then.
-//   - The last one that stops has no majority to tell of it, and stays on the list until its lease has run out or it is
-//     back. A broker that needs a slot waits for that, unless a broker on the list answers.
-//   - A broker joins the others in the same transaction in which the layout is still the one that it has opened.
+//   - Slots are assigned and shards are removed by compare-and-swap, and only while the broker list is empty. A newly
+//     configured stream therefore takes effect only after all brokers have been stopped. Until then, its topics are
+//     stored like other topics.
+//   - The last broker to stop has no quorum and cannot deregister. It stays listed until its lease expires or it
+//     restarts. A broker that needs a slot waits for that, unless a listed broker responds.
+//   - The transaction with which a broker joins also verifies that the layout is unchanged since the broker opened its
+//     shards.
 
 import { type Compare, type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -24,7 +25,7 @@ import { list, object, text, wholeNumber } from '../session/written-fields.js';
 import { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
 import { LEASE_MS } from './broker-membership.js';
 
-/** Longer than the lease of a broker that has ended, which begins anew with the metadata. */
+/** Exceeds the lease of a stopped broker. The lease TTL restarts when the metadata service restarts. */
 const ENDED_MS_MAX = 15_000;
 assert(ENDED_MS_MAX > LEASE_MS, 'who has ended is off the list before nobody waits for that');
 const LOOK_MS = 250;
@@ -36,18 +37,18 @@ interface Layout {
 
 interface FoundLayout extends Layout {
   readonly kv: KeyValue | undefined;
-  /** Entries of the list. Undefined: a version that is not known here has written the entry. */
+  /** The broker list entries; undefined for an entry written by an unknown version. */
   readonly listed: readonly (ListedBroker | undefined)[];
-  /** The condition that no broker has joined since. */
+  /** The condition that no broker has joined since the read. */
   readonly isStillSo: Compare;
 }
 
 export interface ShardLayoutDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Awaited while no broker runs: message shards from this number on are about to be others than before. */
+  /** Awaited while no broker is running, before the shard numbers from `shard` upwards are reassigned. */
   readonly beforeNewSlots: (shard: number) => Promise<void>;
-  /** Whether a certain life of a broker runs, as far as it can be reached. */
+  /** Returns whether the given broker instance is running and reachable. */
   readonly answers: (broker: ListedBroker) => Promise<boolean>;
 }
 
@@ -55,10 +56,10 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
   readonly #meta: MetaClient;
   readonly #key: string;
   readonly #deps: ShardLayoutDeps;
-  /** Until this time brokers that do not answer are waited for; undefined: no slot was needed yet. */
+  /** Deadline for waiting for unresponsive brokers; undefined until a slot is needed. */
   #waitsUntilMs: number | undefined;
   #revision = 0;
-  /** The spread that the layout has had since agreeOnSpread(). */
+  /** The spread that agreeOnSpread() left in the layout. */
   #spread: { readonly agreed: number | undefined } | undefined;
 
   constructor(meta: MetaClient, tenant: string, deps: ShardLayoutDeps) {
@@ -67,7 +68,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
     this.#deps = deps;
   }
 
-  /** The condition that no broker has given a slot or removed shards since agree() and agreeOnSpread(). */
+  /** The condition that no broker has assigned a slot or removed shards since agree() and agreeOnSpread(). */
   get isUnchanged(): Compare {
     return { key: this.#key, target: 'modRevision', is: 'equal', than: this.#revision };
   }
@@ -80,7 +81,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
       const agreed = found.spread ?? existing;
       const left = found.listed.length === 0 ? needed : Math.min(Math.max(agreed, needed), existing);
       const spread = left === existing ? found.spread : left;
-      if (!(await this.#write(found, { slots: found.slots, spread }))) continue; // another one was faster, so this ends
+      if (!(await this.#write(found, { slots: found.slots, spread }))) continue; // lost a race; retry
       this.#spread = { agreed: spread };
       return left;
     }
@@ -101,15 +102,15 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
       assert(slots.length >= known.length, 'whoever has a slot keeps it: sessions remember places there');
       const isOutOfDate = this.#spread !== undefined && this.#spread.agreed !== found.spread;
       if (slots.length > known.length && !isOutOfDate) await this.#deps.beforeNewSlots(behind + known.length);
-      if (!isOutOfDate && !(await this.#write(found, { slots, spread: found.spread }))) continue; // as above
+      if (!isOutOfDate && !(await this.#write(found, { slots, spread: found.spread }))) continue; // lost a race
       this.#spread = undefined;
-      return slots; // where it is out of date, isUnchanged does not hold, and the caller begins again
+      return slots; // if out of date, isUnchanged fails and the caller retries
     }
   }
 
   /**
-   * Resolves after a while where it is worth looking again: none of them answers, and leases of those that ended run
-   * out.
+   * Returns true, after a short delay, if the caller should check again: no listed broker responds, and their leases
+   * may still expire.
    */
   async #mayHaveEnded(listed: FoundLayout['listed']): Promise<boolean> {
     const { clock, logger, answers } = this.#deps;
@@ -148,8 +149,8 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
 }
 
 /**
- * Merges the slots in storage with the agreed ones. Those in storage count: a broker that served alone may have given
- * slots since.
+ * Merges the slots found in storage with the agreed slots. Storage takes precedence, because a standalone broker may
+ * have assigned slots since.
  */
 function merge(inStorage: SlotLabels, agreed: SlotLabels): SlotLabels {
   const slots = Math.max(inStorage.length, agreed.length);

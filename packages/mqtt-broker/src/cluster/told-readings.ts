@@ -1,15 +1,15 @@
-// Tells the other brokers the readings of this one for their `$SYS` topics. A reading is sent when it is taken, and not
-// kept: the next one comes soon.
+// Shares this broker's `$SYS` statistics with its peers. Each sample is sent once and is not retried, because the next
+// sample follows soon.
 
 import { object } from '../session/written-fields.js';
 import { encodeFrame, FrameType } from './broker-frames.js';
 import type { PeerBroker } from './peer-broker.js';
 
-/** Readings by topic, below the topic of the broker. */
+/** Values by topic, relative to the broker's `$SYS` topic. */
 export type Readings = Readonly<Record<string, string | number>>;
 
 export class ToldReadings {
-  /** The node of this broker. */
+  /** The node id of this broker. */
   readonly node: number;
   readonly #peers: () => Iterable<PeerBroker>;
   readonly #known = new WeakMap<PeerBroker, Readings>();
@@ -33,7 +33,7 @@ export class ToldReadings {
     this.#known.set(from, Object.fromEntries(readings));
   }
 
-  /** By node, the readings of other brokers that are heard. */
+  /** Returns the statistics of the reachable peers, by node id. */
   ofOthers(): ReadonlyMap<number, Readings> {
     const found = new Map<number, Readings>();
     for (const peer of this.#peers()) {

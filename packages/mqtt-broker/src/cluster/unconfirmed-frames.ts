@@ -1,5 +1,5 @@
-// Numbered frames that another broker has not confirmed yet. After a break of the connection they are sent again. Both
-// sides count numbered frames, so each is applied once, in order.
+// Buffers numbered frames until the peer confirms them, so that they can be resent after a reconnect. Both sides count
+// numbered frames, so each frame is applied once and in order.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -7,40 +7,40 @@ import type { Backlog } from '../limits/backlog.js';
 import { MqttError } from '../protocol/errors.js';
 
 /**
- * When the sender's waiting ends: `always` when the frame is in force or the broker is gone, `while-heard` also when it
- * is not heard.
+ * How long the sender waits. `always`: until the peer applies the frame or leaves the cluster. `while-heard`: the wait
+ * also ends when the peer is unreachable.
  */
 export type Awaited = 'always' | 'while-heard';
 
-/** How a wait has ended. `unheard`: the broker has the frame later, or never. */
+/** The result of a wait. `unheard`: the peer will receive the frame later or never. */
 export type FrameOutcome = 'in force' | 'unheard';
 
 interface SentFrame {
   readonly bytes: Buffer;
-  /** Bytes of the frame that wait: fewer than its length where its payload has arrived already. */
+  /** Bytes counted in the backlog. Less than the frame length if the payload was sent ahead. */
   readonly waitingBytes: number;
   readonly awaited: Awaited;
   onSettled: ((outcome: FrameOutcome) => void) | undefined;
 }
 
-/** Replaces each confirmed frame in the list until its place is removed: the frame may have been large. */
+/** Placeholder that replaces a confirmed frame until the array is compacted, so that a large frame is freed early. */
 const CONFIRMED: SentFrame = { bytes: Buffer.alloc(0), waitingBytes: 0, awaited: 'always', onSettled: undefined };
 
 export class UnconfirmedFrames {
   readonly #backlog: Backlog;
   #frames: SentFrame[] = [];
-  /** The number of frames that were taken from the front of the list, and not removed there yet. */
+  /** Index of the first unconfirmed frame. */
   #head = 0;
   #inForce = 0;
-  /** The largest that was added since nothing waited. */
+  /** Size of the largest frame added since the buffer was last empty. */
   #largest = 0;
 
-  /** `backlog` counts the frames that wait. */
+  /** `backlog` tracks the unconfirmed frames. */
   constructor(backlog: Backlog) {
     this.#backlog = backlog;
   }
 
-  /** Bytes that wait. */
+  /** Unconfirmed bytes. */
   get bytes(): number {
     return this.#backlog.bytes;
   }
@@ -49,7 +49,7 @@ export class UnconfirmedFrames {
     return this.#frames.length - this.#head;
   }
 
-  /** Bytes that would wait beside the largest frame, if this one were added. */
+  /** Returns the unconfirmed bytes after adding this frame, excluding the largest frame. */
   bytesBesideLargest({ length }: Buffer): number {
     return length > this.#largest ? this.bytes : this.bytes + length - this.#largest;
   }
@@ -61,7 +61,7 @@ export class UnconfirmedFrames {
     if (waitingBytes > this.#largest) this.#largest = waitingBytes;
   }
 
-  /** Settles frames: the other broker has this many in force, of all that were ever sent. Errors: PROTOCOL_ERROR. */
+  /** Settles frames up to `inForce`, the total number that the peer has applied. Errors: PROTOCOL_ERROR. */
   confirm(inForce: number): void {
     if (inForce > this.#inForce + this.#length)
       throw new MqttError('PROTOCOL_ERROR', 'the other broker has more in force than it was sent');
@@ -73,18 +73,18 @@ export class UnconfirmedFrames {
     }
     if (this.bytes === 0) this.#largest = 0;
     const { length } = this.#frames;
-    // half of a long list at a time: to move all that wait after every answer costs the square of their number
+    // Compact a long array only when half of it is confirmed. Compacting after every confirmation would be quadratic.
     if (this.#head < length && (this.#head < 1024 || this.#head < length / 2)) return;
     this.#frames = this.#frames.slice(this.#head);
     this.#head = 0;
   }
 
-  /** The frames to send again on a new connection. */
+  /** Yields the frames to resend on a new connection. */
   *values(): Generator<Buffer> {
     for (let i = this.#head; i < this.#frames.length; i++) yield at(this.#frames, i).bytes;
   }
 
-  /** Called when the broker is not heard: settles frames that are awaited only `while-heard`. All frames stay. */
+  /** Settles the `while-heard` frames when the peer becomes unreachable. All frames remain buffered. */
   stopWaiting(): void {
     for (let i = this.#head; i < this.#frames.length; i++) {
       const frame = at(this.#frames, i);
@@ -92,7 +92,7 @@ export class UnconfirmedFrames {
     }
   }
 
-  /** Called when the broker is gone for good: settles all frames. */
+  /** Settles and drops all frames when the peer has left permanently. */
   end(): void {
     const left = this.#frames.slice(this.#head);
     this.#frames = [];

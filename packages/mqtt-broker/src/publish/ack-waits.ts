@@ -1,19 +1,19 @@
-// How long publishers wait for PUBACK or PUBREC. One message at a time is timed: of few messages each, and of many as
-// many as there are answers one behind the other, which costs nothing.
+// Measures the latency of PUBACK and PUBREC. Only one message is timed at a time. This samples every message under
+// light load, and has negligible cost under heavy load.
 
 import type { Clock } from '@robustmq/stdx/clock';
 
 export interface AckNumbers {
-  /** Answered in the turn of their packet. */
+  /** Messages acknowledged in the event-loop iteration in which they arrived. */
   readonly atOnce: number;
-  /** Answered when they were stored, or other brokers had them. */
+  /** Messages acknowledged after they were stored or confirmed by peers. */
   readonly later: number;
-  /** How many of the `later` answers were timed, and the sum of their waits. */
+  /** The number of sampled `later` acknowledgements, and their total latency. */
   readonly timed: number;
   readonly timedMs: number;
 }
 
-/** Counts and times the answers to messages of QoS 1 and 2. */
+/** Counts and times the acknowledgements of QoS 1 and 2 messages. */
 export class AckWaits {
   readonly #clock: Clock;
   atOnce = 0;

@@ -1,5 +1,6 @@
-// Sparkplug 3.0 (conformance of a Sparkplug Aware MQTT Server): edge nodes publish their births without RETAIN. The
-// broker retains a copy of each under $sparkplug/certificates/, for applications that connect later:
+// Creates the birth certificates that Sparkplug 3.0 requires of a Sparkplug Aware MQTT Server. Edge nodes publish birth
+// messages without RETAIN. The broker retains a copy of each under $sparkplug/certificates/, for applications that
+// connect later:
 //
 //   spBv1.0/<group>/NBIRTH/<node>            $sparkplug/certificates/spBv1.0/<group>/NBIRTH/<node>
 //   spBv1.0/<group>/DBIRTH/<node>/<device>   $sparkplug/certificates/spBv1.0/<group>/DBIRTH/<node>/<device>
@@ -10,7 +11,7 @@ import type { PublishPacket } from '../protocol/packets.js';
 const NAMESPACE = 'spBv1.0/';
 const BIRTH = /^spBv1\.0\/[^/]+\/(?:NBIRTH\/[^/]+|DBIRTH\/[^/]+\/[^/]+)$/;
 
-/** Returns the copy to retain of a birth; undefined for every other message. */
+/** Returns the retained copy of a birth message, or undefined for any other message. */
 export function birthCertificateOf({ topicName, payload, qos, properties }: PublishPacket): LocalMessage | undefined {
   if (!topicName.startsWith(NAMESPACE) || !BIRTH.test(topicName)) return undefined;
   const messageExpiryInterval = properties?.messageExpiryInterval;

@@ -1,5 +1,5 @@
-// Hands a message to all its receivers on this broker, in the turn in which it may be delivered: at once when no
-// durable session wants it, otherwise when it is kept.
+// Dispatches a message to its local subscribers. A message that no persistent session needs is dispatched immediately.
+// Other messages are dispatched once they are stored.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ChangedSubscriptions, Way } from '../cluster/changed-subscriptions.js';
@@ -29,13 +29,13 @@ import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.j
 import type { LocalListeners } from './local-listeners.js';
 
 /**
- * From this many receivers on, QoS 0 is gathered once for all of them. Then the list changes with each receiver that
- * comes or goes.
+ * Number of receivers from which QoS 0 frames are written to a shared batch. The batch is rebuilt whenever a receiver
+ * is added or removed.
  */
 const WIDE = MANY;
-/** A batch copies each frame once; larger ones go by reference. */
+/** Maximum size of a frame that is copied into a batch. Larger frames are passed by reference. */
 const BATCHED_FRAME_BYTES_MAX = 4096;
-/** Receivers that miss a message of QoS 0 and are named in events; the others are counted. */
+/** Maximum number of receivers identified in the drop events of one QoS 0 message. The rest are only counted. */
 const DROPS_NAMED_MAX = 16;
 assert(BATCHED_FRAME_BYTES_MAX <= INLINE_PAYLOAD_BYTES_MAX, 'what is gathered for many lies whole in its frame');
 
@@ -43,17 +43,20 @@ const NO_GROUPS: SessionMatch['groups'] = [];
 
 type AudienceKind = 'stream' | 'durable' | 'transient';
 
-/** The kinds of receivers of a topic. It is kept with the match result, and dropped when a subscription changes. */
+/**
+ * Describes the subscribers of a topic. It is cached with the match result, and invalidated when a subscription
+ * changes.
+ */
 export class Audience implements CountedTopic {
   readonly shard: number;
   /**
-   * `durable` when a durable session is to get it at QoS 1 or 2: then such a message is stored. `stream` when a
-   * stream keeps the topic: then every message is.
+   * `durable`: a persistent session subscribes at QoS 1 or 2, so QoS 1 and 2 messages are stored. `stream`: the topic
+   * belongs to a stream, so all messages are stored.
    */
   readonly kind: AudienceKind;
-  /** Other brokers that want the topic; undefined where there are none. */
+  /** Peers that subscribe to the topic, or undefined if there are none. */
   readonly elsewhere: BrokersWanting | undefined;
-  /** Places of the filters that durable sessions have: there stored messages are noted for sessions that are away. */
+  /** The per-filter lists in which the positions of stored messages are recorded for offline sessions. */
   places: readonly FilterPlaces[] | undefined;
   batches: WideBatches | undefined;
   counted: CountedTopic['counted'];
@@ -66,13 +69,13 @@ export class Audience implements CountedTopic {
   }
 }
 
-/** The other brokers of a cluster. */
+/** Looks up the peers that subscribe to a topic. */
 export interface WantingBrokers {
   wanting(topicName: string, isShared: boolean): BrokersWanting | undefined;
 }
 
 interface Arrival {
-  /** Where the message lies in the log. */
+  /** The log position of the message. */
   readonly at: StoredAt | undefined;
   readonly came?: 'in time' | 'late';
 }
@@ -85,11 +88,11 @@ interface WideBatches {
     readonly batch: SharedBatch<Outbox>;
     readonly members: number;
   }[];
-  /** Receivers that get frames of their own. */
+  /** Receivers that need individual frames. */
   readonly apart: readonly Receiver<Session>[];
 }
 
-/** Finds the receivers of a message on this broker, and hands it to them. */
+/** Finds the local receivers of a message and delivers the message to them. */
 export class Dispatcher {
   readonly #index: SessionIndex;
   readonly #shares: ShareDispatcher;
@@ -100,7 +103,7 @@ export class Dispatcher {
   readonly #large: LargeMessages;
   readonly #others: WantingBrokers;
   readonly #changed: ChangedSubscriptions;
-  /** The message that goes to many now. */
+  /** The message that is being written to shared batches. */
   #wide: OutgoingMessage | undefined;
 
   constructor(deps: {
@@ -146,7 +149,7 @@ export class Dispatcher {
     return audience;
   }
 
-  /** A session with subscriptions is to be asked for each message, or no longer. */
+  /** Invalidates the cached receivers after a session starts or stops needing a check for each message. */
   receiversChanged(): void {
     this.#index.forgetReceivers();
   }
@@ -172,8 +175,8 @@ export class Dispatcher {
   }
 
   /**
-   * Hands a message to those who get it one way: by reading the log in its order, or directly. `late`: a session that
-   * outlives its connection may have had a direct one at another broker, and does not get it.
+   * Dispatches a message to the receivers on one delivery path: in log order, or directly. A `late` direct message is
+   * not delivered to persistent sessions, because they may have received it on another broker.
    */
   dispatchBy(way: Way, message: OutgoingMessage, match: SessionMatch, { at, came = 'in time' }: Arrival): void {
     assert(way === 'direct' || at !== undefined, 'a message that is read in the log lies there');
@@ -182,8 +185,8 @@ export class Dispatcher {
       if (this.#wayOf(message, receiver, at) !== way) continue;
       if (way === 'log' && at !== undefined) this.#deliverRead(message, receiver, at);
       else if (receiver.session.lifetime === 'transient') this.#deliver(message, receiver, undefined);
-      // What a durable session wants above QoS 0 and does not read was published before the other brokers knew that it
-      // reads: it comes at QoS 0, also where the window is full.
+      // A persistent session subscribed above QoS 0, but the message was published before the peers received that
+      // filter. Deliver it at QoS 0, even if the send window is full.
       else if (came === 'in time') this.#deliver(message, receiver.qos > 0 ? atQoS0(receiver) : receiver, undefined);
     }
     for (const group of this.groupsOf(match)) {
@@ -193,14 +196,14 @@ export class Dispatcher {
     if (way === 'direct' && this.#listeners.size > 0) this.#listeners.tell(message);
   }
 
-  /** The places where a stored message is noted, besides those of share groups. */
+  /** Returns the lists in which the position of a stored message is recorded, excluding those of share groups. */
   placesFor(match: SessionMatch): readonly FilterPlaces[] {
     const audience = this.audience(match);
     audience.places ??= match.subscribers.flatMap((subscribers) => placesOf(subscribers) ?? []);
     return audience.places;
   }
 
-  /** The share groups whose messages this broker hands out. */
+  /** Returns the matching share groups if this broker is the group coordinator, and none otherwise. */
   groupsOf({ groups }: SessionMatch): SessionMatch['groups'] {
     return this.#shares.handsOut === 'here' ? groups : NO_GROUPS;
   }
@@ -209,7 +212,7 @@ export class Dispatcher {
     const { session } = receiver;
     const terms = session.clientId === message.publisherId ? receiver.toPublisher : receiver;
     if (terms === undefined) {
-      // No Local; a durable session still has to move past it, which its position does by itself.
+      // No Local. The cursor of a persistent session advances past the message automatically.
       return;
     }
     const qos = lowerQoS(message.qos, terms.qos);
@@ -218,7 +221,7 @@ export class Dispatcher {
     else session.delivery.deliverStored(message, terms, at);
   }
 
-  /** Delivers a message that was read from the log, on the terms of its place there. */
+  /** Delivers a message read from the log, with the subscription options that apply at its position. */
   #deliverRead(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt): void {
     const { session } = receiver;
     const terms = session.mayBeginBehind(at) ? session.termsFor(message, at, this.#index) : undefined;
@@ -227,7 +230,9 @@ export class Dispatcher {
     else this.#deliverQoS0(message, { ...terms, session });
   }
 
-  /** The way a session gets a message; undefined for one that was published before it subscribed. */
+  /**
+   * Returns the delivery path for a session, or undefined if the message was published before the session subscribed.
+   */
   #wayOf(message: OutgoingMessage, receiver: Receiver<Session>, at: StoredAt | undefined): Way | undefined {
     const { session } = receiver;
     if (at === undefined || message.qos === 0 || session.lifetime === 'transient') return 'direct';
@@ -238,7 +243,7 @@ export class Dispatcher {
 
   #deliverQoS0(message: OutgoingMessage, terms: SubscriptionTerms & Pick<Receiver<Session>, 'session'>): void {
     const port = terms.session.openPort;
-    if (port === undefined) return; // QoS 0 does not wait for anybody
+    if (port === undefined) return; // QoS 0 is not queued for offline clients
     if (port.congested) sendOrDrop(port, { message, terms }, this.#stats);
     else sendPublish(port, { message, terms }, this.#stats);
     if (port.congested) this.#large.fill(port, message);
@@ -248,8 +253,8 @@ export class Dispatcher {
     const audience = this.audience(match);
     if (audience.batches?.receivers !== match.receivers) audience.batches = this.#gatherWide(match.receivers);
     const { batches, apart } = audience.batches;
-    // All versions are checked before any receiver has the message, because properties make the frame of one larger.
-    // With a trace each receiver gets a frame of its own, so that the trace can name it.
+    // Check the frame size of every protocol version before delivering to any receiver, because MQTT 5 properties
+    // enlarge the frame. With tracing on, each receiver gets an individual frame, so that the trace can identify it.
     if (
       this.#stats.traces.isOn ||
       batches.some(({ version }) => plainFrame(message, version).bytes > BATCHED_FRAME_BYTES_MAX)
@@ -269,13 +274,13 @@ export class Dispatcher {
   }
 
   #deliverEach(message: OutgoingMessage, receivers: readonly Receiver<Session>[], at: StoredAt | undefined): void {
-    // An iterator would take a third of what V8 puts into a caller, and leave no room for #deliver().
+    // An iterator would use a third of V8's inlining budget and prevent #deliver() from being inlined.
     for (let i = 0; i < receivers.length; i++) this.#deliver(message, receivers[i] as Receiver<Session>, at);
   }
 
   /**
-   * Sorts the receivers of a wide topic into those that get the same bytes as many others, and those that get bytes of
-   * their own.
+   * Splits the receivers of a high fan-out topic into those that can share a batch and those that need individual
+   * frames.
    */
   #gatherWide(receivers: readonly Receiver<Session>[]): WideBatches {
     const v4: Outbox[] = [];
@@ -303,7 +308,7 @@ export class Dispatcher {
     return { version, batch: new SharedBatch(first.turn, { members, onSkipped }), members: members.length };
   }
 
-  /** Gives the current message to the members that its batch has skipped. */
+  /** Queues or drops the current message for the members that its batch skipped. */
   #deferOrDrop(members: readonly Outbox[], version: 4 | 5): void {
     const message = this.#wide;
     assert(message, 'a batch skips members while a message is dispatched');
@@ -320,7 +325,7 @@ export class Dispatcher {
   }
 }
 
-/** The frame of all who get the message at QoS 0 and have asked for nothing special. */
+/** Returns the QoS 0 frame for receivers without special subscription options. */
 function plainFrame(message: OutgoingMessage, version: 4 | 5): PublishFrame {
   return message.frame({ version, qos: 0, retain: false, identifiers: undefined });
 }

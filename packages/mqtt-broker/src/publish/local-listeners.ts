@@ -1,7 +1,7 @@
-// Gives messages to code of this process that has called broker.subscribe().
+// Delivers messages to in-process listeners registered with broker.subscribe().
 //
-// A listener that throws, or whose promise rejects, costs nobody anything but a line in the log: not the publisher its
-// connection, and not the others their message.
+// If a listener throws or its promise rejects, the error is only logged. The publisher and the other receivers are not
+// affected.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
@@ -22,7 +22,7 @@ export class LocalListeners {
     return this.#byFilter.size;
   }
 
-  /** Returns the way to stop. */
+  /** Registers a listener and returns a function that removes it. */
   listen(topicFilter: string, listener: MessageListener): () => void {
     const listeners = this.#byFilter.get(topicFilter) ?? new Set();
     if (listeners.size === 0) this.#byFilter.set(topicFilter, listeners);
@@ -33,10 +33,10 @@ export class LocalListeners {
   }
 
   tell(message: OutgoingMessage): void {
-    const found: Set<MessageListener>[] = []; // of its own: a listener may publish, and is back here before it returns
+    const found: Set<MessageListener>[] = []; // not shared: a listener may publish and re-enter
     this.#byFilter.collect(message.topicName, found);
     if (found.length === 0) return;
-    message.own(); // the listener may keep it
+    message.own(); // the listener may store it
     const { topicName, payload, qos, retain, properties, publisherId, packetId } = message;
     const told = () => ({ topicName, payload, qos, retain, properties, publisherId, packetId });
     const failed = (error: unknown) =>

@@ -6,15 +6,15 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { Session } from '../session/session.js';
 
-/** Code of this process that has published a message and waits for its outcome. */
+/** An in-process publisher that is waiting for the outcome of its message. */
 export interface LocalWaiter {
   resolve(): void;
   reject(error: unknown): void;
 }
 
 /**
- * A message on its way in that cannot be answered yet: it waits for a message shard, for the retained shard,
- * or for an earlier message of its publisher.
+ * An inbound message that cannot be acknowledged yet. It is waiting for a message shard, the retained shard or an
+ * earlier message from the same publisher.
  */
 export class PendingPublish implements PendingAck {
   readonly message: OutgoingMessage;
@@ -24,16 +24,16 @@ export class PendingPublish implements PendingAck {
   /** The publisher; undefined for the broker itself. */
   readonly session: Session | undefined;
   readonly waiter: LocalWaiter | undefined;
-  /** The id of a message that counts once, whichever broker publishes it. */
+  /** The id that deduplicates the message across brokers. */
   readonly producerId: string | undefined;
-  /** The queue that gets the answer; another one when the client came back meanwhile. */
+  /** The queue that receives the acknowledgement. It is replaced if the client reconnects. */
   acks: AckQueue | undefined;
   onForgottenStored: PendingAck['onForgottenStored'];
   answer: ReasonCode | undefined;
-  /** How many things it waits for: appends, earlier messages, other brokers (settlement.ts). */
+  /** Number of outstanding dependencies: appends, earlier messages and peers (settlement.ts). */
   waits = 0;
   at: StoredAt | undefined;
-  /** `some`: another broker was not heard. It gets the message later, or never if this broker ends. */
+  /** `some`: a peer was unreachable. That peer receives the message later, or never if this broker stops first. */
   reached: 'all' | 'some' = 'all';
   failure: unknown;
 
