@@ -1,18 +1,19 @@
-// The path of a message, from the packet to the receivers and back to the ack.
+// Implements the publish path: from the PUBLISH packet through storage and dispatch to the acknowledgement.
 //
 // Invariants:
-//   - A QoS 1 or 2 message is answered with success only when it is kept as its durable receivers need it: in its
-//     message shard when a durable session wants it, in the retained shard when it is retained. A message that no
-//     durable receiver wants is kept as well while another broker may have taken over (ownership-check.ts).
-//   - When keeping it fails nothing was promised: MQTT 5 gets a reason code, MQTT 3 is closed without an
-//     ack, and the client sends again. What it had sent behind that message is refused, too, until it can know: stored
-//     meanwhile, it would lie before what the client sends again.
-//   - A QoS 2 packet is published once until PUBREL, however often it is sent (repeated-publish.ts). [MQTT-4.3.3-10]
-//   - Messages of one publisher to one topic leave in the order they came: one that waits for storage is
-//     followed by those that need none. Across QoS the protocol asks for no order [MQTT-4.6.0-6]; we keep it
-//     all the same, because clients rely on it. A publisher of QoS 0 alone never waits for a disk, but for what it
-//     retains: that leaves in the order of all publishers, or those who have it would end with another state than the
-//     one that is retained.
+//   - A QoS 1 or 2 message is acknowledged with success only after it is stored wherever it is needed: in its message
+//     shard if a persistent session subscribes to it, and in the retained shard if it is retained. While another broker
+//     may have taken over, it is stored even without a persistent subscriber (ownership-check.ts).
+//   - If storing fails, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
+//     acknowledgement. The client then retries. Its later messages are also rejected until it can have seen the
+//     failure, because they would otherwise be stored before the retried message.
+//   - A QoS 2 packet is published only once until PUBREL, however often it is retransmitted (repeated-publish.ts).
+//     [MQTT-4.3.3-10]
+//   - Messages from one publisher to one topic are delivered in arrival order, so a message that needs no storage waits
+//     for an earlier message that does. The protocol requires no order across QoS levels [MQTT-4.6.0-6], but clients
+//     rely on it.
+//   - A publisher that uses only QoS 0 never waits for storage, except for retained messages. Retained messages are
+//     delivered in one order across all publishers, so that subscribers end up with the value that is retained.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -70,23 +71,23 @@ export interface PublishPathDeps {
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages'>;
   readonly reader: MessageReader;
   readonly handedOut: HandedOut;
-  /** Topics that people look at. */
+  /** Topics under live observation. */
   readonly live: LiveTopics;
-  /** A stored message was handed out. */
+  /** Called after a stored message was dispatched. */
   readonly onHandedOut: (message: OutgoingMessage, at: StoredAt) => void;
 }
 
 interface MatchedPublish {
   /**
-   * Found in this turn. The receivers of a message that is stored are looked up again when it is: subscriptions may
-   * have changed.
+   * The match from this event-loop iteration. A stored message is matched again after its append, because subscriptions
+   * may have changed.
    */
   readonly match: SessionMatch;
-  /** True when earlier messages of this publisher may be on their way. */
+  /** True if earlier messages from this publisher may still be pending. */
   readonly mustFollow: boolean;
 }
 
-/** A message in the turn of its packet. */
+/** A message and its match, valid in the event-loop iteration in which the packet arrived. */
 interface Matched {
   readonly message: OutgoingMessage;
   readonly match: SessionMatch;
@@ -96,7 +97,7 @@ interface Matched {
 /** Publishes all messages of one broker. */
 export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly log: ShardAppender<PendingPublish>;
-  /** Decides when each message is answered. */
+  /** Decides when each message is acknowledged. */
   readonly settlement: Settlement;
   readonly acks: AckWaits;
   readonly #deps: PublishPathDeps;
@@ -104,22 +105,22 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   /** Failed appends, counted by error code. */
   readonly #failures: CountedLines<string>;
   /**
-   * Producers whose message went out without being stored: where it could not be retained, its owner tries only that
-   * again.
+   * Producers whose message was delivered without being stored. If retaining the message failed, a retry only retains
+   * it.
    */
   readonly #deliveredUnstored = new WeakSet<Producer>();
-  /** Messages that may be published again, by this broker or another one. */
+  /** Deduplicates messages that this broker or a peer may republish. */
   readonly #once = new OnceMessages();
-  /** Messages sent to other brokers, and those that wait until all of them have it. */
+  /** Numbers of messages forwarded to peers, and of messages that await confirmation from peers. */
   sentElsewhere = 0;
   awaitsOthers = 0;
   received = 0;
-  /** How many of them the broker has published itself, under $SYS. */
+  /** Number of received messages that the broker published itself under $SYS. */
   readings = 0;
-  /** Bytes of payload received from clients. */
+  /** Payload bytes received from clients. */
   receivedBytes = 0;
   stored = 0;
-  /** Bytes of payload stored. */
+  /** Payload bytes stored. */
   storedBytes = 0;
 
   constructor(deps: PublishPathDeps) {
@@ -148,8 +149,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * Sends the payload of a large PUBLISH to other brokers before it is received; undefined when none of them waits for
-   * it.
+   * Sends the payload of a large PUBLISH to peers before receive() is called. Returns undefined if no peer needs the
+   * payload.
    */
   sendAhead({ topicName, payload, qos }: PublishPacket): PayloadAhead | undefined {
     const { dispatcher } = this.#deps;
@@ -158,7 +159,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return sendPayloadAhead(payload, qos === 0 || kind === 'transient' ? elsewhere.any : elsewhere.live);
   }
 
-  /** A PUBLISH of a client that may publish it. */
+  /** Handles an authorized PUBLISH from a client. */
   receive(link: LinkToClient, packet: PublishPacket): void {
     this.received++;
     link.published++;
@@ -174,7 +175,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     else this.#publishKept(link, packet, { message, match, audience });
     if (queueBudget.isTight) queueBudget.holdIfTight(link, message);
     const certificate = birthCertificateOf(packet);
-    if (certificate !== undefined) this.publishLocal(certificate).catch(() => {}); // the log names what storage refuses
+    // storage failures are logged elsewhere
+    if (certificate !== undefined) this.publishLocal(certificate).catch(() => {});
   }
 
   #traceReceivers({ port }: LinkToClient, { topicName, qos, payload }: PublishPacket, match: SessionMatch): void {
@@ -187,14 +189,14 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * Publishes a message that has to be stored or retained, to wait for other brokers, or to follow a message that does.
+   * Slow path: publishes a message that must be stored, retained or confirmed by peers, or that follows such a message.
    */
   #publishKept(link: LinkToClient, packet: PublishPacket, { message, match, audience }: Matched): void {
     const mustFollow = packet.retain || !link.acks.isClear;
     if (packet.qos === 0) {
-      link.acks.waitingQoS0++; // until it is settled, which may be now
+      link.acks.waitingQoS0++; // until settled, possibly at once
       this.#publish(new PendingPublish(message, { acks: link.acks }), { match, mustFollow });
-      this.#slowDown(link, audience, packet); // a stream keeps QoS 0 too
+      this.#slowDown(link, audience, packet); // streams also store QoS 0
       return;
     }
     const publication = new PendingPublish(message, {
@@ -210,7 +212,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.#slowDown(link, audience, packet);
   }
 
-  /** Delivers and answers a message in this turn, and forgets it. So it is with most messages. */
+  /**
+   * Fast path: delivers and acknowledges a message in the current event-loop iteration. Most messages take this path.
+   */
   #publishFree(link: LinkToClient, { qos, packetId }: PublishPacket, { message, match, audience }: Matched): void {
     const { dispatcher } = this.#deps;
     assert(!message.retain, 'what is retained is kept before it is answered');
@@ -231,25 +235,25 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * Whether the message can be answered now: its answer waits for no other broker, and no earlier message of this
-   * publisher to this topic is on its way.
+   * Returns whether the message can be acknowledged immediately: it needs no confirmation from a peer, and no earlier
+   * message from this publisher to this topic is pending.
    */
   #mayPass({ acks }: LinkToClient, { qos }: PublishPacket, { shard, elsewhere }: Audience): boolean {
     return (elsewhere === undefined || qos === 0) && (acks.isClear || !this.log.isBusy(shard));
   }
 
-  /** Whether the message has to be stored. Most messages need not: no durable session wants them. */
+  /** Returns whether the message must be stored. Most messages have no persistent subscriber and are not stored. */
   #needsStorage(qos: QoS, { kind }: Audience): boolean {
     return kind === 'stream' || (qos > 0 && (kind === 'durable' || !this.#deps.ownership.isCertain));
   }
 
-  /** Holds the publisher back while more waits than storage takes. */
+  /** Applies backpressure to the publisher while the storage backlog is full. */
   #slowDown(link: LinkToClient, { shard }: Audience, { retain }: PublishPacket): void {
     this.log.backlogOf(shard).holdIfFull(link);
     if (retain) this.#deps.retained.backlog.holdIfFull(link);
   }
 
-  /** A message of the broker itself or of code around it. */
+  /** Publishes a message from the broker itself or from the embedding application. */
   publishLocal(message: LocalMessage): Promise<void> {
     this.received++;
     if (message.topicName.startsWith('$SYS/')) this.readings++;
@@ -261,12 +265,12 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return this.#publishAndWait(new OutgoingMessage(fields, nowMs, 'lent'), undefined);
   }
 
-  /** A will: counted once for this producer, also when a restart fires it again. */
+  /** Publishes a will. The producer id deduplicates it if a restart triggers it again. */
   publishWill(message: Message, producer: Producer): Promise<void> {
     return this.publishOnce(new OutgoingMessage(message, message.publishedAtMs, 'own'), producer);
   }
 
-  /** A message that a message shard takes once, however often it is tried. */
+  /** Publishes a message idempotently: the message shard stores it once, regardless of retries. */
   publishOnce(message: OutgoingMessage, producer: Producer): Promise<void> {
     this.#deps.ownership.refresh();
     return this.#publishAndWait(message, producer);
@@ -286,8 +290,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * Hands a stored message to the receivers that do not read the log, unless they have it. Resolves when they have it,
-   * with `some` when not all were reached.
+   * Redelivers a stored message to the receivers that do not read the log and have not received it yet. Resolves after
+   * delivery, with `some` if a peer was unreachable.
    */
   dispatchAgain(message: OutgoingMessage, place: StoredAt): Promise<PendingPublish['reached']> {
     return new Promise((settle, reject) => {
@@ -303,7 +307,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   #publish(publication: PendingPublish, matched: MatchedPublish, producer?: Producer): void {
-    this.settlement.begin(publication); // it is answered when this has found out what it waits for
+    this.settlement.begin(publication); // defers the ack until all waits are registered
     const isRefused =
       isRefusedToo(publication) || (publication.message.retain && !this.#retain(publication, this.#deps.retained));
     const isDelivered = producer !== undefined && this.#deliveredUnstored.has(producer);
@@ -320,7 +324,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (producer !== undefined && !isStored) this.#deliveredUnstored.add(producer);
     if (isStored) this.#store(publication, shard, producer);
     else if (mustFollow && this.log.isBusy(shard))
-      this.#enqueueBehind(shard, publication); // it must not overtake what its publisher sent before
+      this.#enqueueBehind(shard, publication); // preserve the publisher's order
     else {
       if (!match.isEmpty || dispatcher.hasListeners()) this.#dispatch(publication, match, 'all');
       else if (!message.retain && elsewhere === undefined) publication.answer = ReasonCode.noMatchingSubscribers;
@@ -328,16 +332,16 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     }
   }
 
-  /** False when the message is refused because no more can be retained. */
+  /** Retains the message. Returns false if the message is rejected because a retained limit is reached. */
   #retain(publication: PendingPublish, retained: RetainedStore): boolean {
     const { message } = publication;
     message.own();
     message.stamp(retained.timeOfNext(message));
     if (message.publisherId === '' && message.topicName.startsWith('$SYS/')) {
-      retained.show(message); // a reading of the broker
+      retained.show(message); // a $SYS statistic
       return true;
     }
-    const isFull = retained.admits(message) === 'full'; // counted there
+    const isFull = retained.admits(message) === 'full'; // admits() counts it
     if (isFull && message.qos > 0 && publication.acks?.version === 5) {
       publication.answer = ReasonCode.quotaExceeded;
       return false;
@@ -349,9 +353,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   #store(publication: PendingPublish, shard: number, producer: Producer | undefined): void {
     const { message, session, packetId } = publication;
-    if (!message.retain) message.stamp(this.#deps.clock.wallTime()); // one that is retained has its time
+    if (!message.retain) message.stamp(this.#deps.clock.wallTime()); // already stamped if retained
     this.settlement.begin(publication);
-    // Only a durable publisher comes back with the same packet id after a restart.
+    // Only a publisher with a persistent session resends the same packet id after a restart.
     const origin =
       message.qos === 2 && session?.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const payload = encodeStoredMessage(message, origin);
@@ -367,7 +371,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.log.enqueueBehind(shard, publication, publication.message.heldBytes);
   }
 
-  // Called by the appender with the outcome for a message.
+  // Called by the appender when a message is stored.
 
   onStored(publication: PendingPublish, shard: number, offset: number, handOut: 'now' | 'later'): void {
     assert(publication.at === undefined, 'a message lies in one place');
@@ -386,16 +390,16 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     assert(publication.producerId !== undefined, 'only what counts once may have been there before');
     assert(publication.at === undefined, 'a message lies in one place');
     publication.at = { shard, offset };
-    // the broker that had it stored may have had no answer, or have died before it told sessions that do not read the
-    // log
+    // The broker that stored the message may have missed the append response, or failed before it delivered to the
+    // sessions that do not read the log.
     this.#dispatchLater(publication, 'direct');
     this.#sendToBrokers(publication);
     this.settlement.end(publication);
   }
 
   /**
-   * Called when the messages before this one have gone. A message that is stored already goes to the sessions that do
-   * not read the log.
+   * Called when all earlier messages have been dispatched. A message that is already stored is delivered only to
+   * sessions that do not read the log.
    */
   onReleased(publication: PendingPublish): void {
     if (!isRefusedToo(publication)) {
@@ -407,7 +411,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   onFailed(publication: PendingPublish, error: unknown): void {
     assert(publication.at === undefined, 'what is stored does not fail afterwards');
-    publication.failure = error; // before any other: it says whether the message may be stored
+    publication.failure = error; // takes precedence: it shows if the message may be stored
     if (publication.packetId !== 0 && publication.acks !== undefined) publication.acks.refusal ??= refusalBehind(error);
     const code = error instanceof StorageError ? error.code : 'UNKNOWN';
     this.#failures.count(code, { topic: publication.message.topicName, error: errorMessage(error) });
@@ -415,9 +419,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * The message can be neither acknowledged nor refused, and it blocks all later responses to its publisher. A
-   * disconnect tells the client, which sends it again. Only a durable session recognizes a repeated QoS 2 packet, so
-   * any other client with one in flight stays connected.
+   * Disconnects the publisher of a message whose append has stalled, so that the client resends it. The message can be
+   * neither acknowledged nor rejected, and it blocks all later acknowledgements. Only a persistent session detects a
+   * retransmitted QoS 2 packet, so any other client with QoS 2 in flight stays connected.
    */
   onOverdue({ acks, packetId, session }: PendingPublish): void {
     if (acks === undefined || packetId === 0) return;
@@ -426,14 +430,15 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * Dispatches a message in a later turn than that of its packet. `direct`: sessions that read the log have it from
-   * there.
+   * Dispatches a message in a later event-loop iteration than its arrival. `direct` skips the sessions that read it
+   * from the log.
    */
   #dispatchLater(publication: PendingPublish, to: 'all' | 'direct'): void {
     const { message, acks, at } = publication;
     const { dispatcher, queueBudget, clock, stats, handedOut } = this.#deps;
     if (to === 'direct' && at !== undefined) handedOut.noteEnd({ shard: at.shard, offset: at.offset + 1 });
-    if (message.expiresAtMs !== undefined && !isInTime(message, clock.wallTime(), stats)) return; // storage took long
+    // expired during the append
+    if (message.expiresAtMs !== undefined && !isInTime(message, clock.wallTime(), stats)) return;
     this.#dispatch(publication, dispatcher.match(message.topicName), to);
     if (queueBudget.isTight && acks !== undefined) queueBudget.holdIfTight(acks.publisher, message);
   }
@@ -448,14 +453,16 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       dispatcher.dispatchBy('direct', message, match, { at: readAt(publication) });
   }
 
-  /** Whether those who do not read the log have the message from before; and remembers it, so it is asked once. */
+  /**
+   * Returns whether the message was already delivered directly. Also records the id, so call it only once per delivery.
+   */
   #isRepetition(producerId: string | undefined): boolean {
     return producerId !== undefined && this.#once.remember(producerId) === 'again';
   }
 
   /**
-   * Subscribers on other brokers get it from here where they do not read it from the log: it is answered when they have
-   * it.
+   * Forwards the message to peers whose subscribers do not read it from the log. The acknowledgement waits until those
+   * peers confirm it.
    */
   #sendToBrokers(publication: PendingPublish, elsewhere = this.#brokersWanting(publication)): void {
     const { message } = publication;
@@ -479,11 +486,11 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return dispatcher.audience(dispatcher.match(message.topicName)).elsewhere;
   }
 
-  // Called for messages that other brokers publish.
+  // Handlers for messages published on other brokers.
 
   /**
-   * A message that a client of another broker has published, for those here who do not read it from the log. A view,
-   * valid in this turn.
+   * Delivers a message from a peer to the local subscribers that do not read it from the log. `stored` is valid only
+   * during this event-loop iteration.
    */
   onElsewhere(stored: Buffer, from: FromElsewhere): void {
     if (this.#isRepetition(from.producerId)) return;
@@ -502,12 +509,12 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (queueBudget.isTight) queueBudget.holdIfTight(from.sender.publishers.of(message.publisherId), message);
   }
 
-  /** A shard holds more than this broker has appended: up to `end`, exclusive. */
+  /** Called when other brokers have extended a shard up to `end` (exclusive). */
   onGrown(shard: number, end: number): void {
     if (end > this.#deps.handedOut.endOf(shard)) this.#follower.onGrown({ shard, offset: end });
   }
 
-  /** A message that others have stored, or this broker behind one of theirs. */
+  /** Dispatches a message read from the log. A peer stored it, or this broker stored it after a peer's message. */
   #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): void {
     const { dispatcher, stats, retained, onHandedOut } = this.#deps;
     if (message.retain) retained.noteComing(message);
@@ -517,8 +524,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * A boundary for each message shard. Messages that this broker has appended lie below it when their places are known,
-   * and above it otherwise. What was handed out may end elsewhere, because other brokers append as well.
+   * Returns a boundary offset for each message shard. This broker's completed appends are below it, and its pending
+   * appends will be at or above it. The boundary may differ from the dispatched end, because peers append too.
    */
   settledEnds(): number[] {
     const { log } = this;
@@ -526,35 +533,39 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return ends.map((end, shard) => (log.isBusy(shard) ? log.endOf(shard) : Math.max(log.endOf(shard), end)));
   }
 
-  /** Ends reading the log; messages that were appended are still settled. */
+  /** Stops following the log. Messages that were already appended are still settled. */
   close(): void {
     this.#follower.close();
   }
 }
 
 /**
- * The place where sessions read the message. A message of QoS 0 may lie in a stream, and comes to them without that.
+ * Returns the position at which sessions read the message. A QoS 0 message is always delivered directly, even if a
+ * stream stores it.
  */
 function readAt({ message, at }: PendingPublish): StoredAt | undefined {
   return message.qos === 0 ? undefined : at;
 }
 
-/** A packet that its client may send again to another broker, which finds its message in the log. */
+/**
+ * Returns the deduplication id of a packet that its client may resend to another broker, which then finds the message
+ * in the log.
+ */
 function repeatableAs({ at, qos, session }: PendingPublish): string | undefined {
   return at !== undefined && qos === 2 && session?.lifetime === 'durable' ? idOfPlace(at) : undefined;
 }
 
 /**
- * A retained message that its client sends again when it could not be retained: it must be known then, or those who are
- * connected get it a second time.
+ * Returns whether the message must be stored only for deduplication. If retaining fails, the client resends the packet,
+ * and connected subscribers would otherwise receive it twice.
  */
 function mustBeKnown({ message, session }: PendingPublish): boolean {
   return message.retain && message.qos === 2 && session?.lifetime === 'durable';
 }
 
 /**
- * Whether the message follows a refused one of this client, which may not have heard of the refusal. A message of QoS 0
- * is never refused for that: nothing is promised of it, and the client does not send it again.
+ * Rejects the message and returns true if it follows a rejected message whose failure the client may not have seen yet.
+ * QoS 0 messages are exempt, because they have no delivery guarantee and are not resent.
  */
 function isRefusedToo(publication: PendingPublish): boolean {
   const { packetId, acks } = publication;
@@ -563,14 +574,16 @@ function isRefusedToo(publication: PendingPublish): boolean {
   return true;
 }
 
-/** Settles a message of QoS 0, which needs no answer. */
+/** No-op callback for QoS 0 messages, which are not acknowledged. */
 const nobodyWaits = () => {};
 const UNSTORED = { at: undefined } as const;
 
-/** A QoS 2 packet whose message lies nowhere. */
+/** The state of a QoS 2 packet whose message was not stored. */
 const RECEIVED = { kind: 'received', at: undefined } as const;
 
-/** The time is asked for when it matters: a message that is neither stored nor expires needs none. */
+/**
+ * Creates the message for a packet. Reads the clock only if the message expires; stored messages are timestamped later.
+ */
 export function messageOf(link: LinkToClient, packet: PublishPacket, clock: Clock): OutgoingMessage {
   const { topicName, payload, qos, retain, properties } = packet;
   const seconds = properties?.messageExpiryInterval;

@@ -1,5 +1,4 @@
-// Reports which sessions would get a message, and which would not and why. It decides as the dispatcher does, and sends
-// nothing.
+// Performs a dry run of the dispatcher: reports which sessions would receive a message, and why the others would not.
 
 import type { GroupMember } from '../delivery/group-member.js';
 import { lowerQoS } from '../delivery/lower-qos.js';
@@ -9,27 +8,27 @@ import type { SharedGroup } from '../routing/shared-group.js';
 import type { Session } from '../session/session.js';
 import type { SessionMatch } from '../session/session-index.js';
 
-/** The parts of a message that decide about its receivers. */
+/** The message fields that determine its receivers. */
 export interface AskedMessage {
   readonly topicName: string;
   readonly qos: QoS;
   readonly payloadBytes: number;
-  /** Empty for a message that no client publishes. */
+  /** Empty if the message is not from a client. */
   readonly publisherId: string;
 }
 
 /**
- * `got`: it is sent now. `away` and `behind`: it waits. Everything else: the client does not get it.
+ * The outcome for one receiver. `got`: sent immediately. `behind` and `away`: queued. All other values: not delivered.
  *
- *   behind      the client has not acknowledged what it was sent before
- *   away        the client is not connected, and its session lives
- *   not kept    the client is not connected, and nothing waits at QoS 0
- *   slow        the client does not read from its socket, and its queue for QoS 0 is full
- *   queue full  as much waits for the client as may
- *   too large   the client has said that it takes no packet so large
- *   no local    the client has published the message itself, and asked not to get such
- *   revoked     the client has lost the right to read the topic
- *   nobody      no member of the shared subscription is there
+ *   behind      the client has not acknowledged earlier messages
+ *   away        the client is offline and has a persistent session
+ *   not kept    the client is offline, and QoS 0 messages are not queued
+ *   slow        the client is not reading from its socket, and its QoS 0 queue is full
+ *   queue full  the client's queue has reached its limit
+ *   too large   the packet exceeds the client's Maximum Packet Size
+ *   no local    the client published the message and subscribed with No Local
+ *   revoked     the client is no longer authorized to read the topic
+ *   nobody      no member of the shared subscription is connected
  */
 export type Fate =
   | 'got'
@@ -44,25 +43,25 @@ export type Fate =
   | 'nobody';
 
 export interface ReceiverReport {
-  /** The client id; of a shared subscription that of the first member, if there is one. */
+  /** The client id. For a shared subscription, the id of one member, if there is any. */
   readonly clientId: string;
   readonly fate: Fate;
-  /** Messages that wait for it already. */
+  /** Number of messages already queued for the receiver. */
   readonly waiting: number;
-  /** The share group of the receiver: one of this many members gets the message. */
+  /** The receiver's share group. One of its members receives the message. */
   readonly group: { readonly name: string; readonly members: number } | undefined;
 }
 
-/** A subscription that more than these have is looked at as far as they go: those who are here come first. */
+/** Maximum number of subscribers to inspect. Connected subscribers are inspected first. */
 const LOOKED_AT_MAX = 10_000;
 
 export interface ReceiversReport {
   readonly receivers: readonly ReceiverReport[];
-  /** How many receivers were not looked at. */
+  /** Number of receivers that were not inspected. */
   readonly more: number;
 }
 
-/** `groups`: those whose messages are handed out here. */
+/** Reports the receivers of a message. `groups` are the share groups for which this broker dispatches. */
 export function reportReceivers(
   message: AskedMessage,
   match: SessionMatch,
@@ -81,12 +80,15 @@ export function reportReceivers(
   return { receivers: [...receivers, ...groups.map(groupReport)], more: isMany ? all - found.length : 0 };
 }
 
-/** All receivers, also those that are away: where there are many, a match lists only those that are here. */
+/** Returns all receivers, including offline sessions. A match with many receivers lists only the connected ones. */
 function allReceivers(match: SessionMatch): readonly Receiver<Session>[] {
   return mergeReceivers(match.subscribers.map((subscribers) => Array.from(subscribers.values(), receiverOf)));
 }
 
-/** The least that a PUBLISH of MQTT 5 has beside topic and payload: only those clients set a maximum. */
+/**
+ * Minimum overhead of an MQTT 5 PUBLISH in addition to topic and payload. Only MQTT 5 clients set a maximum packet
+ * size.
+ */
 const HEAD_BYTES = 5;
 
 export function fateOf(message: AskedMessage, receiver: Receiver<Session>): Fate {
@@ -95,7 +97,7 @@ export function fateOf(message: AskedMessage, receiver: Receiver<Session>): Fate
   if (terms === undefined) return 'no local';
   const port = session.openPort;
   if (port?.mayRead?.(message.topicName) === false) return 'revoked';
-  const packetBytes = message.payloadBytes + message.topicName.length + HEAD_BYTES; // it may be a few bytes more
+  const packetBytes = message.payloadBytes + message.topicName.length + HEAD_BYTES; // a lower bound
   if (port !== undefined && packetBytes > port.maximumPacketSize) return 'too large';
   if (lowerQoS(message.qos, terms.qos) === 0) {
     if (port === undefined) return 'not kept';
@@ -120,10 +122,10 @@ function groupReport({ group, filter, members }: SharedGroup<GroupMember>): Rece
   };
 }
 
-/** Receivers that are named; more are counted. */
+/** Maximum number of receivers listed by name. The rest are only counted. */
 const NAMED_MAX = 10;
 
-/** Names the receivers of this broker, and the other nodes whose brokers give the message to clients of theirs. */
+/** Formats the local receivers, and the other nodes to which the message is forwarded. */
 export function receiversInWords({ receivers, more }: ReceiversReport, otherNodes: readonly number[]): string {
   const nodes = otherNodes.map((node) => `clients of node ${node}`);
   if (receivers.length + nodes.length === 0) return 'nobody has subscribed to it';

@@ -1,8 +1,8 @@
-// A packet of QoS 2 that its client sends again: its message is not published a second time. [MQTT-4.3.3-10]
+// Handles a retransmitted QoS 2 packet without publishing its message a second time. [MQTT-4.3.3-10]
 //
-// Where it is `restored` it is not known whether its message was retained (retained-duplicate.ts), nor whether the broker
-// that stored it has told the others before it ended: both are done again before it is answered. When that fails the
-// client is disconnected.
+// For a `restored` packet, it is unknown whether the message was retained (retained-duplicate.ts) and whether the
+// broker that stored it forwarded it before stopping. Both steps are repeated before the acknowledgement. If either
+// fails, the client is disconnected.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -32,14 +32,14 @@ export class RepeatedPublish {
     this.#deps = deps;
   }
 
-  /** `known`: what became of the packet when it came first. */
+  /** Handles a retransmission. `known` is the state left by the first transmission. */
   receive(link: LinkToClient, packet: PublishPacket, known: IncomingPacket): void {
     assert(packet.qos === 2, 'only a packet of QoS 2 is known');
     const isPutBack = this.#putBack(link, packet);
     if (known.kind === 'storing') {
       if (isPutBack !== undefined && known.ack instanceof PendingPublish)
         this.#deps.path.settlement.waitFor(known.ack, isPutBack);
-      return; // its answer is due already
+      return; // its acknowledgement is already pending
     }
     const steps: Promise<unknown>[] = isPutBack === undefined ? [] : [isPutBack];
     if (known.kind === 'restored' && isOfMessages(known.at))
@@ -64,7 +64,7 @@ export class RepeatedPublish {
     );
   }
 
-  /** Does what may have been left undone when the packet came first. */
+  /** Completes the steps that the first transmission may have left unfinished. */
   #finish(
     link: LinkToClient,
     packet: PublishPacket,
@@ -77,9 +77,9 @@ export class RepeatedPublish {
   }
 
   /**
-   * Retains a repeated message again. A client repeats its packets in their first order [MQTT-4.6.0-1]. So if the topic
-   * now has a message from an earlier repetition of this client, that message is older; it lies behind this one only
-   * because it was not stored at first. Undefined when nothing has to be done.
+   * Retains a retransmitted message again if the topic's current message is from an earlier retransmission by the same
+   * client. Clients retransmit in the original order [MQTT-4.6.0-1], so that message is older. It was stored later only
+   * because its first attempt was not stored. Returns undefined if nothing needs to be done.
    */
   #putBack(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
     const { retained } = this.#deps;
@@ -104,8 +104,8 @@ export class RepeatedPublish {
 }
 
 /**
- * Whether the message lies in a message shard. A delayed message is retained when it is due, and a message that went
- * from storage long ago is done.
+ * Returns whether the message is in a message shard. Other messages need no action: a delayed message is retained when
+ * it is due, and a message that has long been deleted is complete.
  */
 function isOfMessages({ shard }: StoredAt): boolean {
   return shard !== DELAYED_SHARD && shard !== NOWHERE.shard;

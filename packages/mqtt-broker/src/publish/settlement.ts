@@ -1,11 +1,13 @@
-// Answers a message that could not be answered at once: when all that it waits for is over, and once.
+// Acknowledges a pending publish exactly once, after all its dependencies have completed.
 //
 // Invariants:
-//   - Code that begins a wait ends it, whatever comes of it. A message is not answered while one of its waits is open.
-//   - When keeping the message failed nothing was promised: MQTT 5 gets a reason code, MQTT 3 is closed without an ack.
-//   - A QoS 2 packet of a durable session whose message is stored, or may be, is never refused, whatever else failed:
-//     PUBREC would free its packet id (MQTT5 §4.3.3), and a start would take the next packet of that id for a
-//     repetition. The client is disconnected instead, and sends it again.
+//   - Every begin() is matched by an end(), on success and on failure. A message is not acknowledged while a wait is
+//     open.
+//   - If storing failed, an MQTT 5 client gets an error reason code and an MQTT 3 client is disconnected without an
+//     acknowledgement.
+//   - A QoS 2 packet of a persistent session is never rejected if its message is or may be stored. A negative PUBREC
+//     would free the packet id (MQTT5 §4.3.3), and after a restart the broker would mistake the next packet with that
+//     id for a retransmission. Instead, the client is disconnected and resends the packet.
 
 import { assert } from '@robustmq/stdx/assert';
 import { idOfPlace, type OnceMessages } from '../cluster/once-messages.js';
@@ -19,13 +21,13 @@ export class Settlement {
   readonly #once: OnceMessages;
   readonly #waits: AckWaits;
 
-  /** `once`: what those have who do not read the log. */
+  /** `once` tracks the messages that were delivered directly rather than through the log. */
   constructor(once: OnceMessages, waits: AckWaits) {
     this.#once = once;
     this.#waits = waits;
   }
 
-  /** Has the message wait for one thing more, until end(). */
+  /** Adds a wait, which end() completes. */
   begin(publication: PendingPublish): void {
     assert(publication.answer === undefined, 'what was answered waits for nothing more');
     publication.waits++;
@@ -37,7 +39,7 @@ export class Settlement {
     if (publication.waits === 0) this.#answer(publication);
   }
 
-  /** Has the answer wait until `isKept` resolves. */
+  /** Delays the acknowledgement until `isKept` settles. */
   waitFor(publication: PendingPublish, isKept: Promise<void>): void {
     this.begin(publication);
     isKept.then(
@@ -52,12 +54,12 @@ export class Settlement {
   #answer(publication: PendingPublish): void {
     const { failure, waiter, acks, packetId, message } = publication;
     this.#waits.ended(publication);
-    if (failure !== undefined) publication.answer = reasonOfFailure(failure); // the publisher is told
-    publication.answer ??= ReasonCode.success; // everything that had to be kept is
+    if (failure !== undefined) publication.answer = reasonOfFailure(failure); // reported to the publisher
+    publication.answer ??= ReasonCode.success; // all required writes succeeded
     assert(failure === undefined || isFailure(publication.answer), 'a message that was not kept is not acknowledged');
     const next = message.qos === 2 ? settleIncoming(publication) : 'answer';
     const mayComeAgain = next === 'repeat' || (message.qos === 2 && publication.reached === 'some');
-    // it went out here
+    // The message was already delivered on this broker.
     if (mayComeAgain && publication.at !== undefined) this.#once.remember(idOfPlace(publication.at));
     if (failure !== undefined) waiter?.reject(failure);
     else waiter?.resolve();
@@ -71,7 +73,10 @@ export class Settlement {
   }
 }
 
-/** `repeat`: the packet is not answered, so that the client sends it again. */
+/**
+ * Updates the session's inbound QoS 2 state. Returns `repeat` if the packet must stay unacknowledged so that the client
+ * resends it.
+ */
 function settleIncoming(publication: PendingPublish): 'answer' | 'repeat' {
   const { session, packetId, answer, at, reached, failure } = publication;
   if (session === undefined) return 'answer';
@@ -88,6 +93,6 @@ function settleIncoming(publication: PendingPublish): 'answer' | 'repeat' {
     session.incoming.set(packetId, { kind: 'restored', at });
     return 'repeat';
   }
-  session.incoming.take(packetId); // a PUBREC that refuses ends it, and so does a close, since nothing was kept
-  return isDurable && mayBeDone(failure) ? 'repeat' : 'answer'; // a start will know whether it was stored
+  session.incoming.take(packetId); // nothing was stored; a negative PUBREC or a close ends the flow
+  return isDurable && mayBeDone(failure) ? 'repeat' : 'answer'; // a restart finds out if it was stored
 }

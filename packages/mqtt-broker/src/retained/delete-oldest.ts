@@ -1,4 +1,7 @@
-/** Removes what was put into a Map first: a key that is put again keeps its place, unless it was deleted before. */
+/**
+ * Deletes the oldest entry of a Map. Setting an existing key does not change its position, unless the key is deleted
+ * first.
+ */
 export function deleteOldest(known: Map<string, unknown>): void {
   for (const oldest of known.keys()) {
     known.delete(oldest);

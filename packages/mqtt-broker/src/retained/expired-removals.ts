@@ -1,41 +1,39 @@
-// Topics whose retained message has expired, until their removal is kept.
+// Tracks topics whose retained message has expired, until their tombstones are stored.
 //
-// Where other brokers retain messages as well, removals are appended only if the shard ends at the place that the
-// mirror has reached: they would remove what somebody has retained behind it. Where others were faster, removals are
-// tried again when the mirror has come further.
+// If peers also write retained messages, tombstones are appended only if the log end equals the offset that the
+// in-memory mirror has reached. Otherwise a tombstone could delete a newer message. After a conflict, the append is
+// retried when the mirror has advanced.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 
 export interface ExpiredRemoval {
   readonly topicName: string;
-  /** When the lifetime of the message was over. */
+  /** The time at which the message expired. */
   readonly removedAtMs: number;
 }
 
 export interface ExpiredRemovalsDeps {
   readonly clock: Clock;
-  /** The offset below which the mirror has everything. */
+  /** Returns the offset up to which the mirror is complete. */
   readonly mirroredTo: () => number;
-  /** Appends only if the shard ends at `end`, where the mirror ends. Errors: StorageError. */
+  /** Appends only if the log end equals `end`. Errors: StorageError. */
   readonly append: (removals: readonly ExpiredRemoval[], end: number) => Promise<'stored' | 'overtaken'>;
 }
 
 const TOPICS_MAX = 65_536;
-/** Removals in one append: as many as one portion of a sweep finds. */
+/** Maximum tombstones per append. Equals the batch size of the expiry sweep. */
 const TOGETHER_MAX = 1024;
-/**
- * Attempts before a pause. While other brokers retain all the time, each attempt costs an append that may keep nothing.
- */
+/** Attempts before backing off. While peers write continuously, each attempt costs an append that may store nothing. */
 const TRIES_IN_A_ROW = 8;
 const REST_MS = 1_000;
 
 export class ExpiredRemovals {
   readonly #deps: ExpiredRemovalsDeps;
-  /** Topics with the times of their removals, the oldest note first. */
+  /** Removal times by topic, oldest entry first. */
   readonly #topics = new Map<string, number>();
   #state: 'idle' | 'appending' | 'closed' = 'idle';
-  /** The mirror has to come so far before the next attempt. */
+  /** The offset that the mirror must reach before the next attempt. */
   #from = 0;
   #triesLeft = TRIES_IN_A_ROW;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
@@ -53,17 +51,17 @@ export class ExpiredRemovals {
     this.#topics.set(topicName, removedAtMs);
   }
 
-  /** The topic was changed behind the message that has expired. */
+  /** Cancels the removal, because the topic has changed since its message expired. */
   forget(topicName: string): void {
     this.#topics.delete(topicName);
   }
 
-  /** Appends nothing more: expired messages stay in the shard, and the next start finds them. */
+  /** Stops appending. Expired messages remain in the shard and are found at the next startup. */
   close(): void {
     this.#state = 'closed';
   }
 
-  /** Appends removals, if there are any. To be called when topics were noted, and when the mirror has come further. */
+  /** Appends the pending tombstones. Call after note() and whenever the mirror advances. */
   write(): void {
     const { clock, mirroredTo, append } = this.#deps;
     const end = mirroredTo();
@@ -81,7 +79,7 @@ export class ExpiredRemovals {
       .then((outcome) => this.#onOutcome(outcome, { end, count: removals.length }));
   }
 
-  /** Called with the outcome of an append of removals. Stored removals are dropped here when the mirror has them. */
+  /** Handles the outcome of an append. Stored tombstones are dropped from #topics when the mirror applies them. */
   #onOutcome(
     outcome: 'stored' | 'overtaken' | 'failed',
     { end, count }: { readonly end: number; readonly count: number },
@@ -93,8 +91,8 @@ export class ExpiredRemovals {
     this.#triesLeft = outcome === 'stored' ? TRIES_IN_A_ROW : this.#triesLeft - 1;
     if (outcome === 'failed' || this.#triesLeft === 0) {
       this.#triesLeft = TRIES_IN_A_ROW;
-      this.#restsUntilMs = this.#deps.clock.now() + REST_MS; // then with the next that is retained, or expires
+      this.#restsUntilMs = this.#deps.clock.now() + REST_MS; // retried at the next write or expiry
     }
-    this.write(); // the mirror may have come further meanwhile
+    this.write(); // the mirror may have advanced meanwhile
   }
 }

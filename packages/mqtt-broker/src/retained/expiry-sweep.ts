@@ -1,32 +1,32 @@
-// Finds retained messages that have expired where no subscriber comes to them.
+// Periodically scans for expired retained messages that no subscriber reads.
 //
-// All topics are gone through slowly, a portion at a time: to know of each message when it expires would cost memory
-// for every one that is replaced before.
+// The scan visits all topics slowly, in batches. An expiry index would instead cost memory for every message that is
+// replaced before it expires.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { StoredMessage } from '../log/stored-message.js';
 import type { RetainedTrie } from './retained-trie.js';
 
-/** Topics looked at in one portion: less than a millisecond. A million topics take some minutes. */
+/** Topics per batch, which takes less than a millisecond. A scan of a million topics takes a few minutes. */
 const PORTION = { valuesMax: 1024, visitsMax: 1024 } as const;
 const PORTION_EVERY_MS = 50;
-/** Pause between two passes, unless there is no room. */
+/** Pause between scans. It is cut short if the store is full. */
 const REST_MS = 60_000;
 
 export interface ExpiredSweepDeps {
   readonly clock: Clock;
   readonly trie: RetainedTrie<Buffer>;
-  /** Infinite for a message that never expires. */
+  /** Returns the expiry time, or Infinity if the message never expires. */
   readonly expiryOf: (message: StoredMessage) => number;
   readonly onExpired: (expired: readonly StoredMessage[]) => void;
 }
 
-/** Runs while a message is retained that expires. */
+/** Runs as long as any retained message has an expiry time. */
 export class ExpiredSweep {
   readonly #deps: ExpiredSweepDeps;
   #state: 'idle' | 'resting' | 'under way' | 'closed' = 'idle';
-  /** Whether a message was met, or has come, since the pass began that will expire. */
+  /** Whether a message that will expire was found or added since the scan started. */
   #isNeeded = false;
   #timer: Timer | undefined;
 
@@ -34,13 +34,13 @@ export class ExpiredSweep {
     this.#deps = deps;
   }
 
-  /** A message is retained that will expire. */
+  /** Called when a message with an expiry time is retained. */
   expect(): void {
     this.#isNeeded = true;
     if (this.#state === 'idle') this.#rest();
   }
 
-  /** Begins the next pass now, because there is no room for another message. */
+  /** Starts the next scan now, because the store is full. */
   hurry(): void {
     if (this.#state === 'resting') this.#begin();
   }

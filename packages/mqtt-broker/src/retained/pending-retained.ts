@@ -1,18 +1,19 @@
-// Retained messages that a durable session is owed because of a new subscription.
+// Tracks the retained messages that are pending for a new subscription of a persistent session.
 //
-//   - From SUBACK on the record of the subscription says that they are owed, until all were sent and acknowledged. A
-//     start that finds it so sends them again: the client has no reason to subscribe once more, and would miss the
-//     rest. Some may come twice.
-//   - Only what was sent is ever paid: another SUBSCRIBE may be on its way meanwhile.
+//   - From SUBACK until all those messages are sent and acknowledged, the subscription record is marked `owed`. After a
+//     restart, the messages of marked subscriptions are resent, because the client has no reason to subscribe again and
+//     would miss the rest. This may cause duplicates.
+//   - The mark is cleared only for subscriptions whose messages were sent, because another SUBSCRIBE may be in
+//     progress.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { HeldSubscription, Session } from '../session/session.js';
 
 export class OwedRetained {
   readonly #logger: Logger;
-  /** Read from storage, and not connected since. */
+  /** Sessions that were loaded from storage and have not connected since. */
   readonly #restored = new WeakSet<Session>();
-  /** Subscriptions whose messages were all sent, and perhaps not all acknowledged. */
+  /** Subscriptions whose retained messages were all sent, but may not all be acknowledged. */
   readonly #sent = new WeakMap<Session, HeldSubscription[]>();
 
   constructor(logger: Logger) {
@@ -30,18 +31,20 @@ export class OwedRetained {
     if (owed(session).length > 0) this.#restored.add(session);
   }
 
-  /** The client is here: returns the subscriptions whose messages are to be sent again. */
+  /** Called when the client connects. Returns the subscriptions whose retained messages must be resent. */
   started(session: Session): readonly HeldSubscription[] {
     return this.#restored.delete(session) ? owed(session) : [];
   }
 
-  /** A retained message was acknowledged, or none is left to send: writes down what is owed no more. */
+  /**
+   * Clears the mark of completed subscriptions. Called when a retained message is acknowledged or the last one is sent.
+   */
   settle(session: Session): void {
     const sent = this.#sent.get(session);
     const { durable, subscriptions } = session;
     if (sent === undefined || durable === undefined || durable.hasRetained) return;
     this.#sent.delete(session);
-    // others have ended, or were made anew
+    // Skip subscriptions that were removed or replaced.
     const paid = sent.filter(({ record }) => subscriptions.get(record.topicFilter)?.record === record);
     for (const { record, target } of paid) session.hold({ record: { ...record, retained: undefined }, target });
     if (paid.length > 0) void session.note(this.#logger, 'subscriptions');

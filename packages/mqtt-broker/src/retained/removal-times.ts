@@ -1,18 +1,18 @@
-// Remembers when the retained message of a topic was removed.
+// Tracks when the retained message of a topic was removed.
 //
-// The record of a removal has no payload that could say it, and its time in storage is later than that of a message
-// that was published right behind the removal: so a tag says it.
+// The removal time is stored in a tag of the tombstone, which has no payload. The storage timestamp is unsuitable,
+// because it can be later than the publish time of a message that immediately follows the removal.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredRecord } from '@robustmq/storage-adapter';
 import type { KeyedAppend } from '../log/mirrored-shard.js';
 import { deleteOldest } from './delete-oldest.js';
 
-/** Enough for the clients that come back with a packet of before; each costs little more than its topic name. */
+/** Enough for clients that reconnect and resend an earlier packet. An entry costs little more than its topic name. */
 const REMOVALS_KNOWN = 4096;
 const TAG = 'removed-at:';
 
-/** Removal times by topic. The oldest are forgotten. */
+/** Removal times by topic. The oldest entries are evicted. */
 export class RemovalTimes {
   readonly #times = new Map<string, number>();
 
@@ -25,7 +25,7 @@ export class RemovalTimes {
   }
 
   note(topicName: string, atMs: number): void {
-    this.#times.delete(topicName); // to the back
+    this.#times.delete(topicName); // moves the entry to the end
     this.#times.set(topicName, atMs);
     if (this.#times.size <= REMOVALS_KNOWN) return;
     deleteOldest(this.#times);
@@ -37,7 +37,9 @@ export function removalRecord(topicName: string, atMs: number): KeyedAppend {
   return { key: topicName, tags: [`${TAG}${atMs}`], payload: Buffer.alloc(0) };
 }
 
-/** Older versions wrote no tag. */
+/**
+ * Returns the removal time of a tombstone. Falls back to the storage timestamp, because earlier versions wrote no tag.
+ */
 export function timeOfRemoval({ tags, timestampMs }: StoredRecord): number {
   const tag = tags.find((one) => one.startsWith(TAG));
   const atMs = tag === undefined ? Number.NaN : Number(tag.slice(TAG.length));

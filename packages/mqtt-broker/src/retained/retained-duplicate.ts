@@ -1,9 +1,8 @@
-// A retained QoS 2 packet that is sent again, and whose message is known to be stored: whether it was retained too is
-// not.
+// Handles a retransmitted QoS 2 packet with RETAIN whose message is stored, but may not have been retained.
 //
-//   - It is retained before it is answered (publish-path.ts).
-//   - An older state is never put over a newer one: what another client retained on the topic meanwhile stays, and so
-//     does its removal.
+//   - The message is retained before it is acknowledged (publish-path.ts).
+//   - The message never overwrites newer state. If another client has since replaced or removed the topic's retained
+//     message, that change remains.
 
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { StoredAt } from '../log/stored-at.js';
@@ -16,14 +15,15 @@ export interface RetainedAgainDeps {
   readonly storage: ShardStorage;
 }
 
-/** Resolves when the packet may be answered. Errors: StorageError. */
+/** Resolves when the packet may be acknowledged. Errors: StorageError. */
 export async function retainAgain(
   { retained, storage }: RetainedAgainDeps,
   repeated: Message,
   at: StoredAt & { readonly id: ShardId },
 ): Promise<void> {
   const stored = await readStored(storage, at);
-  // Older versions noted no time: of one that went from storage then, whatever its topic has is taken for newer.
+  // Earlier versions recorded no publish time. If the message was also deleted from storage, the topic's current state
+  // is treated as newer.
   await retained.keepOlder(stored ?? repeated, stored?.publishedAtMs ?? at.publishedAtMs ?? 0);
 }
 
@@ -32,7 +32,7 @@ async function readStored(
   { id, offset }: { readonly id: ShardId; readonly offset: number },
 ): Promise<StoredMessage | undefined> {
   try {
-    const from = offset as Offset; // places come from offsets
+    const from = offset as Offset; // positions hold valid offsets
     const [record] = (await storage.read(id, { from, maxRecords: 1, maxBytes: 1 })).records;
     return record?.offset === offset ? new StoredMessage(record.payload) : undefined;
   } catch (error) {

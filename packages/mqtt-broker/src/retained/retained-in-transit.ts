@@ -1,5 +1,5 @@
-// Retained messages of other brokers that subscribers here have, and the mirror of what is retained has not: until then
-// it shows what their topics had before.
+// Tracks retained messages from peers that local subscribers have received, but that the in-memory mirror has not
+// applied yet. Until then, the mirror holds the topic's previous message.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Message } from '../protocol/message.js';
@@ -7,22 +7,25 @@ import { deleteOldest } from './delete-oldest.js';
 
 interface Coming {
   readonly publishedAtMs: number;
-  /** When the change was noted, by the clock of this process. */
+  /** The time at which the change was recorded, on the monotonic clock. */
   readonly notedMs: number;
 }
 
-/** Some hundred times what an append takes. A change that has not come by then was refused, or its broker has died. */
+/**
+ * Several hundred times the append latency. A change that has not arrived by then was rejected, or its broker has
+ * failed.
+ */
 const COMES_WITHIN_MS = 5_000;
-/** As many changes as a thousand brokers retain in a millisecond. The oldest are forgotten. */
+/** Covers one millisecond of changes from a thousand brokers. The oldest entries are evicted. */
 const TOPICS_MAX = 65_536;
 
 export class ComingRetained {
   readonly #clock: Clock;
   readonly #changedAtMs: (topicName: string) => number | undefined;
-  /** By topic name, the oldest note first. */
+  /** By topic name, oldest entry first. */
   readonly #topics = new Map<string, Coming>();
 
-  /** `changedAtMs`: when the last change of a topic that is in the mirror was published. */
+  /** `changedAtMs` returns the publish time of a topic's last change in the mirror. */
   constructor(clock: Clock, changedAtMs: (topicName: string) => number | undefined) {
     this.#clock = clock;
     this.#changedAtMs = changedAtMs;
@@ -30,17 +33,17 @@ export class ComingRetained {
 
   note({ topicName, publishedAtMs }: Pick<Message, 'topicName' | 'publishedAtMs'>): void {
     this.#topics.delete(topicName);
-    if (this.#changedAtMs(topicName) === publishedAtMs) return; // its record was faster
+    if (this.#changedAtMs(topicName) === publishedAtMs) return; // already in the mirror
     this.#topics.set(topicName, { publishedAtMs, notedMs: this.#clock.now() });
     if (this.#topics.size > TOPICS_MAX) deleteOldest(this.#topics);
   }
 
-  /** Called when the mirror has a change of the topic: drops the note where that is what was awaited. */
+  /** Called when the mirror applies a change of the topic. Drops the entry if it is the awaited change. */
   onChange(topicName: string): void {
     this.has(topicName);
   }
 
-  /** Whether a change of the topic is still to come. */
+  /** Returns whether a change of the topic is still in transit. */
   has(topicName: string): boolean {
     const coming = this.#topics.get(topicName);
     if (coming === undefined) return false;
@@ -51,8 +54,8 @@ export class ComingRetained {
   }
 
   /**
-   * Drops all notes from before `nowMs`, by the clock of this process: the mirror has these changes by now, or later
-   * ones of the shard.
+   * Drops all entries recorded before `nowMs` (monotonic clock), because the mirror now has those changes or later
+   * ones.
    */
   forgetBefore(nowMs: number): void {
     for (const { notedMs } of this.#topics.values()) {

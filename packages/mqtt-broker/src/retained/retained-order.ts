@@ -1,5 +1,5 @@
-// Finds the first retained topics in their order, without a look at all others: names are sorted level by level, and of
-// a branch with many names only as many as are needed.
+// Lists the first retained topics in sorted order without visiting the whole trie. Names are sorted level by level, and
+// a node with many children is sorted only as far as needed.
 
 import { at } from '@robustmq/stdx/at';
 import type { SharedPortions } from '@robustmq/stdx/portioned-loop';
@@ -7,33 +7,33 @@ import { Foremost } from '../diagnostics/foremost.js';
 import { MULTI, type RetainedNode, SINGLE } from './retained-trie.js';
 
 export interface FirstTopicsQuery<Value> {
-  /** Valid, as protocol/topic-filter.ts has it. */
+  /** A valid filter (protocol/topic-filter.ts). */
   readonly filter: string;
-  /** The topic behind which the list begins. */
+  /** The list starts after this topic. */
   readonly after: string | undefined;
   readonly limit: number;
-  /** Other topics are passed over. */
+  /** Topics for which this returns false are skipped. */
   readonly isWanted: (value: Value) => boolean;
 }
 
-/** A node whose children are gone through in their order. */
+/** A node whose children are being visited in sorted order. */
 interface Branch<Value> {
   readonly node: RetainedNode<Value>;
-  /** How many levels its name has. */
+  /** Number of levels in the node's topic name. */
   readonly level: number;
-  /** The place in the filter that its children have to match. */
+  /** Index of the filter level that the children must match. */
   readonly depth: number;
-  /** Children before this name are passed over; one with this very name is where the list begins. */
+  /** Children that sort before this name are skipped. The list starts within the child that has this name. */
   readonly from: string | undefined;
-  /** The next children, in their order. */
+  /** The current batch of sorted children. */
   sorted: readonly RetainedNode<Value>[];
   next: number;
-  /** How many are sorted at a time. */
+  /** Number of children to sort in the next batch. */
   portion: number;
   state: 'more' | 'all sorted';
 }
 
-/** Names that are sorted at first, for a list of any length; later ones are eight times as many each time. */
+/** Minimum size of the first sorted batch, and the growth factor for later batches. */
 const PORTION = { least: 64, grows: 8 } as const;
 const byLevel = (one: { readonly level: string }, other: { readonly level: string }): number =>
   one.level < other.level ? -1 : 1;
@@ -61,8 +61,8 @@ export async function firstTopics<Value>(
     const depth = levels[branch.depth] === MULTI ? branch.depth : branch.depth + 1;
     const wanted = levels[depth];
     const level = branch.level + 1;
-    const isBefore = node.level === branch.from; // its name is the beginning of `after`
-    const isComplete = wanted === undefined || wanted === MULTI; // `a/#` also finds `a`
+    const isBefore = node.level === branch.from; // its name is a prefix of `after`
+    const isComplete = wanted === undefined || wanted === MULTI; // `a/#` also matches `a`
     if (isComplete && !isBefore && node.value !== undefined && isWanted(node.value)) found.push(node.value);
     if (wanted !== undefined && node.hasChildren)
       branches.push(branchAt(node, { level, depth, from: isBefore ? begin?.[level] : undefined }));
@@ -70,7 +70,7 @@ export async function firstTopics<Value>(
   return found;
 }
 
-/** Finds the children that come next in their order. */
+/** Selects the next batch of children in sorted order. */
 async function sortNext<Value>(branch: Branch<Value>, wanted: string, portions: SharedPortions): Promise<void> {
   const { node, from, level, sorted, portion } = branch;
   branch.next = 0;
@@ -85,7 +85,7 @@ async function sortNext<Value>(branch: Branch<Value>, wanted: string, portions: 
   let count = 0;
   await portions.visit(node.children(), (child) => {
     if (last === undefined ? from !== undefined && child.level < from : child.level <= last) return;
-    if (level === 0 && child.level.startsWith('$')) return; // a wildcard does not match it [MQTT-4.7.2-1]
+    if (level === 0 && child.level.startsWith('$')) return; // wildcards do not match `$` [MQTT-4.7.2-1]
     count++;
     first.offer(child);
   });

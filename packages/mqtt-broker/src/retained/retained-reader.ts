@@ -1,16 +1,16 @@
-// Retained messages on their way to new subscriptions.
+// Delivers retained messages to new subscriptions.
 //
-// A wildcard may match a hundred thousand: they go in pages, and only as fast as the client's window and socket take
-// them.
+// A wildcard may match a hundred thousand messages. They are sent in pages, at the rate that the client's send window
+// and socket allow.
 //
-//   - A page that waited is checked again before it is sent: a message that was replaced meanwhile has
-//     already reached the subscriber as a live one, and must not follow it as an older state. A client that had no room
-//     may have missed the live one: it gets what the topic has now.
-//   - One whose successor is being stored waits for that: the subscriber may have the newer one. It is sent when it was
-//     not replaced after all.
-//   - A filter of a session has one reading at a time, so a session has at most as many as subscriptions.
-//   - A turn has one share of work for all readings together, however many there are: messages, bytes, nodes visited,
-//     and time for what these do not see. Who was served goes to the end of the line.
+//   - A delayed page is revalidated before it is sent. If a message was replaced meanwhile, the subscriber has received
+//     the new one live and must not receive the older one afterwards. A blocked client may have missed the live
+//     message, so it gets the topic's current message.
+//   - A message whose replacement is being stored is deferred, because the subscriber may already have the replacement.
+//     It is sent if the replacement fails.
+//   - A session has at most one read in progress per filter, so the number of reads is bounded by its subscriptions.
+//   - All reads share one budget per event-loop iteration, which limits messages, bytes, visited nodes and time.
+//     Sessions are served round-robin.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -25,23 +25,23 @@ import type { HeldSubscription, Session } from '../session/session.js';
 import type { RetainedStore } from './retained-store.js';
 import type { RetainedMatch } from './retained-trie.js';
 
-/** Nodes of the trie visited in one turn, matching or not: about a millisecond. */
+/** Trie nodes visited per event-loop iteration, whether they match or not. Takes about a millisecond. */
 const VISITS_PER_TURN = 8192;
 
-/** Topics that are visited between two looks at the clock. */
+/** Nodes visited between two clock checks. */
 const VISITS_PER_LOOK = 512;
 assert(VISITS_PER_LOOK < VISITS_PER_TURN, 'a turn looks at the time before it has done its share');
 
-/** Bytes of messages handed to outboxes in one turn; one message may exceed it. */
+/** Message bytes written to outboxes per event-loop iteration. One message may exceed the limit. */
 const BYTES_PER_TURN = 1024 * 1024;
 
-/** Time limit of a turn, whatever it has done: code that runs for the first time is thirty times as slow. */
+/** Time limit per event-loop iteration. Needed because code that is not yet optimized runs thirty times slower. */
 const TURN_MS = 2;
 
-/** Messages of one session before the next has its turn. */
+/** Messages sent to one session before the next session is served. */
 const PAGE_MESSAGES = 64;
 
-/** The work that this turn of the event loop may still do. */
+/** The remaining budget of this event-loop iteration. */
 interface Share {
   messages: number;
   bytes: number;
@@ -55,16 +55,16 @@ interface Reading {
   readonly subscription: HeldSubscription;
   readonly match: RetainedMatch<Buffer>;
   readonly terms: SubscriptionTerms;
-  /** Messages that were found and not sent yet; `at` is the index of the next one. */
+  /** The current page of matches. `at` is the index of the next message to send. */
   page: readonly Buffer[];
   at: number;
-  /** `later`: what is left is being replaced. */
+  /** `later`: all remaining messages are being replaced. */
   rest: 'more' | 'done' | 'later';
-  /** Messages that were found while a newer one was replacing them. */
+  /** Matches that were deferred because a newer message was replacing them. */
   replaced: Buffer[];
-  /** Whether the page was found in an earlier turn. */
+  /** Whether the page was read in an earlier event-loop iteration. */
   waited: 'no' | 'yes';
-  /** `missing`: its client could take nothing for a while, or was away. */
+  /** `missing`: the client was blocked or offline for a while. */
   room: 'there' | 'missing';
 }
 
@@ -80,7 +80,7 @@ export interface RetainedReaderDeps {
 export class RetainedReader {
   readonly #deps: RetainedReaderDeps;
   readonly #readings = new Map<Session, Reading[]>();
-  /** Sessions whose next page is due, who waited longest first. */
+  /** Sessions that are ready for their next page, in FIFO order. */
   readonly #due = new Set<Session>();
   #turns: 'none' | 'coming' = 'none';
 
@@ -89,7 +89,7 @@ export class RetainedReader {
     this.#deps = deps;
   }
 
-  /** Sends what is retained under the filter; SUBACK is in the outbox. */
+  /** Starts sending the retained messages that match the subscription. SUBACK must already be in the outbox. */
   begin(session: Session, subscription: HeldSubscription): void {
     const { identifier, qos } = subscription.record;
     const { filter: topicFilter } = subscription.target;
@@ -97,7 +97,7 @@ export class RetainedReader {
       topicFilter,
       subscription,
       match: this.#deps.retained.match(topicFilter),
-      // RETAIN is set on what is sent because of a subscription. [MQTT-3.3.1-8]
+      // Messages sent because of a new subscription have RETAIN set. [MQTT-3.3.1-8]
       terms: {
         qos,
         retainAsPublished: true,
@@ -112,21 +112,21 @@ export class RetainedReader {
     };
     const readings = this.#readings.get(session) ?? [];
     this.#readings.set(session, readings);
-    // Subscribed again before it was through: it begins again, once.
+    // Subscribing again during a read restarts that read.
     const before = readings.findIndex((other) => other.topicFilter === topicFilter);
     if (before >= 0) readings[before] = reading;
     else readings.push(reading);
     this.resume(session);
   }
 
-  /** Goes on with a session that has room again, or a connection. */
+  /** Resumes a session that has free capacity again or has reconnected. */
   resume(session: Session): void {
     if (this.#readings.size === 0 || !this.#readings.has(session) || this.#due.has(session)) return;
     this.#due.add(session);
     this.#next();
   }
 
-  /** The subscription is gone: what was not sent of it is not. */
+  /** Cancels the read of a subscription that was removed. */
   stop(session: Session, topicFilter: string): void {
     const readings = this.#readings.get(session)?.filter((reading) => reading.topicFilter !== topicFilter);
     if (readings === undefined) return;
@@ -157,11 +157,11 @@ export class RetainedReader {
       visits: VISITS_PER_TURN,
       endsAtMs: clock.now() + TURN_MS,
     };
-    // A session that has more to read after its turn is added again, behind the others.
+    // A session with more to read is requeued at the end.
     for (const session of this.#due) {
       this.#due.delete(session);
       if (this.#reading(session, share) === 'more') this.#due.add(session);
-      if (this.#isSpent(share)) return; // the turn has one share of work for all
+      if (this.#isSpent(share)) return; // all sessions share the budget
     }
   }
 
@@ -169,7 +169,9 @@ export class RetainedReader {
     return messages <= 0 || bytes <= 0 || visits <= 0 || this.#deps.clock.now() >= endsAtMs;
   }
 
-  /** Sends a page, or what the share allows of it; `idle` when there is no more, or resume() will be called. */
+  /**
+   * Sends one page, or as much of it as the budget allows. Returns `idle` if the session is done or waits for resume().
+   */
   #reading(session: Session, share: Share): 'more' | 'idle' {
     const readings = this.#readings.get(session);
     const reading = readings?.find(({ rest }) => rest !== 'later');
@@ -192,7 +194,7 @@ export class RetainedReader {
     if (reading.at < reading.page.length) reading.waited = 'yes';
     if (outcome === 'blocked') {
       reading.room = 'missing';
-      return 'idle'; // resume() is called when there is room
+      return 'idle'; // resume() is called when the client is unblocked
     }
     if (reading.at === reading.page.length && reading.rest === 'done') {
       if (reading.replaced.length > 0) void this.#lookLater(session, reading);
@@ -208,7 +210,7 @@ export class RetainedReader {
   async #lookLater(session: Session, reading: Reading): Promise<void> {
     reading.rest = 'later';
     if ((await this.#deps.retained.allKnown()) === 'closed') return;
-    if (this.#readings.get(session)?.includes(reading) !== true) return; // its subscription has ended
+    if (this.#readings.get(session)?.includes(reading) !== true) return; // the subscription was removed
     reading.page = reading.replaced;
     reading.at = 0;
     reading.replaced = [];
@@ -227,14 +229,14 @@ export class RetainedReader {
       }
       reading.at++;
       share.messages--;
-      if (this.#isSpent(share)) return 'through'; // after one at least: every turn comes further
+      if (this.#isSpent(share)) return 'through'; // checked last, to guarantee progress
     }
     return 'through';
   }
 
   /**
-   * The next message to send. One that was found in an earlier turn is sent if it is still retained. If the client had
-   * no room meanwhile, it gets the message that is retained now.
+   * Returns the next message to send. A match from an earlier event-loop iteration is sent only if it is still
+   * retained. If the client was blocked meanwhile, the topic's current message is sent instead.
    */
   #stillDue({ page, at: next, waited, room }: Reading): StoredMessage | undefined {
     const found = new StoredMessage(at(page, next));

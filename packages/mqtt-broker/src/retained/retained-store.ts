@@ -1,17 +1,18 @@
-// Retained messages: kept in a compacted shard by topic, found in a trie in memory that mirrors it.
+// Stores retained messages in a compacted shard keyed by topic, and serves lookups from an in-memory trie that mirrors
+// the shard.
 //
-//   mqtt/<tenant>/retained     key: topic name, payload: stored-message.ts; an empty payload removes the topic
+//   mqtt/<tenant>/retained     key: topic name, payload: stored-message.ts; an empty payload is a tombstone
 //
 // Invariants:
-//   - The trie changes when the append is kept (mirrored-shard.ts): what a subscriber gets is what a restart would
-//     bring back.
-//   - A subscriber that asks after a publish gets its outcome: settled() waits for what is under way, settledSoon() for
-//     a second.
-//   - Where other brokers retain messages, too, a subscriber waits until these brokers have kept what they were
-//     retaining when it asked, and until that is in the trie.
-//   - The messages of a topic have rising times, whatever the clocks of brokers say, where one of them may be sent again:
-//     which one is newer is known from them.
-//   - What is shown is not kept: readings of the broker, which are worth no write and mean nothing after a restart.
+//   - The trie changes only after the append is stored (mirrored-shard.ts), so subscribers see only state that survives
+//     a restart.
+//   - A subscription made after a publish sees its result. settled() waits for the pending writes; settledSoon() waits
+//     at most one second.
+//   - In a cluster, a subscriber also waits until the peers have stored their pending retained messages and the trie
+//     contains them.
+//   - If a message may be retransmitted, the timestamps of its topic increase strictly, regardless of clock skew. The
+//     timestamps then determine which message is newer.
+//   - Messages set with show() are not stored. They are broker statistics, which are meaningless after a restart.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -35,26 +36,26 @@ import { type FirstTopicsQuery, firstTopics } from './retained-order.js';
 import { sizeOf } from './retained-size.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 
-/** The longest wait of a subscriber for changes on their way: some hundred times what an append takes. */
+/** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
 const SUBSCRIBERS_WAIT_MS = 1000;
 
 interface Change {
   readonly topicName: string;
   readonly publishedAtMs: number;
   readonly qos: QoS;
-  /** Undefined removes the topic. */
+  /** Undefined removes the topic's message. */
   readonly retained: Buffer | undefined;
 }
 
 interface Keep extends Change {
   readonly resolve: (done?: Promise<void>) => void;
   readonly reject: (error: unknown) => void;
-  /** Settles with the two above. */
+  /** The promise that `resolve` and `reject` settle. */
   readonly done: Promise<void>;
   readonly onOverdue: (() => void) | undefined;
 }
 
-/** Changes of one topic that are under way. */
+/** The pending changes of one topic. */
 interface Changes {
   count: number;
   last: Keep;
@@ -70,44 +71,43 @@ export interface RetainedStoreDeps extends MirroredShardDeps {
   readonly reached: LimitReport;
 }
 
-/** Enough for the clients that come back with a packet of before; each costs little more than its topic name. */
+/** Enough for clients that reconnect and resend an earlier packet. An entry costs little more than its topic name. */
 const REPEATS_KNOWN = 4096;
-/** Times that are further ahead come from a clock that was wrong: they are not gone on with. */
+/** A timestamp further in the future than this comes from a faulty clock and is ignored. */
 const AHEAD_MS_MAX = 10_000;
 
-/** Keeps the retained messages by topic. */
 export class RetainedStore {
   readonly #deps: RetainedStoreDeps;
-  /** The bytes of stored-message.ts: what is decoded for a delivery is forgotten with it. */
+  /** Holds encoded messages (stored-message.ts). They are decoded for each delivery, and the result is not cached. */
   readonly #trie = new RetainedTrie<Buffer>();
   readonly #shard: MirroredShard<Keep>;
   readonly #sweep: ExpiredSweep;
   readonly #shown = new Set<string>();
   readonly #removals = new RemovalTimes();
   /**
-   * The client whose packet has made the last change of a topic, or is about to, where it was sent again. The oldest
-   * are forgotten.
+   * By topic, the client whose retransmitted packet caused the latest stored or pending change. The oldest entries are
+   * evicted.
    */
   readonly #repeats = new Map<string, string>();
-  /** Changes on their way to storage, by topic. */
+  /** Pending writes, by topic. */
   readonly #changes = new Map<string, Changes>();
-  /** Messages of other brokers that subscribers here have, and the trie has not. */
+  /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
   readonly #coming: ComingRetained;
   readonly #expired: ExpiredRemovals;
-  /** Resolves when the other brokers have kept what they retain now. */
+  /** Resolves when the peers have stored their pending retained messages. */
   #isKeptElsewhere = () => Promise.resolve();
   #question: Promise<void> | undefined;
   #bytes = 0;
   #state: 'open' | 'closed' = 'open';
   #nextLook: Promise<'known' | 'closed'> | undefined;
-  /** Retained messages that were not kept because of a limit. */
+  /** Number of messages that were not retained because of a limit. */
   refused = 0;
 
   private constructor(deps: RetainedStoreDeps, place: ShardDescription) {
     this.#deps = deps;
     this.#shard = new MirroredShard(deps, place, {
       recordsAre: 'retained messages',
-      unusedKey: '#fence', // it is no topic name
+      unusedKey: '#fence', // not a valid topic name
       ownRecords: 'when kept',
       mirror: {
         onRecord: (record) => this.#onRecord(record),
@@ -131,7 +131,7 @@ export class RetainedStore {
     });
   }
 
-  /** Reads the shard into the trie. Errors: StorageError. */
+  /** Loads the shard into the trie. Errors: StorageError. */
   static async open(deps: RetainedStoreDeps): Promise<RetainedStore> {
     const id = await deps.storage.createShard(`mqtt/${deps.options.tenant}/retained`, { cleanup: 'compact' });
     const store = new RetainedStore(deps, await deps.storage.describeShard(id));
@@ -139,20 +139,23 @@ export class RetainedStore {
     return store;
   }
 
-  /** From now on other brokers retain messages as well. `isKept` resolves when they have kept what they retain now. */
+  /**
+   * Starts following the changes made by peers. `isKept` resolves when the peers have stored their pending retained
+   * messages.
+   */
   follow(isKept = () => Promise.resolve()): void {
     this.#isKeptElsewhere = isKept;
     this.#shard.share();
   }
 
-  /** Ends reading changes of other brokers. */
+  /** Stops following the changes made by peers. */
   unfollow(): void {
     this.#shard.unshare();
   }
 
   /**
-   * Resolves when all that anybody has retained by now is in the trie. One question for all who ask in a turn.
-   * Errors: StorageError.
+   * Resolves when the trie contains all messages that any broker has retained so far. Calls in the same event-loop
+   * iteration share one request. Errors: StorageError.
    */
   #mirrored(): Promise<void> {
     if (!this.#shard.isShared) return Promise.resolve();
@@ -174,17 +177,20 @@ export class RetainedStore {
     return this.#trie.size - this.#shown.size;
   }
 
-  /** Bytes that all topics and messages take in memory, with their levels. */
+  /** Memory used by all retained messages and their topics, in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Changes that wait to be kept. */
+  /** The backlog of pending writes. */
   get backlog(): Backlog {
     return this.#shard.backlog;
   }
 
-  /** Whether there is room for the message. The message it replaces makes room, and a removal needs none. */
+  /**
+   * Returns whether the message fits within the limits. The message that it replaces is not counted, and a removal
+   * always fits.
+   */
   admits(message: Message): 'room' | 'full' {
     const { retainedMessagesMax, retainedBytesMax } = this.#deps.options;
     if (message.payload.length === 0) return 'room';
@@ -210,16 +216,17 @@ export class RetainedStore {
   }
 
   /**
-   * Resolves when the topic's retained message is kept, or gone for an empty payload. [MQTT-3.3.1-6] For `onOverdue`
-   * see ShardAppenderHandler.
+   * Resolves when the message is stored, or when the topic's message is removed if the payload is empty. [MQTT-3.3.1-6]
+   * For `onOverdue`, see ShardAppenderHandler.
    */
   keep(message: Message, onOverdue?: () => void): Promise<void> {
     return this.#change(changeOf(message), onOverdue);
   }
 
   /**
-   * Removes the older message of a topic when a newer one is delivered but could not be retained: the older one must
-   * not be taken for the latest. Resolves when it is gone. [MQTT-3.3.1-7] of MQTT 3.1.1, [MQTT-3.3.1-5] of MQTT 5
+   * Removes the topic's retained message when a newer message is delivered but cannot be retained, so that subscribers
+   * do not mistake the old message for the latest. Resolves when the removal is stored. [MQTT-3.3.1-7] of MQTT 3.1.1,
+   * [MQTT-3.3.1-5] of MQTT 5
    */
   removeOlder({ topicName, publishedAtMs, qos }: Pick<Message, 'topicName' | 'publishedAtMs' | 'qos'>): Promise<void> {
     if (!this.#hasOrAwaits(topicName)) return Promise.resolve();
@@ -231,9 +238,9 @@ export class RetainedStore {
   }
 
   /**
-   * The time of a message that is published now. It is later than that of the topic's last message if one of the two
-   * may be sent again (only at QoS 2), or other brokers retain messages as well. Otherwise the two may share a
-   * millisecond: the times of a busy topic would run ahead of the clock.
+   * Returns the timestamp for a message published now. It is strictly later than the topic's last timestamp if either
+   * message may be retransmitted (QoS 2) or if peers also write. Otherwise the timestamps may be equal, so that a busy
+   * topic does not run ahead of the clock.
    */
   timeOfNext({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): number {
     const nowMs = this.#deps.clock.wallTime();
@@ -251,20 +258,20 @@ export class RetainedStore {
     return timeMs;
   }
 
-  /** Notes that the message came in a packet that its client has sent again. */
+  /** Records that the message came from a retransmitted packet. */
   noteRepeat({ topicName, publisherId }: Message): void {
     this.#repeats.set(topicName, publisherId);
     if (this.#repeats.size > REPEATS_KNOWN) deleteOldest(this.#repeats);
     assert(this.#repeats.size <= REPEATS_KNOWN, 'so many repetitions are remembered');
   }
 
-  /** Whether the last change of the topic came from this client, in a packet that it had sent again. */
+  /** Returns whether the topic's last change came from a retransmitted packet of this client. */
   isRepeatOf(topicName: string, clientId: string): boolean {
     return this.#repeats.get(topicName) === clientId;
   }
 
   /**
-   * Keeps a message that may be older than the one retained on its topic. It never replaces what the topic got since
+   * Retains a message that may be older than the topic's current message. Never overwrites a change made after
    * `sinceMs`. Errors: StorageError.
    */
   async keepOlder(message: Message, sinceMs: number): Promise<void> {
@@ -273,24 +280,24 @@ export class RetainedStore {
       await this.#mirrored();
       if (this.isChangedSince(topicName, sinceMs)) return;
       if (this.#changes.has(topicName)) {
-        await this.settled(); // other clients retain on the topic: look again when that is kept
+        await this.settled(); // check again after the topic's pending writes
         continue;
       }
-      const isFull = this.admits(message) === 'full'; // counted there
+      const isFull = this.admits(message) === 'full'; // admits() counts it
       if (isFull && !this.#hasOrAwaits(topicName)) return;
       const change = isFull ? { ...changeOf(message), retained: undefined } : changeOf(message); // see removeOlder()
       if ((await this.#changeNext([change])) === 'stored') return;
     }
   }
 
-  /** Makes changes only if no broker has made one that is not in the trie. Errors: StorageError. */
+  /** Writes the changes only if the trie contains all changes made by peers. Errors: StorageError. */
   async #changeNext(changes: readonly Change[]): Promise<'stored' | 'overtaken'> {
     if (this.#shard.isShared) return await this.#shard.appendNext(changes.map(recordOf));
     await Promise.all(changes.map((change) => this.#change(change)));
     return 'stored';
   }
 
-  /** Retained while this process runs, or until an empty one is shown. */
+  /** Retains a message in memory only, until the process exits or show() is called with an empty payload. */
   show(message: Message): void {
     const { topicName } = message;
     if (message.payload.length === 0) {
@@ -298,13 +305,16 @@ export class RetainedStore {
       this.#shown.delete(topicName);
       return;
     }
-    if (!this.#shown.has(topicName)) this.#mirror(topicName, undefined); // what was kept there counts no more
+    if (!this.#shown.has(topicName)) this.#mirror(topicName, undefined); // uncount the stored message
     this.#shown.add(topicName);
     this.#mirror(topicName, encodeStoredMessage(message));
     assert(this.#shown.size <= this.#trie.size, 'what is shown is retained');
   }
 
-  /** When a retained message ends, by its own expiry or by the maximum age; infinite for never. */
+  /**
+   * Returns when a retained message expires, by its own expiry or by the maximum age. Returns Infinity if it never
+   * expires.
+   */
   expiryOf(message: StoredMessage): number {
     const { expiresAtMs = Number.POSITIVE_INFINITY } = message;
     const ageMsMax = this.#deps.options.retainedAgeSecondsMax * 1000;
@@ -312,15 +322,15 @@ export class RetainedStore {
     return Math.min(expiresAtMs, message.publishedAtMs + ageMsMax);
   }
 
-  /** Removes messages whose lifetime is over, unless others have taken their place. */
+  /** Removes expired messages, unless they have been replaced. */
   expire(...expired: readonly StoredMessage[]): void {
     for (const message of expired) {
       if (this.#expired.isFull) {
-        this.#sweep.expect(); // what is left stays retained until a later pass
+        this.#sweep.expect(); // the rest stay retained until a later scan
         break;
       }
       const removal = this.#expireOne(message);
-      // what takes its place would be removed with it
+      // A tombstone would also delete a pending replacement.
       if (removal !== undefined && !this.#changes.has(removal.topicName)) this.#expired.note(removal);
     }
     this.#expired.write();
@@ -329,7 +339,7 @@ export class RetainedStore {
   #expireOne(message: StoredMessage): ExpiredRemoval | undefined {
     const { topicName, bytes } = message;
     if (this.bytesOf(topicName) !== bytes) return undefined;
-    // the time when its lifetime was over, not when this was noticed: a message in between is newer
+    // Use the expiry time rather than the current time, because a message published in between is newer.
     const removedAtMs = Math.min(this.expiryOf(message), this.#deps.clock.wallTime());
     this.#removals.note(topicName, removedAtMs);
     this.#mirror(topicName, undefined);
@@ -338,19 +348,19 @@ export class RetainedStore {
     return { topicName, removedAtMs };
   }
 
-  /** Resolves when everything that was given to keep() before is kept or has failed. */
+  /** Resolves when all earlier calls to keep() have completed or failed. */
   settled(): Promise<void> {
     return this.#shard.settled();
   }
 
-  /** Like `settled()`, but undefined when nothing is on its way to storage. */
+  /** Like `settled()`, but returns undefined if no write is pending. */
   keeping(): Promise<void> | undefined {
     return this.#shard.isBusy ? this.settled() : undefined;
   }
 
   /**
-   * Like `settled()`, but takes a second at most: with a full disk, a subscriber gets at least the messages that are
-   * known. `some`: there may be more.
+   * Like `settled()`, but waits at most one second, so that subscribers still get the known messages when the disk is
+   * full. Resolves with `some` if messages may be missing.
    */
   async settledSoon(): Promise<'all' | 'some'> {
     if (!this.#shard.isShared && !this.#shard.isBusy) return 'all';
@@ -359,27 +369,27 @@ export class RetainedStore {
     return outcome === 'done' ? 'all' : 'some';
   }
 
-  /** Resolves when everything that is retained by now is known, however long that takes. */
+  /** Resolves when the trie contains all messages retained so far. Has no timeout. */
   allKnown(): Promise<'known' | 'closed'> {
     this.#nextLook ??= this.#look();
     return this.#nextLook;
   }
 
-  /** One look for all callers within a second. */
+  /** Performs one check for all callers within one second. */
   async #look(): Promise<'known' | 'closed'> {
     await pause(this.#deps.clock, SUBSCRIBERS_WAIT_MS);
-    this.#nextLook = undefined; // who asks from here on may ask for something newer
+    this.#nextLook = undefined; // later callers need a new check
     if (this.#state === 'closed') return 'closed';
     try {
       await this.settled();
       await this.#mirrored();
       return 'known';
     } catch {
-      return this.allKnown(); // storage is away, and its callers say so
+      return this.allKnown(); // storage is unavailable; its callers log that
     }
   }
 
-  /** Resolves when nothing is under way. This is the end: what expires from here on stays. */
+  /** Closes the store, and resolves when no write is pending. Messages that expire afterwards are not removed. */
   quiet(): Promise<void> {
     this.#state = 'closed';
     this.#sweep.close();
@@ -387,49 +397,49 @@ export class RetainedStore {
     return this.#shard.quiet();
   }
 
-  /** The bytes of what is retained on the topic: others when another message has taken its place. */
+  /** Returns the encoded retained message of the topic. The buffer identity changes when the message is replaced. */
   bytesOf(topicName: string): Buffer | undefined {
     return this.#trie.get(topicName);
   }
 
-  /** Subscribers here have a message that another broker retains. */
+  /** Records that local subscribers have received a message that a peer is retaining. */
   noteComing(message: Message): void {
     this.#coming.note(message);
   }
 
-  /** Whether subscribers may have a newer message than the one that the topic has. */
+  /** Returns whether subscribers may have received a newer message than the one in the trie. */
   isBeingReplaced(topicName: string): boolean {
     return this.#changes.has(topicName) || this.#coming.has(topicName);
   }
 
-  /** Whether the topic got another message after that time, or lost the one it had. */
+  /** Returns whether the topic's message was replaced or removed after `timeMs`. */
   isChangedSince(topicName: string, timeMs: number): boolean {
     const changedAtMs = this.changedAtMs(topicName);
     return changedAtMs !== undefined && changedAtMs > timeMs;
   }
 
-  /** When the topic got its present message, or lost its last one. */
+  /** Returns when the topic's message was last set or removed. */
   changedAtMs(topicName: string): number | undefined {
     return this.get(topicName)?.publishedAtMs ?? this.#removals.get(topicName);
   }
 
-  /** Topics whose message was removed recently; some may have one again. */
+  /** Returns the topics whose message was removed recently. Some may have a new message. */
   removedTopics(): readonly string[] {
     return this.#removals.topicNames();
   }
 
-  /** Like `changedAtMs()`, but counts changes that are still on their way to storage. */
+  /** Like `changedAtMs()`, but includes pending writes. */
   lastChangeMs(topicName: string): number | undefined {
     return this.#changes.get(topicName)?.last.publishedAtMs ?? this.changedAtMs(topicName);
   }
 
-  /** The message that is retained on the topic. */
+  /** Returns the retained message of the topic. */
   get(topicName: string): StoredMessage | undefined {
     const bytes = this.#trie.get(topicName);
     return bytes && new StoredMessage(bytes);
   }
 
-  /** Whether something matches; true as well when that takes long to find out, or something is being kept just now. */
+  /** Returns whether any message may match. Also true if a short search is inconclusive or a write is pending. */
   mayMatch(topicFilter: string): boolean {
     if (this.backlog.messages > 0) return true;
     const { values, state } = this.match(topicFilter).next({ valuesMax: 1, visitsMax: 64 });
@@ -440,22 +450,22 @@ export class RetainedStore {
     return this.#trie.match(topicFilter);
   }
 
-  /** How many topics match. A message whose lifetime is over counts until the sweep comes to it. */
+  /** Counts the matching topics. An expired message is counted until the sweep removes it. */
   count(topicFilter: string): Promise<number> {
     return this.#trie.match(topicFilter).count(this.#deps.clock);
   }
 
-  /** The messages of the first topics that match, sorted by topic, level by level. */
+  /** Returns the messages of the first matching topics, sorted level by level. */
   first(query: FirstTopicsQuery<Buffer>, portions: SharedPortions): Promise<readonly Buffer[]> {
     return firstTopics(this.#trie.root, query, portions);
   }
 
-  /** Resolves when the topic is as asked, or as a later change wanted it. */
+  /** Resolves when the change is stored, or a later change of the topic has superseded it. */
   #change(change: Change, onOverdue?: () => void): Promise<void> {
     const { topicName } = change;
     const keep = keepOf(change, onOverdue);
     this.#repeats.delete(topicName);
-    this.#expired.forget(topicName); // its removal would remove this as well
+    this.#expired.forget(topicName); // the tombstone would also delete this change
     const changes = this.#changes.get(topicName);
     if (changes === undefined) this.#changes.set(topicName, { count: 1, last: keep });
     else {
@@ -473,9 +483,9 @@ export class RetainedStore {
   }
 
   /**
-   * Where a later change of the topic is under way, the failed one gets its outcome: a publisher that is told of a
-   * failure sends its message again, and that would replace the later one. The later change may also be why the failed
-   * one was not found, because the shard keeps only the last of each topic.
+   * Handles a failed write. If a later change of the topic is pending, the failed write takes that change's outcome.
+   * Reporting the failure would make the publisher resend its message, which would overwrite the later change. The
+   * write may also only appear to have failed, because compaction keeps only the last record of each topic.
    */
   #onFailed(keep: Keep, error: unknown): void {
     const { topicName, resolve, reject } = keep;
@@ -487,10 +497,10 @@ export class RetainedStore {
 
   #onRecord(record: KeyedRecord): void {
     const { key, payload } = record;
-    if (!this.#changes.has(key)) this.#repeats.delete(key); // it is of another broker
+    if (!this.#changes.has(key)) this.#repeats.delete(key); // a peer made the change
     if (payload.length === 0) this.#removals.note(key, timeOfRemoval(record));
     try {
-      this.#mirrorKept(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws for no message
+      this.#mirrorKept(key, payload.length === 0 ? undefined : new StoredMessage(payload).bytes); // throws if invalid
     } catch (error) {
       this.#deps.logger.error({ topic: key, error: errorMessage(error) }, 'a retained message cannot be read; skipped');
     }
@@ -498,19 +508,19 @@ export class RetainedStore {
     this.#coming.onChange(key);
   }
 
-  /** Puts a kept message in the place of the one that was shown before it was kept. */
+  /** Applies a stored change, replacing any memory-only message of the topic. */
   #mirrorKept(topicName: string, retained: Buffer | undefined): void {
     if (this.#shown.has(topicName)) {
       this.#mirror(topicName, undefined);
-      this.#shown.delete(topicName); // only now: it has counted for no limit
+      this.#shown.delete(topicName); // deleted last, because the message was not counted in #bytes
     }
     this.#mirror(topicName, retained);
   }
 
   #mirror(topicName: string, given: Buffer | undefined): void {
-    const retained = given && (isTight(given) ? given : ownCopy(given)); // it may stay for years;
+    const retained = given && (isTight(given) ? given : ownCopy(given)); // it may be held for years
     const before = retained === undefined ? this.#trie.delete(topicName) : this.#trie.set(topicName, retained);
-    if (this.#shown.has(topicName)) return; // counts for no limit
+    if (this.#shown.has(topicName)) return; // exempt from the limits
     if (before !== undefined) this.#bytes -= sizeOf(topicName, before);
     assert(this.#bytes >= 0, 'what is retained is counted while it is');
     assert(this.#trie.size > 0 || this.#bytes === 0, 'where nothing is retained nothing is counted');
@@ -534,7 +544,7 @@ function recordOf({ topicName, publishedAtMs, retained }: Change): KeyedAppend {
 }
 
 function keepOf(change: Change, onOverdue: Keep['onOverdue']): Keep {
-  let settle!: Pick<Keep, 'resolve' | 'reject'>; // set before the next line
+  let settle!: Pick<Keep, 'resolve' | 'reject'>; // assigned synchronously below
   const done = new Promise<void>((resolve, reject) => {
     settle = { resolve, reject };
   });

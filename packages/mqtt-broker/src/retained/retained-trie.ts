@@ -1,11 +1,11 @@
-// Topic names, each with what is retained there, found by the filters that match them.
+// A trie of topic names and their retained messages, searched by topic filter.
 //
-//   - A match is paged: next() visits at most so many nodes and goes on from there at the next call,
-//     so that a `#` over a million topics never holds the event loop.
-//   - The trie may change between two pages. What was set or deleted meanwhile may or may not be seen;
-//     what stood still is seen exactly once.
-//   - A filter starting with a wildcard does not find topics starting with `$` [MQTT-4.7.2-1].
-//   - `a/#` also finds `a` (§4.7.1.2).
+//   - Matching is paged. next() visits a bounded number of nodes and resumes there on the next call, so that `#` over a
+//     million topics does not block the event loop.
+//   - The trie may change between pages. A topic that is set or deleted meanwhile may or may not be returned. An
+//     unchanged topic is returned exactly once.
+//   - A filter that starts with a wildcard does not match topics that start with `$` [MQTT-4.7.2-1].
+//   - `a/#` also matches `a` (§4.7.1.2).
 
 import { assert } from '@robustmq/stdx/assert';
 import { at as itemAt } from '@robustmq/stdx/at';
@@ -15,20 +15,20 @@ import { endOfLevel } from '../protocol/topic-filter.js';
 
 export interface RetainedPage<Value> {
   readonly values: readonly Value[];
-  /** How many nodes were visited. */
+  /** Number of nodes visited. */
   readonly visits: number;
-  /** 'more' although `values` may be empty: the bound on visited nodes was reached first. */
+  /** May be 'more' with empty `values` if the visit limit was reached first. */
   readonly state: 'more' | 'done';
 }
 
 export interface PageLimits {
   readonly valuesMax: number;
-  /** Nodes visited, matching or not: the bound on time. About ten million are visited in a second. */
+  /** Maximum nodes to visit, whether they match or not. This bounds the time, at about ten million nodes per second. */
   readonly visitsMax: number;
 }
 
 export class RetainedTrie<Value> {
-  /** The node above the first levels. */
+  /** The parent of all first-level nodes. */
   readonly root = new RetainedNode<Value>('');
 
   get size(): number {
@@ -45,7 +45,7 @@ export class RetainedTrie<Value> {
     return node?.value;
   }
 
-  /** Returns what stood there before. */
+  /** Sets the value and returns the previous value. */
   set(topicName: string, value: Value): Value | undefined {
     let node = this.root;
     for (let at = 0; at <= topicName.length; ) {
@@ -70,7 +70,7 @@ export class RetainedTrie<Value> {
     }
   }
 
-  /** Returns what stood there. Nodes that lead nowhere any more are taken out. */
+  /** Deletes and returns the value, and prunes empty nodes. */
   delete(topicName: string): Value | undefined {
     const path: RetainedNode<Value>[] = [this.root];
     let node: RetainedNode<Value> | undefined = this.root;
@@ -94,20 +94,18 @@ export class RetainedTrie<Value> {
     return previous;
   }
 
-  /** Starts a match; nothing is visited before next(). The filter is valid (protocol/topic-filter.ts). */
+  /** Starts a lazy match. The filter must be valid (protocol/topic-filter.ts). */
   match(filter: string): RetainedMatch<Value> {
     return new RetainedMatch(this.root, filter.split('/'));
   }
 
-  /** Starts on all there is, topics starting with `$` included. */
+  /** Starts a match of all topics, including topics that start with `$`. */
   all(): RetainedMatch<Value> {
     return new RetainedMatch(this.root, [MULTI], 'found');
   }
 }
 
-/**
- * A step that a match has still to do: visit the children of a node at `depth`, or go on with an iteration over them.
- */
+/** A pending step of a match: visit the children of a node at `depth`, or continue iterating over them. */
 interface Step<Value> {
   readonly node: RetainedNode<Value>;
   readonly depth: number;
@@ -118,15 +116,13 @@ interface Step<Value> {
 export class RetainedMatch<Value> {
   readonly #root: RetainedNode<Value>;
   readonly #levels: readonly string[];
-  /**
-   * The steps that are still to do. Literal names give one per level at most, so the depth of the trie bounds the list.
-   */
+  /** Stack of pending steps. It holds at most one step per level, so the depth of the trie bounds it. */
   readonly #steps: Step<Value>[];
 
   readonly #dollarTopics: 'hidden' | 'found';
   #counted = 0;
 
-  /** `dollarTopics`: what a wildcard in the first level does. */
+  /** `dollarTopics` sets whether a first-level wildcard matches topics that start with `$`. */
   constructor(root: RetainedNode<Value>, levels: readonly string[], dollarTopics: 'hidden' | 'found' = 'hidden') {
     this.#root = root;
     this.#levels = levels;
@@ -139,7 +135,7 @@ export class RetainedMatch<Value> {
     const values: Value[] = [];
     let visits = 0;
     for (let step = this.#steps.at(-1); step !== undefined; step = this.#steps.at(-1)) {
-      // the next call goes on here
+      // The next call resumes here.
       if (visits >= limits.visitsMax || values.length >= limits.valuesMax) return { values, visits, state: 'more' };
       visits++;
       this.#advance(step, values);
@@ -148,8 +144,8 @@ export class RetainedMatch<Value> {
   }
 
   /**
-   * Counts the topics that match, in place of next(). What lies below a `#` is counted already, and not visited.
-   * Resolves after as many turns as it takes to visit the others.
+   * Counts the matching topics; use instead of next(). Subtrees under `#` use cached counts and are not visited. Yields
+   * to the event loop periodically.
    */
   async count(clock: Pick<Clock, 'setImmediate'>): Promise<number> {
     let visits = 0;
@@ -161,8 +157,8 @@ export class RetainedMatch<Value> {
   }
 
   /**
-   * Does one step: takes in a node by name, or the next child of one that matches by wildcard. Without `values` topics
-   * are only counted.
+   * Performs one step: enters the named child, or the next child for a wildcard. Without `values`, topics are only
+   * counted.
    */
   #advance(step: Step<Value>, values: Value[] | undefined): void {
     const level = this.#levels[step.depth];
@@ -178,19 +174,19 @@ export class RetainedMatch<Value> {
       this.#steps.pop();
       return;
     }
-    // a wildcard does not match it [MQTT-4.7.2-1]
+    // Wildcards do not match a leading `$`. [MQTT-4.7.2-1]
     if (step.node === this.#root && child.level.startsWith('$') && this.#dollarTopics === 'hidden') return;
     this.#enter(child, level === MULTI ? step.depth : step.depth + 1, values);
   }
 
-  /** A node that agrees with the filter up to `depth`; under `#` the depth stays where it is. */
+  /** Enters a node that matches the filter up to `depth`. Under `#`, the depth does not increase. */
   #enter(node: RetainedNode<Value>, depth: number, values: Value[] | undefined): void {
     const level = this.#levels[depth];
     if (values === undefined && level === MULTI) {
       this.#counted += node.topics;
       return;
     }
-    const complete = level === undefined || level === MULTI; // `a/#` also finds `a`
+    const complete = level === undefined || level === MULTI; // `a/#` also matches `a`
     if (complete && node.value !== undefined) {
       if (values === undefined) this.#counted++;
       else values.push(node.value);
@@ -199,16 +195,16 @@ export class RetainedMatch<Value> {
   }
 }
 
-/** Visited in a turn of the event loop while topics are counted: less than a millisecond. */
+/** Nodes visited per event-loop iteration while counting. Takes less than a millisecond. */
 const COUNTED_IN_A_TURN = 2048;
 export const SINGLE = '+';
 export const MULTI = '#';
 
-/** Most nodes have one child or none; a Map is only made for the second. */
+/** A trie node. Most nodes have at most one child, so a Map is allocated only for the second child. */
 export class RetainedNode<Value> {
   readonly level: string;
   value: Value | undefined;
-  /** How many topics there are at and below this node. */
+  /** Number of topics at and below this node. */
   topics = 0;
   #only: RetainedNode<Value> | undefined;
   #many: Map<string, RetainedNode<Value>> | undefined;
@@ -248,7 +244,7 @@ export class RetainedNode<Value> {
     else if (this.#many.delete(level) && this.#many.size === 0) this.#many = undefined;
   }
 
-  /** A Map's own iterator goes on correctly when entries come and go. */
+  /** Returns an iterator that remains valid when children are added or removed. */
   children(): IterableIterator<RetainedNode<Value>> {
     if (this.#many !== undefined) return this.#many.values();
     return (this.#only === undefined ? [] : [this.#only])[Symbol.iterator]();

@@ -1,14 +1,14 @@
-// Remembers the messages that members of a share group have had above its place in the log.
+// Tracks the messages above a share group's cursor that members have already acknowledged.
 //
-// The place is that of the oldest message that a member has not acknowledged. A broker that goes on from there would
-// hand out again all that others had acknowledged behind it, so a broker that ends in order tells the next one
-// (shared-subscriptions/handover-record.ts).
+// The cursor is the offset of the oldest unacknowledged message. A coordinator that resumes from the cursor would
+// redeliver all acknowledged messages after it. During a graceful shutdown, the coordinator therefore passes these
+// offsets to its successor (shared-subscriptions/handover-record.ts).
 
 import type { StoredAt } from '../log/stored-at.js';
 
 /** Offsets by message shard. */
 export interface HandedAheadOffsets {
-  /** Below these offsets members have had all messages but those that are `left`. */
+  /** Members have received all messages below these offsets, except those in `left`. */
   readonly to: readonly number[];
   readonly left: readonly (readonly number[])[];
 }
@@ -27,8 +27,8 @@ export class HandedAhead {
   }
 
   /**
-   * `unread`: by message shard, from where on the group was handed nothing since. `assigned`: what members have not
-   * acknowledged.
+   * Returns the offsets merged with the group's current progress. `unread` is the first undispatched offset of each
+   * message shard. `assigned` are the unacknowledged messages.
    */
   offsetsWith(unread: readonly number[], assigned: Iterable<StoredAt>): HandedAheadOffsets {
     const to = unread.map((offset, shard) => Math.max(offset, this.#to[shard] ?? 0));

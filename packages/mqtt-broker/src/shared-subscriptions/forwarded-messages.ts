@@ -1,7 +1,8 @@
-// Messages of share groups that another broker lends to clients of this one (shared-subscriptions/remote-members.ts).
+// Delivers the share group messages that the group coordinator lends to local clients
+// (shared-subscriptions/remote-members.ts).
 //
-// A client that has no room at the moment gets them when it has: the other broker lends it no more than it takes at one
-// time.
+// Messages are queued while the client's send window is full. The queue is bounded, because the coordinator lends at
+// most one window of messages per client.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -37,7 +38,7 @@ const AGAIN_MS = 500;
 
 export class BorrowedMessages {
   readonly #deps: BorrowedMessagesDeps;
-  /** By session, messages that wait until its client has room. */
+  /** Messages that wait for space in the send window, by session. */
   readonly #waiting = new Map<Session, Borrowed[]>();
   readonly #ended = new AbortController();
 
@@ -75,7 +76,7 @@ export class BorrowedMessages {
     else waiting.push(borrowed);
   }
 
-  /** Called for every acknowledgement: cheap when nothing waits. */
+  /** Delivers queued messages. Called for every acknowledgement, so it is cheap when nothing is queued. */
   onRoom(session: Session): void {
     if (this.#waiting.size === 0) return;
     const waiting = this.#waiting.get(session);
@@ -87,10 +88,7 @@ export class BorrowedMessages {
     this.#waiting.delete(session);
   }
 
-  /**
-   * Called when the session's client has closed or lost its connection: messages that wait for it go back to their
-   * brokers.
-   */
+  /** Returns the queued messages to the coordinator when the client disconnects. */
   onLeft(session: Session): void {
     const waiting = this.#waiting.get(session);
     this.#waiting.delete(session);
@@ -106,7 +104,7 @@ export class BorrowedMessages {
     const { message } = assignment;
     if (!isInTime(message, clock.wallTime(), stats, session.clientId)) answer('done');
     else if (session.groupTermsFor(message) === undefined)
-      answer('returned'); // it has left its group meanwhile
+      answer('returned'); // the client has left the group
     else if (session.link?.port.mayRead?.(message.topicName) === false) answer('declined');
     else return session.take(assignment, stats);
     return 'taken';
@@ -123,8 +121,8 @@ export class BorrowedMessages {
   }
 
   /**
-   * A message of QoS 2 may be the session's own now: the log must not be trimmed beyond it when the other broker lets
-   * go of it.
+   * Lowers the low watermark before confirming a QoS 2 message. The session may now own the message, so the log must
+   * not be trimmed past it when the coordinator releases it.
    */
   async #keepOwn(durable: DurableDelivery, answer: Borrowed['answer']): Promise<void> {
     const { clock, floors } = this.#deps;
@@ -134,7 +132,7 @@ export class BorrowedMessages {
         answer('done');
         return;
       } catch {
-        await pause(clock, AGAIN_MS, this.#ended.signal); // the metadata is away, and nothing is trimmed
+        await pause(clock, AGAIN_MS, this.#ended.signal); // the metadata is unavailable, so nothing is trimmed
       }
   }
 }

@@ -1,17 +1,17 @@
-// Shared subscriptions: the broker that has been on the list for longest dispatches the messages of all groups, to
-// members wherever they are connected.
+// Coordinates shared subscriptions across the cluster. The oldest listed broker is the group coordinator. It dispatches
+// the messages of all share groups to their members on all brokers.
 //
-//   - What the groups are sent at QoS 1 and 2 is stored, so whoever comes next goes on from their places in the log. At
-//     QoS 0 the publisher's broker sends it to the one that hands out (other-brokers.ts).
-//   - Each broker tells that one of its members, and tells all of them again when it is another one.
-//   - SUBACK waits until the group's place is kept there: what is acknowledged to publishers after that reaches the
-//     group.
-//   - A group whose last member has gone keeps its place for a while: the member may have moved, and its new broker tells
-//     of it later. Members may also come back with the sessions of a broker that has ended, or from one that is not
-//     heard: until then no group is forgotten, and nothing is trimmed.
-//   - Groups that lost their last member with the one that handed out are found by their names (persisted-groups.ts).
-//   - A group that needs no cursor (ShareDispatcher.needsCursor) queues in memory. One that has lost its last persistent
-//     member keeps its cursor until the other members have received what is in the log.
+//   - QoS 1 and 2 messages for groups are stored, so the next coordinator resumes from the groups' cursors. The
+//     publisher's broker forwards QoS 0 messages to the coordinator (other-brokers.ts).
+//   - Each broker reports its members to the coordinator, and reports them all again when the coordinator changes.
+//   - SUBACK is delayed until the coordinator has persisted the group's cursor. The group therefore receives every
+//     message that is acknowledged after SUBACK.
+//   - A group's cursor outlives its last member for a while, because the member may have migrated to a broker that
+//     reports it later. Members may also return with the sessions of a stopped or unreachable broker. While that is
+//     possible, no group is deleted and the log is not trimmed.
+//   - Groups whose last member was on a failed coordinator are found through their stored names (persisted-groups.ts).
+//   - A group that needs no cursor (ShareDispatcher.needsCursor) queues messages in memory. A group that loses its last
+//     persistent member keeps its cursor until the other members have received the messages in the log.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -59,13 +59,13 @@ export interface GroupsOfClusterDeps {
   readonly ahead: HandedAheadNote;
   readonly awayPlaces: AwayPlaces;
   readonly borrowed: BorrowedMessages;
-  /** The ends of the message shards, as far as this broker has handed them out. */
+  /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
-  /** The ends of the message shards, as far as this broker has heard of them. */
+  /** Returns the highest log end known to this broker, by message shard. */
   readonly knownEnds: () => readonly number[];
-  /** Resolves when all that the log holds now was handed out here. Errors: SESSION_ELSEWHERE, StorageError. */
+  /** Resolves when this broker has dispatched up to the current log end. Errors: SESSION_ELSEWHERE, StorageError. */
   readonly catchUp: () => Promise<void>;
-  /** Called after groups were taken over: there may be messages for them. */
+  /** Called after groups were taken over, because they may have queued messages. */
   readonly onTaken: () => void;
 }
 
@@ -73,43 +73,40 @@ export interface GroupsOfClusterDeps {
 interface OwnMember {
   readonly membership: GroupMembership;
   readonly subscription: SharedSubscription<Session>;
-  /** Called when the group's place is written. */
+  /** Callbacks to run when the group's cursor is persisted. */
   readonly waiters: (() => void)[];
   /** Rejects the SUBSCRIBE of a new member while it waits for the group's cursor. */
   refuse?: ((error: StorageError) => void) | undefined;
 }
 
 const AGAIN_MS = 20;
-/**
- * A broker that ends waits this long for acknowledgements of what it has handed out. The next broker hands out the rest
- * again.
- */
+/** How long a stopping coordinator waits for acknowledgements. Its successor redelivers the unacknowledged messages. */
 const UNACKNOWLEDGED_MS_MAX = 1_000;
-/** Places that one review deletes; the next review deletes more. */
+/** Maximum cursors deleted per review(). The rest are deleted in later reviews. */
 const DELETED_TOGETHER = 256;
 
 export class GroupsOfCluster {
   readonly #deps: GroupsOfClusterDeps;
   readonly #own = new Map<string, OwnMember>();
-  /** By the epoch of their broker, members on other brokers. */
+  /** Remote members, by the epoch of their broker. */
   readonly #elsewhere = new Map<number, MembersElsewhere>();
-  /** Groups whose place is being read or written. */
+  /** Groups whose cursor is being read or written. */
   readonly #taking = new Map<string, Promise<void>>();
-  /** By consumer, groups that have had no member since the last review: storage has their places. */
+  /** Groups that became empty since the last review and still have a stored cursor, by consumer name. */
   #emptied = new Map<string, GroupName>();
   #emptiedBefore: ReadonlyMap<string, GroupName> = new Map();
   #reviewedMs = Number.NEGATIVE_INFINITY;
-  /** Members that wait until the place of their group is kept. */
+  /** Number of members that are waiting for their group's cursor to be persisted. */
   #uncounted = 0;
-  /** The epoch of the broker that hands out. */
+  /** The epoch of the coordinator. */
   #handsOut: number | undefined;
   #begin = () => {};
-  /** Resolves when this broker hands out, or never will. */
+  /** Resolves when this broker becomes the coordinator or stops. */
   readonly #begun = new Promise<void>((resolve) => {
     this.#begin = resolve;
   });
   readonly #ended = new AbortController();
-  /** Subscriptions of members on other brokers that the index has. */
+  /** Number of remote members' subscriptions in the index. */
   foreign = 0;
 
   constructor(deps: GroupsOfClusterDeps) {
@@ -118,8 +115,8 @@ export class GroupsOfCluster {
   }
 
   /**
-   * The index has the subscription. `known`: the session had it before this broker had the session. Resolves when the
-   * group's cursor is stored. Errors: StorageError.
+   * Registers a local member whose subscription is in the index. `known`: the session already had the subscription when
+   * it arrived on this broker. Resolves when the group's cursor is stored. Errors: StorageError.
    */
   came(name: GroupName, subscription: SharedSubscription<Session>, age: 'new' | 'known'): Promise<void> {
     const { group, filter } = name;
@@ -127,7 +124,7 @@ export class GroupsOfCluster {
     const key = keyOf(membership);
     const member: OwnMember = { membership, subscription, waiters: [...(this.#own.get(key)?.waiters ?? [])] };
     this.#own.set(key, member);
-    // it is counted in restore(), or where its session goes on
+    // The member is registered later, by restore() or by the session's next broker.
     if (this.#handsOut === undefined || this.#ended.signal.aborted) return Promise.resolve();
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
@@ -141,7 +138,7 @@ export class GroupsOfCluster {
     });
   }
 
-  /** SUBACK is on its way: queued messages may go to the member. */
+  /** Called once SUBACK is queued. Queued messages may now be sent to the member. */
   joined(name: GroupName): void {
     const { index, shares } = this.#deps;
     const group = shares.handsOut === 'here' ? index.groupOf(name) : undefined;
@@ -151,7 +148,7 @@ export class GroupsOfCluster {
   left({ group, filter }: GroupName, session: Session): void {
     const membership = { group, filter, clientId: session.clientId };
     const member = this.#own.get(keyOf(membership));
-    if (member !== undefined && member.subscription.session !== session) return; // its client is back already
+    if (member !== undefined && member.subscription.session !== session) return; // the client has reconnected
     this.#own.delete(keyOf(membership));
     for (const resolve of member?.waiters ?? []) resolve();
     this.#tell({ is: 'gone', ...membership });
@@ -166,13 +163,13 @@ export class GroupsOfCluster {
     for (const { target } of subscriptions.values()) {
       if (target.kind !== 'shared') continue;
       this.#tell({ is: 'room', clientId, room: this.#roomOf(session) });
-      return; // it is the same for all its groups
+      return; // the window is the same for all groups
     }
   }
 
   /**
-   * Continues the groups of inherited sessions from their cursors, without a write. To be called when all these
-   * sessions are back. Errors: StorageError, MetaError.
+   * Resumes the groups of restored sessions from their cursors, without a write. Call after all those sessions are
+   * loaded. Errors: StorageError, MetaError.
    */
   async restore(onProgress?: (text: string) => void): Promise<void> {
     const { others, index, shares, cursors, ahead, ends } = this.#deps;
@@ -192,19 +189,21 @@ export class GroupsOfCluster {
     shares.handsOut = 'here';
   }
 
-  /** Groups that have a cursor. */
+  /** Yields the groups that have a cursor. */
   *owners(): Generator<ShareBacklog> {
     for (const backlog of this.#deps.shares.backlogs()) if (backlog.isDurable) yield backlog;
   }
 
-  /** Deletes places of groups. A group needs its place as long as it has a member, or a client may come back to it. */
+  /**
+   * Deletes the cursors of abandoned groups. A cursor is needed while the group has a member or a member may return.
+   */
   review(): void {
     const { clock, index, others, shares } = this.#deps;
     for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
-    if (clock.now() - this.#reviewedMs < HEARD_MS) return; // whoever is heard by then has told of its members
+    if (clock.now() - this.#reviewedMs < HEARD_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
     const before = this.#emptiedBefore;
-    // a broker that joins may take sessions over from one that was alone
+    // A joining broker may adopt the sessions of a standalone broker.
     if (!this.isSettled || others.listed.some(({ state }) => state === 'joining')) {
       this.#emptied = new Map([...before, ...this.#emptied]);
       this.#emptiedBefore = new Map();
@@ -225,7 +224,7 @@ export class GroupsOfCluster {
     }
   }
 
-  /** Brokers have come or gone. */
+  /** Handles a change of the broker list. */
   look(): void {
     const { others } = this.#deps;
     for (const [epoch, members] of this.#elsewhere) {
@@ -234,7 +233,7 @@ export class GroupsOfCluster {
         members.end();
         this.#withdraw(members, 'transient');
       }
-      if (others.isRemembered(epoch)) continue; // its sessions may not be taken over yet
+      if (others.isRemembered(epoch)) continue; // its sessions may not be adopted yet
       this.#withdraw(members, 'all');
       this.#elsewhere.delete(epoch);
     }
@@ -257,22 +256,22 @@ export class GroupsOfCluster {
     }
   }
 
-  /** Ends handing out. Resolves when members have acknowledged what they were handed, or after a time limit. */
+  /** Stops dispatching. Resolves when members have acknowledged their messages, or after a timeout. */
   async close(): Promise<void> {
     const { clock, shares, others } = this.#deps;
     this.#ended.abort();
     shares.pause();
-    this.#begin(); // nobody is counted here any more, and none of them may keep the broker from its end
+    this.#begin(); // pending members must not block the shutdown
     for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
     const endMs = clock.now() + UNACKNOWLEDGED_MS_MAX;
-    // only members on other brokers are still connected
+    // Only remote members are still connected.
     const isWaiting = () => others.listed.length > 1 && [...shares.backlogs()].some(({ hasAssigned }) => hasAssigned);
     while (isWaiting() && clock.now() < endMs) await pause(clock, AGAIN_MS);
   }
 
   /**
-   * Whether the former members of all groups are known. Sessions of members may have gone to a broker that is not heard
-   * here, and cannot tell of them.
+   * Whether all members of all groups are known. A member's session may have migrated to an unreachable peer, which
+   * cannot report it.
    */
   get isSettled(): boolean {
     const { others } = this.#deps;
@@ -281,22 +280,22 @@ export class GroupsOfCluster {
   }
 
   /**
-   * Whether this broker knows the places of all groups, so that nothing a group needs is trimmed. A broker that is
-   * about to end takes no places any more for members that come.
+   * Whether this broker knows the cursors of all groups, so that trimming removes no message that a group needs. False
+   * during shutdown, when cursors are no longer loaded for new members.
    */
   get hasPlaces(): boolean {
     const isOpen = !this.#ended.signal.aborted;
     return isOpen && this.isSettled && this.#deps.shares.handsOut === 'here' && this.#uncounted === 0;
   }
 
-  /** Takes over the places of all groups after the broker that handed out before has ended. */
+  /** Takes over the cursors of all groups after the previous coordinator has stopped. */
   async #takeOver(): Promise<void> {
     const { clock, logger, others, shares, catchUp } = this.#deps;
     const { signal } = this.#ended;
     while (!signal.aborted)
       try {
         if (!others.isSettling) {
-          await catchUp(); // places of the groups lie below
+          await catchUp(); // advance past all group cursors
           await this.#readNotes();
           break;
         }
@@ -314,14 +313,14 @@ export class GroupsOfCluster {
       });
   }
 
-  /** Reads what the broker that dispatched before has left in the metadata. Errors: MetaError. */
+  /** Reads the state that the previous coordinator left in the metadata. Errors: MetaError. */
   async #readNotes(): Promise<void> {
     const { options, kept, ahead } = this.#deps;
     await ahead.take();
     for (const name of await kept.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
   }
 
-  /** Never rejects. */
+  /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
   async #keepPlace(name: GroupName, age: 'new' | 'known'): Promise<void> {
     this.#uncounted++;
     await this.#findPlace(name, age);
@@ -329,23 +328,23 @@ export class GroupsOfCluster {
     assert(this.#uncounted >= 0, 'a member is counted once');
   }
 
-  /** Finds the place of a group in the log, and writes it. A place that cannot be written now is written later. */
+  /** Determines the group's cursor and stores it. A failed write is retried. */
   async #findPlace(name: GroupName, age: 'new' | 'known'): Promise<void> {
     const { index, shares, cursors, knownEnds } = this.#deps;
     if (shares.handsOut === 'elsewhere') await this.#begun;
     const group = index.groupOf(name);
-    if (group === undefined || shares.handsOut === 'elsewhere') return; // it has gone again, or this broker ends
+    if (group === undefined || shares.handsOut === 'elsewhere') return; // group gone, or broker stopping
     if (!shares.needsCursor(group)) return;
     const backlog = shares.backlogOf(group);
     const { consumer } = backlog;
     const earlier = this.#taking.get(consumer);
     if (earlier !== undefined) {
       await earlier;
-      await this.#findPlace(name, age); // that may have been another group of this name, which has gone
+      await this.#findPlace(name, age); // that may have been an earlier group with this name
       return;
     }
     if (cursors.committedOf(backlog) !== undefined) return;
-    // a group that has queued in memory until now needs nothing of the log
+    // A group that has only queued in memory so far needs no earlier messages from the log.
     const isNew = backlog.isDurable || !shares.storesAll || (age === 'new' && this.isSettled);
     if (isNew && !backlog.isDurable) backlog.becomeDurable(knownEnds());
     const taking = (isNew ? this.#commitPlace(backlog) : this.#takePlace(backlog, age)).finally(() =>
@@ -355,7 +354,7 @@ export class GroupsOfCluster {
     await taking;
   }
 
-  /** The group goes on where it was, if it was there. */
+  /** Resumes the group from its stored cursor, if it has one. */
   async #takePlace({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
     const { clock, logger, index, shares, cursors, floors, awayPlaces, ends, knownEnds, ahead, onTaken } = this.#deps;
     const { signal } = this.#ended;
@@ -364,7 +363,7 @@ export class GroupsOfCluster {
       try {
         const places = (await cursors.find(consumer)) ?? since;
         await floors.lowerTo(places);
-        const group = index.groupOf(name); // its members may have gone, and others come
+        const group = index.groupOf(name); // the members may have changed
         if (group === undefined) return;
         const backlog = shares.backlogOf(group);
         awayPlaces.addUnexplored(ends().map((to, shard) => ({ shard, offset: places[shard] ?? to, to })));
@@ -380,8 +379,8 @@ export class GroupsOfCluster {
   }
 
   /**
-   * Resolves when storage has the group's cursor, or the group needs none any more, or this broker stops. Each failed
-   * attempt refuses the new members on this broker; those on other brokers run into their time limit.
+   * Resolves when the cursor is stored, the group no longer needs one, or this broker stops. Each failed attempt
+   * rejects the new local members. New remote members time out instead.
    */
   async #commitPlace(backlog: ShareBacklog): Promise<void> {
     const { clock, logger, shares, cursors, kept } = this.#deps;
@@ -410,18 +409,18 @@ export class GroupsOfCluster {
   }
 
   /**
-   * Commits the place of a group that has no member left here, but does not delete it: the last member may have moved
-   * to another broker that has not told of it yet.
+   * Commits the cursor of a group that has no known member left. The cursor is not deleted yet, because the last member
+   * may have migrated to a peer that has not reported it.
    */
   async #leavePlace(backlog: ShareBacklog): Promise<void> {
     const { cursors, kept } = this.#deps;
-    kept.add(backlog.name).catch(() => {}); // earlier versions did not note every group; it is deleted soon in any case
+    kept.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
     await cursors.commitWhole(backlog);
     cursors.release(backlog);
     this.#emptied.set(backlog.consumer, backlog.name);
   }
 
-  /** Deletes the cursor of a group that needs none any more, once its members have received what is in the log. */
+  /** Deletes the cursor of a group that no longer needs one, once its members have caught up with the log. */
   #dropCursor(backlog: ShareBacklog): void {
     const { shares, cursors } = this.#deps;
     const { consumer, name, group } = backlog;
@@ -431,7 +430,7 @@ export class GroupsOfCluster {
     this.#deletePlace(consumer, name);
   }
 
-  /** Members that come meanwhile wait. */
+  /** Deletes a group's cursor. Members that join meanwhile wait for the deletion. */
   #deletePlace(consumer: string, name: GroupName): void {
     const { logger, cursors, kept } = this.#deps;
     const deleting = cursors
@@ -467,14 +466,16 @@ export class GroupsOfCluster {
       assert(this.foreign <= index.sharedSize, 'members elsewhere are some of all');
       void this.#keepPlace(news, age).then(() => {
         if (shares.handsOut === 'elsewhere') return;
-        if (this.#ended.signal.aborted && !this.#hasPlace(news)) return; // counted by the next one that hands out
+        if (this.#ended.signal.aborted && !this.#hasPlace(news)) return; // left to the next coordinator
         from.send(FrameType.counted, encodeMembership(news));
         this.joined(news);
       });
     }
   }
 
-  /** Whether the next broker that hands out finds the group's place: a broker that ends may not have written it. */
+  /**
+   * Returns whether the group's cursor is stored for the next coordinator. A stopping broker may not have written it.
+   */
   #hasPlace(name: GroupName): boolean {
     const { index, shares, cursors } = this.#deps;
     const group = index.groupOf(name);
@@ -512,7 +513,7 @@ export class GroupsOfCluster {
     this.#tell({ is: 'come', ...membership, age, lifetime, ...terms, room: this.#roomOf(session) });
   }
 
-  /** Tells the broker that hands out of a member, if that is another broker. */
+  /** Sends a membership update to the coordinator, if the coordinator is a peer. */
   #tell(news: GroupNews): void {
     if (this.#handsOut !== undefined)
       this.#deps.others.peerOf(this.#handsOut)?.send(FrameType.member, encodeNews(news));
@@ -525,5 +526,5 @@ export class GroupsOfCluster {
   }
 }
 
-// no name holds a line end
+// Names cannot contain a newline.
 const keyOf = ({ group, filter, clientId }: GroupMembership): string => `${group}/${filter}\n${clientId}`;

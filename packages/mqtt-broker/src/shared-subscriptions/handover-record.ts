@@ -1,9 +1,9 @@
-// A broker that ends in order leaves this note to the next one that hands out messages of share groups. It says which
-// messages members have had although they lie above the places of the groups.
+// The record that a group coordinator leaves for its successor during a graceful shutdown. It lists the messages above
+// each group's cursor that members have already received.
 //
 //   mqtt/<tenant>/handed-ahead    {"<group>/<filter>": {"to": [908], "left": [[765, 782]]}, …}    by message shard
 //
-// The next broker reads the note and deletes it. Without one, after a kill, it hands these messages out again.
+// The successor reads and deletes the record. After a crash there is no record, and those messages are redelivered.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
@@ -14,14 +14,14 @@ import { HandedAhead, type HandedAheadOffsets, NOTHING_AHEAD } from './delivered
 import type { ShareBacklog } from './share-backlog.js';
 import type { GroupName } from './share-groups.js';
 
-/** A request to the metadata holds 1.5 MiB. The messages of groups for which there is no room are handed out again. */
+/** A metadata request is limited to 1.5 MiB. Groups that do not fit in the record get duplicates. */
 const BYTES_MAX = MiB;
 
 export class HandedAheadNote {
   readonly #meta: MetaClient;
   readonly #logger: Logger;
   readonly #key: string;
-  /** By group and filter, the offsets in the note that was found. */
+  /** The offsets read from the record, by group and filter. */
   #found: ReadonlyMap<string, HandedAheadOffsets> = new Map();
 
   constructor(meta: MetaClient, { tenant, logger }: { readonly tenant: string; readonly logger: Logger }) {
@@ -30,7 +30,7 @@ export class HandedAheadNote {
     this.#key = `mqtt/${tenant}/handed-ahead`;
   }
 
-  /** Reads the note and deletes it. To be called before groups are given their places. Errors: MetaError. */
+  /** Reads and deletes the record. Call before the groups' cursors are loaded. Errors: MetaError. */
   async take(): Promise<void> {
     const found = await this.#meta.get(this.#key);
     if (found === undefined) return;
@@ -38,14 +38,17 @@ export class HandedAheadNote {
     await this.#meta.delete({ key: this.#key });
   }
 
-  /** `ends`: of the message shards now. One that was made anew since has none of what was noted. */
+  /**
+   * Returns a group's delivered offsets. They are capped at the current log `ends`, because a shard may have been
+   * recreated since.
+   */
   of(name: GroupName, ends: readonly number[]): HandedAhead {
     const found = this.#found.get(keyOf(name));
     if (found === undefined) return NOTHING_AHEAD;
     return new HandedAhead({ ...found, to: found.to.map((offset, shard) => Math.min(offset, ends[shard] ?? 0)) });
   }
 
-  /** Writes the note. To be called when nothing more is handed out. Never rejects. */
+  /** Writes the record. Call after dispatching has stopped. Never rejects. */
   async leave(backlogs: Iterable<ShareBacklog>): Promise<void> {
     const groups: string[] = [];
     let bytes = 0;
@@ -67,9 +70,9 @@ export class HandedAheadNote {
   }
 }
 
-const keyOf = ({ group, filter }: GroupName): string => `${group}/${filter}`; // a group holds no slash
+const keyOf = ({ group, filter }: GroupName): string => `${group}/${filter}`; // group names contain no slash
 
-/** Returns nothing for a note that cannot be read: it is worth no more than some repetitions. */
+/** Returns an empty map for an unreadable record, which only causes duplicate deliveries. */
 function decode(value: Buffer): ReadonlyMap<string, HandedAheadOffsets> {
   const offsets = (given: unknown) => list(given, 'offsets').map((offset) => wholeNumber(offset, 'offset'));
   try {

@@ -1,9 +1,9 @@
-// The share groups that have a place in storage, which cannot list them: the next broker that hands out finds the
-// groups without a member here, and deletes their places.
+// Records the names of the share groups that have a stored cursor, because storage cannot list them. A new coordinator
+// uses the names to delete the cursors of groups without members.
 //
-//   mqtt/<tenant>/groups/<group>/<filter>    the same <group>/<filter>, of which the key has a hash where it is long
+//   mqtt/<tenant>/groups/<group>/<filter>    the value is <group>/<filter>; a long name is hashed in the key
 //
-// A name is noted before its place is stored, and goes after that.
+// A name is recorded before its cursor is stored, and is deleted after the cursor.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { filterInKey } from '../cluster/exclusive-filters.js';
@@ -20,12 +20,12 @@ export class KeptGroups {
     this.#prefix = `mqtt/${tenant}/groups/`;
   }
 
-  /** Reads the names of all groups whose places any broker has noted. Errors: MetaError. */
+  /** Reads the names of all recorded groups. Errors: MetaError. */
   async read(): Promise<readonly GroupName[]> {
     const { entries } = await entriesBelow(this.#meta, this.#prefix);
     for (const name of entries.keys()) this.#noted.add(this.#prefix + name);
     return Array.from(entries.values(), (name) => {
-      const [group = '', ...levels] = name.toString('utf8').split('/'); // a group holds no slash
+      const [group = '', ...levels] = name.toString('utf8').split('/'); // group names contain no slash
       return { group, filter: levels.join('/') };
     });
   }

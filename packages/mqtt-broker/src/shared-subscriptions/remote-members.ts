@@ -1,9 +1,10 @@
-// Members of share groups on one other broker, as seen from where the messages of all groups are handed out.
+// Represents the share group members on one peer, as seen by the group coordinator.
 //
 // Invariants:
-//   - A message that was lent is kept here until that broker says what has become of it. If the broker ends before,
-//     other members get the message.
-//   - No more is lent to a client than it takes at one time. What its window has no room for waits with its broker.
+//   - The coordinator holds a lent message until the peer reports its outcome. If the peer stops first, the message is
+//     dispatched to other members.
+//   - At most one send window of messages is lent to a client. The peer queues the messages for which the window has no
+//     space.
 
 import { assert } from '@robustmq/stdx/assert';
 import { encodeFrame, FrameType } from '../cluster/broker-frames.js';
@@ -19,17 +20,17 @@ interface Loan {
 }
 
 const NUMBER_MAX = 0xffff_ffff;
-/** Topics that one client may not read, remembered so that it is not asked again. */
+/** Maximum number of unauthorized topics cached per client, so that their messages are not offered again. */
 const DECLINED_MAX = 1000;
 
 export class MembersElsewhere {
   readonly #peer: PeerBroker;
-  /** Bytes of lent messages that one client may have at one time. */
+  /** Maximum bytes lent to one client at a time. */
   readonly bytesMax: number;
   readonly #members = new Map<string, MemberElsewhere>();
   readonly #loans = new Map<number, Loan>();
   #lastNumber = 0;
-  /** `known`: it has told all members that it had when it began to. */
+  /** `known`: the peer has sent its complete initial member snapshot. */
   state: 'telling' | 'known' | 'ended' = 'telling';
 
   constructor(peer: PeerBroker, bytesMax: number) {
@@ -53,7 +54,7 @@ export class MembersElsewhere {
     return member;
   }
 
-  /** The memberships of sessions that end with this broker, or of all sessions. */
+  /** Returns the memberships of the peer's clean sessions, or of all its sessions. */
   memberships(whose: 'transient' | 'all'): readonly GroupMembership[] {
     const found: GroupMembership[] = [];
     for (const { clientId, lifetime, groups } of this.#members.values())
@@ -61,7 +62,7 @@ export class MembersElsewhere {
     return found;
   }
 
-  /** Removes a member that belongs to no group any more. */
+  /** Removes the member if it no longer belongs to any group. */
   forget(member: MemberElsewhere): void {
     const { clientId, groups } = member;
     assert(this.#members.get(clientId) === member, 'an older member does not take away a newer one');
@@ -77,8 +78,8 @@ export class MembersElsewhere {
       this.#peer.sendFleeting(encodeFrame(FrameType.lentFleeting, content));
       return;
     }
-    message.own(); // it may go to another member later
-    // the oldest loan has ended long before
+    message.own(); // it may be redispatched later
+    // When the number wraps around, the oldest loan has long ended.
     this.#lastNumber = this.#lastNumber === NUMBER_MAX ? 1 : this.#lastNumber + 1;
     const number = this.#lastNumber;
     assert(!this.#loans.has(number), 'a number is free when it is given');
@@ -89,10 +90,10 @@ export class MembersElsewhere {
     this.#peer.send(FrameType.lent, encodeLent(message, { number, clientId, terms, at }));
   }
 
-  /** Returns the member that had the message: it has room for another one. */
+  /** Ends a loan and returns its member, which can now accept another message. */
   onOutcome(number: number, outcome: LoanOutcome): MemberElsewhere | undefined {
     const loan = this.#loans.get(number);
-    if (loan === undefined) return undefined; // of the time before this broker handed out
+    if (loan === undefined) return undefined; // lent by an earlier coordinator
     this.#loans.delete(number);
     const { member, assignment } = loan;
     if (outcome === 'declined') member.decline(assignment.message.topicName);
@@ -100,7 +101,7 @@ export class MembersElsewhere {
     return member;
   }
 
-  /** The broker has ended: what it has not confirmed goes to others. */
+  /** Called when the peer has stopped. Returns its unconfirmed messages to their groups. */
   end(): void {
     this.state = 'ended';
     for (const member of this.#members.values()) member.room = 0;
@@ -125,9 +126,9 @@ export class MemberElsewhere implements GroupMember {
   readonly clientId: string;
   readonly lifetime: GroupMember['lifetime'];
   readonly isLocal = false;
-  /** The groups of the member, by the name of group and filter. */
+  /** The member's groups, keyed by group name and filter. */
   readonly groups = new Map<string, { readonly group: string; readonly filter: string }>();
-  /** Messages that it takes at one time; 0 while it is away. */
+  /** The client's send window; 0 while it is offline. */
   room = 0;
   inflightCount = 0;
   heldBytes = 0;
@@ -162,7 +163,7 @@ export class MemberElsewhere implements GroupMember {
     assert(this.#declined.size <= DECLINED_MAX, 'so many topics are remembered of a client');
   }
 
-  /** Called when the client has another connection, or none: its rights to read are asked again. */
+  /** Called when the client connects or disconnects. Clears the cached authorization failures. */
   connected(room: number): void {
     this.room = room;
     this.#declined = undefined;

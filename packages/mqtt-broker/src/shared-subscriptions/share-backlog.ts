@@ -1,14 +1,13 @@
-// The messages that one shared subscription has not handed to a member yet, or must hand out again.
+// Holds the messages of one share group that have not been dispatched to a member yet, or must be redispatched.
 //
-// While a member has room, messages pass by and nothing is kept here. When none has, a group with a durable
-// member falls back to the log like a durable session does (durable-delivery.ts); another keeps a bounded
-// queue.
+// While a member has capacity, messages are dispatched immediately and nothing is queued. Otherwise, a group with a
+// persistent member falls back to the log, like a persistent session (durable-delivery.ts). Any other group uses a
+// bounded in-memory queue.
 //
 // Invariants:
-//   - A stored message that matches is assigned to one member, settled, returned and waiting here, or unread. The
-//     committed cursor is the lowest of what is assigned, returned or unread: a crash hands it out again, it does not
-//     lose it.
-//   - What a member gave back goes out before anything new.
+//   - Each matching stored message is assigned to one member, settled, returned or unread. The committed cursor is the
+//     lowest offset that is assigned, returned or unread, so a crash causes redelivery rather than loss.
+//   - Returned messages are dispatched before new messages.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
@@ -39,7 +38,7 @@ export interface ShareBacklogDeps extends SubscriberQueueDeps {
   readonly awayPlaces: AwayPlaces;
 }
 
-/** Noted while no member is here to read for. */
+/** Records the positions of the group's messages while all members are offline. */
 class GroupPlaces extends FilterPlaces {
   readonly #backlog: ShareBacklog;
 
@@ -61,21 +60,21 @@ export class ShareBacklog implements CursorOwner {
   committedAt: CursorOwner['committedAt'];
   readonly name: { readonly group: string; readonly filter: string };
   readonly shareName: string;
-  /** The members as the index knows them; replaced when the group was empty in between. */
+  /** The group's entry in the subscription index. It is replaced if the group was temporarily empty. */
   group: SharedGroup<GroupMember>;
-  /** Messages that members gave back. Bounded by the receive windows of these members. */
+  /** Messages that members returned. Bounded by the members' receive windows. */
   readonly returned = new BoundedQueue<WaitingMessage>(Number.MAX_SAFE_INTEGER);
   readonly waiting: SubscriberQueue<WaitingMessage>;
   readonly #assigned = new OffsetSets();
-  /** The group's place in the log; undefined while it has no durable member. */
+  /** The group's read positions in the log; undefined while it has no persistent member. */
   #positions: LogPositions | undefined;
-  /** By message shard, the offset where the group begins. */
+  /** The group's start offset, by message shard. */
   #since: readonly number[] = [];
   #ahead = NOTHING_AHEAD;
   readonly #deps: ShareBacklogDeps;
-  /** Made when the group has to hand out a message again, or to read, for the first time. */
+  /** Created when the group first needs to redispatch a message or read the log. */
   reader: ShardReader | undefined;
-  /** Hears what becomes of the messages that members have. */
+  /** Receives the outcomes of the messages assigned to members. */
   owner: AssignmentOwner | undefined;
   readonly places: FilterPlaces = new GroupPlaces(this);
 
@@ -97,8 +96,8 @@ export class ShareBacklog implements CursorOwner {
   }
 
   /**
-   * From now on the log keeps messages that the group cannot hand out. `ahead`: messages above these positions that
-   * members have had.
+   * Switches the group's backlog from memory to the log. `ahead` lists the messages above `positions` that members have
+   * already received.
    */
   becomeDurable(positions: readonly number[], ahead = NOTHING_AHEAD): void {
     const { log, awayPlaces } = this.#deps;
@@ -109,12 +108,12 @@ export class ShareBacklog implements CursorOwner {
     this.#ahead = ahead;
   }
 
-  /** Whether a member has had this message before the group had its place here. */
+  /** Returns whether a member received this message before this broker took over the group. */
   hadBefore(at: StoredAt): boolean {
     return this.#ahead.has(at);
   }
 
-  /** Messages above the group's place that members have had; undefined when there are none. */
+  /** Returns the messages above the cursor that members have received, or undefined if there are none. */
   handedAhead(): HandedAheadOffsets | undefined {
     if (this.#positions === undefined) return undefined;
     const ahead = this.#ahead.offsetsWith(this.#positions.lowest(), this.#assigned.values());
@@ -123,7 +122,8 @@ export class ShareBacklog implements CursorOwner {
   }
 
   /**
-   * Whether the message was published before the group had a member. Reading the log late may bring up such messages.
+   * Returns whether the message was published before the group had a member. A lagging log reader can encounter such
+   * messages.
    */
   beginsBehind({ shard, offset }: StoredAt): boolean {
     return offset < (this.#since[shard] ?? 0);
@@ -134,12 +134,12 @@ export class ShareBacklog implements CursorOwner {
     this.#positions = undefined;
   }
 
-  /** The offset from which on places are noted for the group. */
+  /** Returns the offset from which positions are recorded for the offline group. */
   awaySince(shard: number): number | undefined {
     return this.#positions?.awaySince(shard);
   }
 
-  /** Reads for itself from the first member on that is here. Returns whether it does. */
+  /** Takes the group online if a member is connected. Returns whether the group is online. */
   arrive(): boolean {
     if (this.#positions?.isAway !== true) return true;
     if (!this.group.members.some(({ session }) => session.isConnected)) return false;
@@ -147,7 +147,7 @@ export class ShareBacklog implements CursorOwner {
     return true;
   }
 
-  /** Whether a message of this place is to be handed out now; otherwise it will be read. */
+  /** Returns whether the group is caught up on the shard. If not, its messages are read from the log later. */
   isLive(shard: number): boolean {
     return this.#positions === undefined || this.#positions.isLive(shard);
   }
@@ -157,7 +157,7 @@ export class ShareBacklog implements CursorOwner {
     this.#positions.putOff(at);
   }
 
-  /** Whether messages wait in the log. */
+  /** Whether the log has unread messages for the group. */
   get isBehind(): boolean {
     if (this.#positions === undefined) return false;
     if (this.#positions.isBehind) return true;
@@ -165,7 +165,7 @@ export class ShareBacklog implements CursorOwner {
     return this.#positions.isAway && this.#positions.lowest().some((offset, shard) => offset < endOf(shard));
   }
 
-  /** The next range of the log to read. */
+  /** Returns the next range of the log to read. */
   next(): UnreadRange | undefined {
     return this.#positions?.next();
   }
@@ -178,7 +178,7 @@ export class ShareBacklog implements CursorOwner {
     this.#positions?.moveTo(at);
   }
 
-  /** Whether members have stored messages that they have not acknowledged. */
+  /** Whether members have unacknowledged stored messages. */
   get hasAssigned(): boolean {
     return !this.#assigned.isEmpty;
   }
@@ -192,26 +192,25 @@ export class ShareBacklog implements CursorOwner {
   }
 
   /**
-   * By message shard, the lowest place of what is assigned, returned or unread: a crash hands it out again, and loses
-   * nothing.
+   * Returns the lowest assigned, returned or unread offset of each message shard. Resuming there after a crash loses no
+   * message.
    */
   cursors(): number[] {
-    // this broker may have yet to read what lies below the beginning
+    // This broker's read position may still be below the group's start offset.
     const lowest = this.#positions?.lowest().map((offset, shard) => Math.max(offset, this.#since[shard] ?? 0)) ?? [];
     for (const { shard, offset } of this.#assigned.values()) lowest[shard] = Math.min(lowest[shard] ?? offset, offset);
     return lowest;
   }
 
   /**
-   * The lowest offsets that the group needs in the log. None once it has given up its place: its messages are in
-   * memory.
+   * Returns the lowest offsets that the group needs in the log. Empty if the group has no cursor and queues in memory.
    */
   needed(): number[] {
     return this.#positions === undefined ? [] : this.cursors();
   }
 
   committed(): void {
-    // Above the cursor only assigned messages are remembered, so there is nothing to forget.
+    // Nothing to release, because only assigned messages are tracked above the cursor.
   }
 }
 

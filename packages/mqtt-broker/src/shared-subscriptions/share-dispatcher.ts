@@ -1,9 +1,9 @@
-// Shared subscriptions: each message of a group goes to one of its members. (MQTT5 §4.8.2)
+// Dispatches each message of a shared subscription to one member of its group. (MQTT5 §4.8.2)
 //
-//   - A member that has no room, or no connection, is passed over; when all are, the message waits in the
-//     group's backlog, and the next member with room goes on with it.
-//   - A QoS 1 message whose member lost its connection goes to another; a QoS 2 message stays with its
-//     member [MQTT-4.8.2-4] and dies with its session [MQTT-4.8.2-5]. One that a member refused is done.
+//   - Members that are offline or have a full send window are skipped. If all members are skipped, the message waits in
+//     the group's backlog until a member has capacity.
+//   - If a member disconnects, its QoS 1 messages go to another member. Its QoS 2 messages stay with it [MQTT-4.8.2-4]
+//     and are discarded with its session [MQTT-4.8.2-5]. A message that a member rejects is not redelivered.
 //     [MQTT-4.8.2-6]
 
 import { assert } from '@robustmq/stdx/assert';
@@ -31,18 +31,20 @@ export interface ShareDispatcherDeps extends SubscriberQueueDeps {
   readonly log: Omit<LogPositionsDeps, 'places'>;
   readonly awayPlaces: AwayPlaces;
   readonly cursors: CursorCommitter;
-  /** The groups that the member belongs to. */
+  /** Returns the groups to which the member belongs. */
   readonly groupsOf: (member: GroupMember) => ReadonlySet<SharedGroup<GroupMember>> | undefined;
-  /** Whether another broker may have to continue a group: then every group reads QoS 1 and 2 from the log. */
+  /**
+   * Whether another broker may have to take over a group. If so, every group reads QoS 1 and 2 messages from the log.
+   */
   readonly storesAll: boolean;
 }
 
 export class ShareDispatcher {
   readonly #deps: ShareDispatcherDeps;
   readonly #backlogs = new Map<string, ShareBacklog>();
-  /** By group, backlogs with something to hand out. A member that has room again looks here. */
+  /** Backlogs that have messages to dispatch, by group. Checked when a member has capacity again. */
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
-  /** Whether this broker hands out the messages of groups. */
+  /** Whether this broker is the group coordinator. */
   handsOut: 'here' | 'elsewhere' = 'here';
   readonly storesAll: boolean;
   #state: 'open' | 'paused' = 'open';
@@ -56,12 +58,12 @@ export class ShareDispatcher {
     return this.#backlogs.values();
   }
 
-  /** Whether the group's messages are stored, and it has a cursor. Otherwise they are queued in memory. */
+  /** Returns whether the group has a cursor and its messages are stored. Otherwise they are queued in memory. */
   needsCursor({ members }: SharedGroup<GroupMember>): boolean {
     return this.storesAll || members.some(({ session, qos }) => qos > 0 && session.lifetime === 'durable');
   }
 
-  /** The backlog of a group, made when it is first asked for. */
+  /** Returns the group's backlog, creating it on first use. */
   backlogOf(group: SharedGroup<GroupMember>): ShareBacklog {
     const key = backlogKey(group);
     const known = this.#backlogs.get(key);
@@ -75,7 +77,7 @@ export class ShareDispatcher {
     return backlog;
   }
 
-  /** Called when the last member has gone. */
+  /** Removes the backlog when the last member has left. */
   forget(name: { readonly group: string; readonly filter: string }): ShareBacklog | undefined {
     const backlog = this.#backlogs.get(backlogKey(name));
     if (backlog === undefined) return undefined;
@@ -88,24 +90,26 @@ export class ShareDispatcher {
 
   dispatch(message: OutgoingMessage, group: SharedGroup<GroupMember>, at: StoredAt | undefined): void {
     const backlog = this.backlogOf(group);
-    // its place is being read, and lies before
+    // The group's cursor is still being loaded, and is at or before this message.
     if (message.qos > 0 && !backlog.isDurable && this.storesAll) return;
     if (at !== undefined && backlog.isDurable && (backlog.beginsBehind(at) || !this.#isTold(backlog, { message, at })))
       return;
     const stored = backlog.isDurable ? at : undefined;
-    // what was given back goes out before anything new
+    // Returned messages are dispatched before new ones.
     const busy = backlog.returned.length > 0 || backlog.waiting.length > 0;
     if (message.qos === 0) {
       if (this.#handOut(backlog, { message, at: undefined }) === 'taken') return;
       if (this.#handOut(backlog, { message, at: undefined, isBurst: true }) === 'taken') return;
       const dropped = { client: shareName(group), topic: message.topicName };
       if (group.members.some(({ session }) => session.isConnected)) this.#deps.stats.onCongested(undefined, dropped);
-      else this.#deps.stats.drop('congested', dropped); // no limit is reached: QoS 0 is not stored for offline members
+      else this.#deps.stats.drop('congested', dropped); // not a limit: QoS 0 is not queued for offline members
     } else if (busy || this.#handOut(backlog, { message, at: stored }) === 'refused')
       this.#wait(backlog, { message, at: stored });
   }
 
-  /** Whether the group gets a stored message now; otherwise its place is noted. */
+  /**
+   * Returns whether a stored message is dispatched to the group now. If not, its position is recorded for a later read.
+   */
   #isTold(
     backlog: ShareBacklog,
     { message, at }: { readonly message: OutgoingMessage; readonly at: StoredAt },
@@ -119,11 +123,14 @@ export class ShareDispatcher {
     return false;
   }
 
-  /** The member has room or a connection again. Called for every ack: cheap when nothing waits for the member. */
+  /**
+   * Called when the member has capacity again or has reconnected. Runs for every acknowledgement, so it is cheap when
+   * nothing is queued.
+   */
   onRoom(member: GroupMember): void {
     const groups = this.#working.size === 0 ? undefined : this.#deps.groupsOf(member);
     if (groups === undefined) return;
-    // either may be many: the groups of this member, and those of all members that have something
+    // Iterate over the smaller set, because either may be large.
     for (const group of groups.size < this.#working.size ? groups : [...this.#working.keys()]) {
       const backlog = groups.has(group) ? this.#working.get(group) : undefined;
       if (backlog === undefined) continue;
@@ -132,12 +139,12 @@ export class ShareDispatcher {
     }
   }
 
-  /** Members of any groups may have room again. */
+  /** Called when members of any group may have capacity again. */
   onRoomSomewhere(): void {
     for (const backlog of [...this.#working.values()]) this.#pump(backlog);
   }
 
-  /** Members get nothing more: what comes waits. */
+  /** Stops dispatching to members. New messages are queued. */
   pause(): void {
     this.#state = 'paused';
   }
@@ -150,7 +157,7 @@ export class ShareDispatcher {
     }
   }
 
-  /** A backlog that was given positions may have messages to read. */
+  /** Starts dispatching from a backlog that may have messages to read, for example after its cursor was loaded. */
   wake(backlog: ShareBacklog): void {
     if (!backlog.hasWork) return;
     this.#working.set(backlog.group, backlog);
@@ -165,7 +172,7 @@ export class ShareDispatcher {
     this.#working.set(backlog.group, backlog);
   }
 
-  /** Offers the message to one member after the other, until one takes it. */
+  /** Offers the message to each member until one accepts it. */
   #handOut(backlog: ShareBacklog, waiting: Offered): 'taken' | 'refused' {
     if (this.#state === 'paused') return 'refused';
     const { message } = waiting;
@@ -203,10 +210,10 @@ export class ShareDispatcher {
         if (at !== undefined) this.#deps.cursors.moved(backlog, at.shard);
       },
       returned: ({ message, at }: Assignment) => {
-        if (this.#backlogs.get(backlogKey(backlog.name)) !== backlog) return; // its members have gone
-        backlog.returned.push({ message, at }); // stays assigned, so that the cursor stays below it
+        if (this.#backlogs.get(backlogKey(backlog.name)) !== backlog) return; // the group is gone
+        backlog.returned.push({ message, at }); // stays assigned, which holds back the cursor
         this.#working.set(backlog.group, backlog);
-        this.#deps.clock.setImmediate(() => this.#pump(backlog)); // after all that this member gives back
+        this.#deps.clock.setImmediate(() => this.#pump(backlog)); // after the member's other returns
       },
     };
   }
@@ -235,8 +242,7 @@ export class ShareDispatcher {
   }
 
   /**
-   * The next range of the log to read for the group. Messages that members gave back, and those that wait in memory,
-   * are handed out before.
+   * Dispatches the returned messages and the messages queued in memory, then returns the next range of the log to read.
    */
   #next(backlog: ShareBacklog): UnreadRange | undefined {
     if (!this.#working.has(backlog.group)) return undefined;
@@ -257,9 +263,9 @@ export class ShareDispatcher {
   #handOutReturned(backlog: ShareBacklog): 'taken' | 'refused' {
     const { returned } = backlog;
     for (let next = returned.peek(); next !== undefined; next = returned.peek()) {
-      backlog.settle(next.at); // whoever acknowledges it has it assigned again
+      backlog.settle(next.at); // reassigned when a member accepts it
       if (this.#isInTime(next, backlog) && this.#handOut(backlog, next) === 'refused') {
-        backlog.assign(next.at); // still out of the log's hands
+        backlog.assign(next.at); // must still hold back the cursor
         return 'refused';
       }
       if (next.at !== undefined) this.#deps.cursors.moved(backlog, next.at.shard);
@@ -276,5 +282,5 @@ export class ShareDispatcher {
 type Offered = WaitingMessage & Pick<Assignment, 'isBurst'>;
 
 function backlogKey({ group, filter }: { readonly group: string; readonly filter: string }): string {
-  return `${group}/${filter}`; // a group holds no slash
+  return `${group}/${filter}`; // group names contain no slash
 }
