@@ -1,9 +1,9 @@
-// Finds the sessions for which messages wait that were stored before this start: they were not matched since
-// (offline-index.ts).
+// Scans the message shards for queued messages that were stored before this broker started, and so are missing from the
+// offline index (offline-index.ts).
 //
-// One pass over a shard finds the messages of all filters together, so that no session holds the log for nothing, or
-// reads what was for others. A client that comes back before the search has ended waits for it; when it fails, sessions
-// read for themselves.
+// One pass over a shard covers all filters, so that no session blocks trimming needlessly or reads the messages of
+// other sessions. A client that reconnects during the scan waits for it. If the scan fails, each session reads the log
+// itself.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -25,14 +25,12 @@ export interface WaitingSearchDeps {
   readonly shares: ShareDispatcher;
   readonly awayPlaces: AwayPlaces;
   readonly shards: number;
-  /**
-   * Called when the search has ended or failed: sessions that waited for it need not wait, or wait for the next one.
-   */
+  /** Called when a scan finishes or fails. Waiting sessions then proceed, or wait for the next scan. */
   readonly onOver: () => void;
 }
 
 const PAGE_RECORDS = 1024;
-/** Pause between two pages, which take about as long: clients come first, unless they wait for the search. */
+/** Pause between pages, about as long as a page takes. Clients have priority unless they are waiting for the scan. */
 const REST_MS = 2;
 const RETRY_MS = 1000;
 
@@ -47,7 +45,7 @@ export class WaitingSearch {
     this.#deps = deps;
   }
 
-  /** Searches until all is found, or until close(). A failure is logged, and tried again. */
+  /** Scans until no range is left or close() is called. Logs failures and retries. */
   async run(): Promise<void> {
     if (this.#state === 'running') return;
     this.#state = 'running';
@@ -56,7 +54,7 @@ export class WaitingSearch {
     this.#state = 'idle';
   }
 
-  /** Whether a next search is needed for sessions that have come meanwhile; no other session waits for it. */
+  /** Returns whether sessions added during the scan need another scan. Only those sessions wait for it. */
   #goesOn(): boolean {
     if (this.#ended.signal.aborted) return false;
     const { awayPlaces, onOver } = this.#deps;

@@ -1,4 +1,4 @@
-// Reasons to end a CONNECT although its client may be let in.
+// Checks that can reject the CONNECT of an authenticated client.
 
 import { overtaken } from '../cluster/session-questions.js';
 import { type AttachRequest, GONE_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
@@ -7,20 +7,20 @@ import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
 import { closedBecause } from '../transport/connection-closed.js';
 
-/** The connection that a client has left takes nothing from the one it uses. Errors: CONNECTION_CLOSED. */
+/** Prevents an older CONNECT from taking over the client's newer connection. Errors: CONNECTION_CLOSED. */
 export function checkIsNewest(session: Session | undefined, { ticket }: AttachRequest): void {
   if (session !== undefined && session.ticket > ticket.number) throw overtaken(session.clientId);
 }
 
 /**
- * Ends a CONNECT whose client has gone while it waited for its turn: the client comes again, and would wait for this
- * one, too. Errors: CONNECTION_CLOSED.
+ * Aborts a CONNECT whose client disconnected while waiting for the client lock, because it would delay the client's
+ * next CONNECT. Errors: CONNECTION_CLOSED.
  */
 export function checkIsWaiting({ isWaiting }: AttachRequest): void {
   if (!isWaiting()) throw closedBecause(GONE_BEFORE_CONNACK.cause);
 }
 
-/** Errors: QUOTA_EXCEEDED. `sessions`: in the whole cluster, of those that may outlive their connection. */
+/** Enforces the session limit. `sessions` is the cluster-wide number of persistent sessions. Errors: QUOTA_EXCEEDED. */
 export function checkRoom(
   reached: LimitReport,
   { clientId, sessions, bound }: { readonly clientId: string; readonly sessions: number; readonly bound: number },

@@ -1,8 +1,9 @@
-// How long a client waits for the metadata to write for it, before it is refused and comes again.
+// Limits how long a client waits for a metadata write before it is refused and has to reconnect.
 //
-//   - The metadata is silent: the client waits as long as an election takes, and is then refused. Otherwise it would give
-//     up by itself, and come back while this broker still works for its old connection.
-//   - The metadata answers, but is far behind: new clients are refused at once, so that those before them are let in.
+//   - If the metadata service is unresponsive, the client is refused after the duration of an election. Otherwise the
+//     client would time out and reconnect while this broker is still processing its old connection.
+//   - If the metadata service responds but is overloaded, new clients are refused immediately, so that earlier clients
+//     can finish connecting.
 
 import { MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -19,43 +20,43 @@ export interface MetaSilenceDeps {
 }
 
 /**
- * How long a client waits for a metadata that is known to be silent. It has had 3.5 s by then, and an election takes 1
- * to 3 s. A client that is refused comes again: a whole fleet does so at this pace.
+ * How long a client waits once the metadata service is known to be unresponsive. By then 3.5 s have passed, and an
+ * election takes 1 to 3 s. This also sets the rate at which refused clients reconnect.
  */
 const SILENT_MS_MAX = 1_000;
 const AGAIN_MS = 250;
-/** Longer than an election takes, and half of what clients wait for CONNACK that are in a hurry. */
+/** Longer than an election, and half the CONNACK timeout of clients with short timeouts. */
 const BEHIND_MS_MAX = 5_000;
 
 export class MetaSilence {
   readonly #deps: MetaSilenceDeps;
-  /** For calls outside of the session store, functions that end their waiting. */
+  /** Functions that abort the pending calls made outside the session store. */
   readonly #ends = new Set<(error: MetaError) => void>();
-  /** The call that was the oldest at the last look. */
+  /** The oldest pending call at the last check. */
   #oldest: object | undefined;
-  /** When the first look in a row found the metadata silent, or calls were ended for it. */
+  /** When the metadata service was first seen unresponsive, or when calls were last aborted. */
   #sinceMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: MetaSilenceDeps) {
     this.#deps = deps;
   }
 
-  /** Ends calls that have waited too long for the metadata. To be called several times a second. */
+  /** Aborts metadata calls that have waited too long. Must be called several times a second. */
   look(): void {
     const { clock, others, store } = this.#deps;
     const oldest = store.oldestCall ?? this.#ends.values().next().value;
-    // Whether the metadata is there is not left to the next renewal, which may be seconds away.
+    // Probe the metadata service now, because the next lease renewal may be seconds away.
     if (oldest !== undefined && oldest === this.#oldest) others.askMeta();
     this.#oldest = oldest;
     this.#sinceMs = others.isMetaSilent ? Math.min(this.#sinceMs, clock.now()) : Number.POSITIVE_INFINITY;
     if (clock.now() - this.#sinceMs < SILENT_MS_MAX) return;
-    this.#sinceMs = clock.now(); // what begins now has as much time
+    this.#sinceMs = clock.now(); // new calls get the full timeout
     const error = silent('unknown');
     store.endCalls(error);
     for (const end of this.#ends) end(error);
   }
 
-  /** Waits for a change of the metadata as long as a client may. Errors: those of the call, and UNAVAILABLE. */
+  /** Waits for a metadata write, up to the client timeout. Errors: those of the call, and UNAVAILABLE. */
   async waitFor(call: Promise<void>): Promise<void> {
     let end: (error: MetaError) => void = () => {};
     const ended = new Promise<never>((_, reject) => {
@@ -70,8 +71,9 @@ export class MetaSilence {
   }
 
   /**
-   * Undefined while the metadata can write for a client. Else it resolves when it answers again, or rejects after a
-   * second. Errors: UNAVAILABLE, and at once QUOTA_EXCEEDED when too many wait for it.
+   * Returns undefined if the metadata service accepts writes. Otherwise returns a promise that resolves when the
+   * service responds again. Errors: UNAVAILABLE after a second; QUOTA_EXCEEDED immediately if too many writes are
+   * queued.
    */
   untilWritable(): Promise<void> | undefined {
     const { others, store } = this.#deps;
@@ -89,7 +91,7 @@ export class MetaSilence {
   }
 }
 
-/** `unknown`: what was to be written may be yet. */
+/** `unknown` means that the write may still be applied. */
 function silent(next: 'later' | 'unknown'): MetaError {
   const why = 'The metadata does not answer, so that nothing can be written for the client.';
   return new MetaError('UNAVAILABLE', why, { next });

@@ -1,4 +1,4 @@
-// Decisions about a session when its client comes or goes.
+// Helpers that decide what happens to a session when its client connects or disconnects.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
@@ -8,20 +8,20 @@ import type { Session } from '../session/session.js';
 import type { SessionRecord } from '../session/session-record.js';
 
 /**
- * Writes the session's record with its new epoch: after that no other broker that had the session can write it.
- * Undefined when nothing is kept of the session. Errors: those of RecordWriter.save().
+ * Writes the session record with its new epoch, which fences any previous owner. Returns undefined if the session needs
+ * no record. Errors: those of RecordWriter.save().
  */
 export function saveIfKept(session: Session, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
   const isWorthKeeping = session.lifetime === 'durable' || session.will !== undefined || session.hasRecord;
   return isWorthKeeping ? session.writer.save(isWanted) : undefined;
 }
 
-/** The lifetime of a session that begins with this CONNECT. */
+/** Returns the lifetime of a session created by this CONNECT. */
 export function lifetimeOf({ sessionExpirySeconds }: AttachRequest): Session['lifetime'] {
   return sessionExpirySeconds > 0 ? 'durable' : 'transient';
 }
 
-/** Whether a record is written before its client is let in. */
+/** Returns whether a record must be written before the client is admitted. */
 export function isToBeKept(request: AttachRequest): boolean {
   return lifetimeOf(request) === 'durable' || request.connect.will !== undefined;
 }
@@ -34,7 +34,7 @@ export function isOver({ link, lifetime, expirySeconds }: Session): boolean {
   return link === undefined && (lifetime === 'transient' || expirySeconds === 0);
 }
 
-/** Whether a start needs to know nothing new of it. Epochs count where there is a will. */
+/** Returns whether the stored record is still sufficient for recovery. A new epoch matters only if there is a will. */
 export function isSame(
   before: SessionRecord | undefined,
   { username, expirySeconds, will, lateWills }: Session,
@@ -44,8 +44,8 @@ export function isSame(
 }
 
 /**
- * Removes the record of a session before anything else of it: with the record another broker would go on with the
- * session.
+ * Deletes the session record. This must precede all other cleanup, because a peer that finds the record would resume
+ * the session.
  */
 export async function forgetRecord(session: Session, refusals: LimitedLog): Promise<'nothing' | 'metadata'> {
   if (session.lifetime === 'transient' || !session.hasRecord) return 'nothing';
@@ -54,13 +54,13 @@ export async function forgetRecord(session: Session, refusals: LimitedLog): Prom
   } catch (error) {
     const fields = { clientId: session.clientId, error: errorMessage(error) };
     refusals.say(fields, 'the end of a session could not be noted: trying again');
-    // another broker has the session: then this one lets it go (SessionRegistry.fenced())
+    // If fenced, a peer owns the session and SessionRegistry.fenced() releases it.
     if (isPassing(error) || isFenced(error)) return 'metadata';
   }
   return 'nothing';
 }
 
-/** The client that connects with the client id. */
+/** The client that takes over a client id. */
 export interface NewOwner {
   readonly clientId: string;
   readonly username: string | undefined;

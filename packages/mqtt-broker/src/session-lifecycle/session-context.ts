@@ -1,7 +1,7 @@
-// Gives the parts of one session what they need of the broker around them.
+// Gives the components of one session access to the broker.
 //
-// One object of a few fields with methods: functions made for each session were most of what a session of a client that
-// is away took of the memory.
+// This is a small object with methods rather than a set of closures, because per-session closures would dominate the
+// memory of an offline session.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -30,7 +30,7 @@ import type { SessionStore } from '../session/session-store.js';
 import { placesOfSession } from '../session/subscriber-places.js';
 import type { SessionsInHandshake } from './sessions-in-handshake.js';
 
-/** The parts of the broker that sessions need. */
+/** The broker components that sessions depend on. */
 export interface SessionFactoryDeps {
   readonly options: ResolvedEngineOptions;
   readonly clock: Clock;
@@ -48,7 +48,7 @@ export interface SessionFactoryDeps {
   readonly owedRetained: OwedRetained;
   readonly cursors: CursorCommitter;
   readonly onRoom: (session: Session) => void;
-  /** Called when another broker has taken the session. */
+  /** Called when a peer has taken ownership of the session. */
   readonly onFenced: (session: SessionToWrite) => void;
 }
 
@@ -69,7 +69,6 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
     return this.#broker.clock;
   }
 
-  // Needed by the session's delivery.
 
   get consumer(): string {
     return consumerOf(this.#broker.options.tenant, this.clientId);
@@ -81,7 +80,7 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
 
   get options(): DurableDeliveryDeps['options'] {
     const { options } = this.#broker;
-    // A bridge chooses its window: it leaves messages unacknowledged while later ones pass them.
+    // A bridge manages its own window, because it leaves messages unacknowledged while later messages overtake them.
     return isBridge(this.clientId) ? { inflightMax: 65_535, queuedBytesMax: options.queuedBytesMax } : options;
   }
 
@@ -135,7 +134,7 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
     return this.session.durable;
   }
 
-  // Needed by the session's places in the log.
+  // The dependencies of the session's cursors.
 
   get log(): LogPositionsDeps {
     return this;
@@ -159,7 +158,7 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
   }
 }
 
-/** The consumer group of a session's cursors. */
+/** Returns the consumer group that stores a session's cursors. */
 export function consumerOf(tenant: string, clientId: string): string {
   return `mqtt/${tenant}/sessions/${clientId}`;
 }

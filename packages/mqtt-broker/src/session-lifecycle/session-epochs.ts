@@ -2,13 +2,13 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { OtherBrokers } from '../cluster/other-brokers.js';
 
 /**
- * The first epochs of new sessions. Epochs of a client id rise from one of its sessions to the next, although nothing
- * is kept of an ended one: a will, a QoS 2 handshake and the record of the new session are then never taken for those
- * of the old.
+ * Allocates the initial epochs of new sessions. Epochs increase across the sessions of a client id, although nothing is
+ * stored for an ended session. This prevents a will, QoS 2 handshake or record of the new session from being confused
+ * with one of the old session.
  */
 export class SessionBirths {
   readonly #clock: Clock;
-  /** Shared with the other brokers: the next session of a client may begin elsewhere. */
+  /** Shared with the peers, because a client's next session may start on another broker. */
   readonly #tickets: OtherBrokers['tickets'];
 
   constructor(clock: Clock, tickets: OtherBrokers['tickets']) {
@@ -21,7 +21,7 @@ export class SessionBirths {
     return this.#tickets.highest;
   }
 
-  /** A session has ended with this epoch, which may be ahead of the clock. */
+  /** Records the last epoch of an ended session, which may be ahead of the clock. */
   noteEpoch(epoch: number): void {
     this.#tickets.highest = Math.max(this.#tickets.highest, epoch);
   }

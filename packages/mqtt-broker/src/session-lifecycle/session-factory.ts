@@ -1,4 +1,4 @@
-// Makes sessions with the delivery that fits their lifetime.
+// Creates sessions with the delivery implementation that matches their lifetime.
 
 import { assert } from '@robustmq/stdx/assert';
 import { DurableDelivery } from '../delivery/durable-delivery.js';
@@ -10,14 +10,14 @@ import type { RecoveredSession } from '../session/session-log-recovery.js';
 import type { StoredSession } from '../session/session-store.js';
 import { consumerOf, SessionContext, type SessionFactoryDeps } from './session-context.js';
 
-/** The places where a session goes on. */
+/** The positions from which a restored session resumes. */
 export interface FoundPlaces {
-  /** By message shard, the offset where it goes on reading. */
+  /** The cursor in each message shard. */
   readonly positions: readonly number[];
   readonly recovered: RecoveredSession | undefined;
-  /** Ranges below the positions that another broker had not handed to the session. */
+  /** Ranges below the cursors that the previous broker had not delivered to the session. */
   readonly unread?: readonly UnreadRange[];
-  /** By message shard, the offset below which another broker may have sent messages that were not acknowledged. */
+  /** For each message shard, the offset below which the previous broker may have sent unacknowledged messages. */
   readonly sentBelow?: readonly number[];
 }
 
@@ -26,12 +26,12 @@ interface Origin extends FoundPlaces {
   readonly stored: KeptSession | undefined;
 }
 
-/** The revision is unknown where another broker had the session and does not know either. */
+/** The revision is unknown if the previous owner did not know it either. */
 export type KeptSession = Omit<StoredSession, 'revision'> & { readonly revision: number | 'unknown' };
 
 export class SessionFactory {
   readonly #deps: SessionFactoryDeps;
-  /** Makes the writer of a session that has no record yet. */
+  /** Creates the writer for a session that has no record yet. */
   readonly #newWriter = (session: Session) => new RecordWriter(this.#deps, session, undefined);
   readonly #transient = (session: Session) => new TransientDelivery(session, this.#deps);
 
@@ -39,7 +39,7 @@ export class SessionFactory {
     this.#deps = deps;
   }
 
-  /** A new session reads from here on. */
+  /** Creates a session whose cursors start at the last dispatched offsets. */
   create(clientId: string, lifetime: Session['lifetime']): Session {
     const positions = lifetime === 'transient' ? [] : this.#deps.handedOut.ends();
     const session = this.#make(clientId, { lifetime, stored: undefined, positions, recovered: undefined });
@@ -48,11 +48,11 @@ export class SessionFactory {
     return session;
   }
 
-  /** A session as it was kept. */
+  /** Restores a session from its stored state. */
   restore(stored: KeptSession, found: FoundPlaces): Session {
     const { clientId, record } = stored;
     const { recovered, sentBelow } = found;
-    // A record without beginnings is that of a transient session, which was kept only for its will.
+    // A record without start offsets belongs to a clean session that was stored only for its will.
     const lifetime = record.beginnings.length === 0 ? 'transient' : 'durable';
     const session = this.#make(clientId, { lifetime, stored, ...found });
     session.interruptedAt = record.offlineSinceMs === undefined ? this.#deps.handedOut.ends() : sentBelow;

@@ -1,7 +1,7 @@
-// The link of a session: its connection, where the packets of the client come in and the answers go out.
+// Links a connection to its session: handles the client's packets and sends the responses.
 //
-// After retire() it does nothing: what the old connection still brings has no effect, so that a client that was taken
-// over cannot touch the session of the one that took over. [MQTT-3.1.4-3]
+// After retire() the link ignores all packets, so that a connection that was taken over cannot modify the session of
+// its successor. [MQTT-3.1.4-3]
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -61,17 +61,17 @@ export interface SessionLinkDeps {
   readonly sessions: LinkOwner;
 }
 
-/** The owner of the sessions, as their connections see it. */
+/** The part of the session registry that connections use. */
 export interface LinkOwner {
-  /** Runs a step in the turn of a client, after the steps that are under way for it. */
+  /** Runs a step under the client lock, after all pending steps for that client. */
   inTurn<T>(clientId: string, step: () => Promise<T>): Promise<T>;
   detach(link: LinkToClient, reason: DetachReason): Promise<void>;
 }
 
-/** What a client waits for: room in a backlog, the end of its requests, or answers of other brokers. */
+/** Why reading is paused: a full backlog, too many pending requests, or a pending response from peers. */
 type HoldReason = Backlog | 'requests' | 'others';
 
-/** SUBSCRIBE and UNSUBSCRIBE of one connection under way. */
+/** Limit on the pending SUBSCRIBE and UNSUBSCRIBE requests of one connection. */
 const REQUESTS_MAX = 64;
 assert(REQUESTS_MAX % 2 === 0, 'reading goes on when half of the requests have ended');
 
@@ -79,7 +79,7 @@ const PACKET_IDS = 65_535;
 
 const PUBCOMP_FIRST_BYTE = ackFirstByte(PacketType.pubcomp);
 
-/** Serves the packets of one connection that ask something of its session. */
+/** Handles the packets of one connection that involve its session. */
 export class SessionLink implements LinkToSession, LinkToClient {
   readonly session: Session;
   readonly port: SessionPort;
@@ -87,14 +87,14 @@ export class SessionLink implements LinkToSession, LinkToClient {
   readonly acks: AckQueue;
   published = 0;
   readonly #deps: SessionLinkDeps;
-  /** A shorter topic name is within every limit: most need no look. */
+  /** Topic names shorter than this are within all limits and skip the check. */
   readonly #topicLengthUnchecked: number;
   #state: 'attached' | 'started' | 'retired' = 'attached';
-  /** SUBSCRIBE and UNSUBSCRIBE that wait for meta. */
+  /** Number of SUBSCRIBE and UNSUBSCRIBE requests waiting for the metadata service. */
   #requests = 0;
-  /** The reasons for which the socket is not read. */
+  /** The reasons why reading from the socket is paused. */
   #holds: Set<HoldReason> | undefined;
-  /** A large message that is published when other brokers have its payload; its client is not read until then. */
+  /** A large message that is published once the peers have its payload. Reading is paused until then. */
   #onItsWay: { readonly packet: PublishPacket; readonly payload: PayloadAhead } | undefined;
   #isEnding: 'no' | 'yes' = 'no';
 
@@ -108,7 +108,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
     this.profile = connection.profile;
     this.#deps = deps;
     const { topicBytesMax, topicLevelsMax } = deps.options;
-    this.#topicLengthUnchecked = Math.min(topicLevelsMax, Math.floor(topicBytesMax / 3)); // three bytes a character
+    this.#topicLengthUnchecked = Math.min(topicLevelsMax, Math.floor(topicBytesMax / 3)); // up to 3 bytes a character
     this.acks = new AckQueue(this);
   }
 
@@ -159,7 +159,7 @@ export class SessionLink implements LinkToSession, LinkToClient {
   /** Publishes a large message once other brokers have its payload. */
   #publishLarge(): void {
     const { packet } = this.#onItsWay ?? {};
-    if (packet === undefined) return; // it did not wait so long
+    if (packet === undefined) return; // already published by publishNow()
     this.#onItsWay = undefined;
     this.#deps.ownership.refresh();
     this.#publish(packet, undefined);
@@ -181,18 +181,18 @@ export class SessionLink implements LinkToSession, LinkToClient {
   }
 
   /**
-   * The client publishes at QoS 1 or 2, and would lose what is under way with its session. What is kept may not say yet
-   * that it has heard of it.
+   * Stores that the client knows about its session. The client publishes at QoS 1 or 2, and would lose its in-flight
+   * packets if the session were discarded.
    */
   #keepAsHeardOf(): void {
     const { session } = this;
-    if (session.subscriptionCount > 0) return; // they tell that it has heard of its session
+    if (session.subscriptionCount > 0) return; // a subscription already proves it
     session.isUntold = undefined;
     const save = async () => {
-      if (session.link !== undefined) await session.writer.save(); // else it was noted that its client has left
+      if (session.link !== undefined) await session.writer.save(); // else the disconnect wrote the record
     };
     this.#deps.sessions.inTurn(session.clientId, save).catch(() => {
-      session.isUntold = true; // its next message tries again
+      session.isUntold = true; // retry on the next message
     });
   }
 
@@ -212,11 +212,11 @@ export class SessionLink implements LinkToSession, LinkToClient {
     if (this.#state === 'retired') return;
     const incoming = this.session.incoming.get(packetId);
     if (incoming?.kind === 'storing') {
-      // PUBREL before PUBREC: the client breaks the handshake. [MQTT-4.3.3-4]
+      // PUBREL before PUBREC is a protocol violation. [MQTT-4.3.3-4]
       this.port.disconnect(ReasonCode.protocolError, 'PUBREL for a packet id that PUBREC has not answered');
     } else if (incoming === undefined) {
-      // The answer to an earlier connection may have been lost. Clients, mqtt.js for one, tell their program that a
-      // message has failed for any other code.
+      // The PUBCOMP sent on an earlier connection may have been lost. Respond with success, because clients such as
+      // mqtt.js report any other code as a failed publish.
       const { epoch, born } = this.session;
       this.#answerPubrel(packetId, epoch > born ? ReasonCode.success : ReasonCode.packetIdentifierNotFound);
     } else {
@@ -284,7 +284,10 @@ export class SessionLink implements LinkToSession, LinkToClient {
     if (this.#holds?.delete(reason) && this.#holds.size === 0) this.port.resumeReading();
   }
 
-  /** A client that asks faster than meta keeps is read from no faster. */
+  /**
+   * Tracks a request, and applies backpressure if the client sends requests faster than the metadata service stores
+   * them.
+   */
   #serve(request: Promise<void>): void {
     assert(this.#requests < REQUESTS_MAX, 'a client is not read while as many of its requests wait as may');
     this.#requests++;
@@ -299,8 +302,8 @@ export class SessionLink implements LinkToSession, LinkToClient {
   }
 
   /**
-   * Asks other brokers, and subscribes. The client's next packets are not read meanwhile, so that all takes effect in
-   * its order.
+   * Acquires exclusive filters in the cluster, then subscribes. Reading is paused meanwhile, so that the client's
+   * packets take effect in order.
    */
   async #askAndSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): Promise<void> {
     const { subscriptions, rights } = this.#deps;
@@ -316,8 +319,8 @@ export class SessionLink implements LinkToSession, LinkToClient {
   }
 
   /**
-   * Checks a filter again, because rights have changed since the packet was let through. Undefined where the filter is
-   * still allowed.
+   * Authorizes a filter again because permissions have changed since the first check. Returns undefined if the filter
+   * is still allowed.
    */
   #judge({ subscriptions }: SubscribePacket, i: number): ReasonCode | undefined {
     const request = at(subscriptions, i);
@@ -345,19 +348,19 @@ export class SessionLink implements LinkToSession, LinkToClient {
   #onPublishQoS2(packet: PublishPacket, terms: PublishTerms | undefined): void {
     const { packetId } = packet;
     const { incoming, lifetime } = this.session;
-    const content = lifetime === 'durable' ? contentOf(packet) : undefined; // others have one connection
+    const content = lifetime === 'durable' ? contentOf(packet) : undefined; // clean sessions never reconnect
     if (content !== undefined && incoming.isForgotten(packet, content))
       this.#deps.unreleased.forget(this.session, packetId);
     const known = incoming.get(packetId);
-    // The answer waits until the packet comes again: a refusal now would free its packet id, and the repetition on its
-    // way would be a new message.
+    // Defer the ack until the packet is resent. Rejecting it now would free the packet id, and a retransmission in
+    // transit would count as a new message.
     if (known?.kind === 'storing' && known.ack.acks !== this.acks) this.acks.adopt(known.ack);
     const isNow = (terms?.delaySeconds ?? 0) === 0;
     if (known !== undefined && isNow) this.#deps.repeated.receive(this, packet, known);
     else if (known?.kind === 'storing')
-      return; // its answer is due already
+      return; // its ack is already pending
     else if (known !== undefined)
-      this.acks.answer(packetId, 2, ReasonCode.success); // sent again: answered again
+      this.acks.answer(packetId, 2, ReasonCode.success); // duplicate: acknowledge again
     else if (terms?.refusal !== undefined) this.#refuse(packetId, 2, terms.refusal);
     else if (this.#isWithinReceiveMaximum(2)) {
       this.#deps.handshakes.begin(this.session);
@@ -366,18 +369,18 @@ export class SessionLink implements LinkToSession, LinkToClient {
     }
   }
 
-  /** False when the client had no right to send another packet, and is disconnected. [MQTT-3.3.4-7] [MQTT-3.3.4-9] */
+  /** Disconnects the client and returns false if it has exceeded the Receive Maximum. [MQTT-3.3.4-7] [MQTT-3.3.4-9] */
   #isWithinReceiveMaximum(qos: 1 | 2): boolean {
     const { port, acks } = this;
     const { incoming } = this.session;
-    // MQTT 3 knows no such bound: at QoS 1 there are as many as packet ids, at QoS 2 as many as for all.
+    // MQTT 3 has no Receive Maximum. QoS 1 is limited by the number of packet ids, and QoS 2 by the configured maximum.
     const isWithin =
       port.version === 5
         ? acks.waitingQoS1 + incoming.ofThisConnection < port.receiveMaximumOfServer
         : qos === 1
           ? acks.length < PACKET_IDS
           : incoming.size < this.#deps.options.receiveMaximum;
-    if (isWithin || port.tolerates('receive_maximum')) return true; // packet ids bound what it can hold then
+    if (isWithin || port.tolerates('receive_maximum')) return true; // still bounded by the packet ids
     port.disconnect(ReasonCode.receiveMaximumExceeded, 'more packets are unacknowledged than was allowed');
     return false;
   }
@@ -388,8 +391,8 @@ export class SessionLink implements LinkToSession, LinkToClient {
   }
 
   /**
-   * Refuses a packet that the connection has judged and logged. A client is not to try again what it may not do, so
-   * MQTT 3 gets an ack.
+   * Rejects a packet that the connection has already checked and logged. An unauthorized packet is acknowledged even in
+   * MQTT 3, so that the client does not retry it.
    */
   #refuse(packetId: number, qos: 1 | 2, reason: ReasonCode): void {
     if (reason === ReasonCode.notAuthorized) this.acks.answer(packetId, qos, reason);

@@ -1,5 +1,5 @@
-// The session logs of a tenant: one of the time when there was one broker at a time, and one for each life of a broker
-// that serves beside others.
+// Manages the session logs of a tenant: one log for single-broker operation, and one for each broker instance of a
+// cluster.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -23,7 +23,10 @@ export interface SessionLogsDeps {
 }
 
 export interface OpenedLog extends RecoveredLog {
-  /** The sessions of a life that this start continues. Absent for a new life, which adopts sessions one by one. */
+  /**
+   * The sessions of the instance that this start continues. Absent for a new instance, which adopts sessions
+   * individually.
+   */
   readonly inherited?: readonly StoredSession[];
   readonly id: ShardId;
   readonly end: Offset;
@@ -39,8 +42,8 @@ export class SessionLogs {
   }
 
   /**
-   * Opens the log of this life of a broker. That of a new life begins with a snapshot: what lies before is in the logs
-   * of others. Errors: StorageError, MetaError.
+   * Opens the session log of this broker instance. The log of a new instance starts with a snapshot, because earlier
+   * state is in the logs of other instances. Errors: StorageError, MetaError.
    */
   async open(epoch: number, store: SessionStore): Promise<OpenedLog> {
     const { storage, shards, onProgress } = this.#deps;
@@ -51,7 +54,7 @@ export class SessionLogs {
     return { ...(await this.#recoverAll(id, inherited)), inherited, id, end };
   }
 
-  /** Reads the state of all sessions, also from the logs of brokers that served together before. */
+  /** Recovers the state of all sessions, including state in the logs of earlier cluster brokers. */
   async #recoverAll(id: ShardId, stored: readonly StoredSession[]): Promise<RecoveredLog> {
     const { shards } = this.#deps;
     const byHolder = new Map<number, Map<string, number>>();
@@ -60,7 +63,7 @@ export class SessionLogs {
       if (holder === undefined || holder.broker === BEFORE) continue;
       byHolder.set(holder.broker, (byHolder.get(holder.broker) ?? new Map()).set(clientId, holder.since));
     }
-    // made when the first client is asked about: the log names few clients of a fleet
+    // Built lazily, because the log usually mentions few of the clients.
     let sinceOf: ReadonlyMap<string, number> | undefined;
     const own = await this.#recover(id, shards.ends, (clientId) => {
       sinceOf ??= sinceOfHere(stored);
@@ -74,22 +77,22 @@ export class SessionLogs {
     return { ...own, sessions, places };
   }
 
-  /** Reads the session log of a broker that has ended. Errors: StorageError. */
+  /** Reads the session log of a stopped broker. Errors: StorageError. */
   readonly recover = async (epoch: number, sinceOf: RecoveryDeps['bornOf']): Promise<RecoveredLog> => {
     const { storage } = this.#deps;
     const name = this.#nameOf(epoch);
     const id = (await storage.listShards(name)).find((one) => one === name);
-    if (id === undefined) return NOTHING; // it had not come so far
+    if (id === undefined) return NOTHING; // it stopped before creating its log
     return await this.#recover(id, await this.endsNow(), sinceOf);
   };
 
-  /** The ends of the message shards, whichever brokers have appended. Errors: StorageError. */
+  /** Returns the log end offsets of the message shards, including appends by peers. Errors: StorageError. */
   readonly endsNow = async (): Promise<readonly number[]> => {
     const { storage, shards } = this.#deps;
     return await Promise.all(shards.ids.map(async (shard) => (await storage.describeShard(shard)).end));
   };
 
-  /** Errors: StorageError. */
+  /** Deletes the session log of a stopped broker. Errors: StorageError. */
   async remove(epoch: number): Promise<void> {
     assert(epoch !== BEFORE, 'the log of one broker at a time stays');
     const { storage } = this.#deps;
@@ -97,7 +100,7 @@ export class SessionLogs {
     for (const id of await storage.listShards(name))
       if (id === name)
         await storage.deleteShard(id).catch((error: unknown) => {
-          // another broker was faster
+          // A peer may have deleted it first.
           if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND') throw error;
         });
   }
@@ -112,7 +115,7 @@ export class SessionLogs {
   }
 }
 
-/** By client id, the epoch with which the session began, or came back from several brokers. */
+/** Returns, by client id, the epoch at which the session was created or returned from a cluster to a single broker. */
 function sinceOfHere(stored: readonly StoredSession[]): ReadonlyMap<string, number> {
   const since = new Map<string, number>();
   for (const { clientId, record } of stored) {

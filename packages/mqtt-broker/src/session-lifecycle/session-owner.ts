@@ -2,7 +2,7 @@ import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Session } from '../session/session.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 
-/** Whether the session on this broker goes on or is discarded when its client connects, here or to another broker. */
+/** Decides whether a local session is resumed or discarded when its client connects to this broker or to a peer. */
 export function fateOf(
   session: Session | undefined,
   client: { readonly cleanStart: boolean; readonly username: string | undefined },
@@ -11,13 +11,13 @@ export function fateOf(
 ): 'resume' | 'discard' {
   if (client.cleanStart || isAnothers(session, client, refusals)) return 'discard';
   if (session === undefined || !isUnheardOf(session)) return 'resume';
-  wills.discard(session); // one that was to wait: the client is back [MQTT-3.1.3-9]
+  wills.discard(session); // a delayed will is cancelled on reconnect [MQTT-3.1.3-9]
   return 'discard';
 }
 
 /**
- * Whether the session belongs to another user. A session that began with a user name is resumed by that user alone:
- * messages that wait in it are for nobody else who knows the client id.
+ * Returns whether the session belongs to another user. Only the user who created a session may resume it, so that
+ * knowing a client id gives no access to its queued messages.
  */
 function isAnothers(
   session: Session | undefined,
@@ -32,9 +32,9 @@ function isAnothers(
 }
 
 /**
- * Whether the client may not know of the session, because the broker that began it was killed before CONNACK. Such a
- * client would not subscribe again if it were told that the session is there. If it had CONNACK after all, it has
- * neither subscribed nor published at QoS 1 or 2, and a new session costs it nothing.
+ * Returns whether the client may be unaware of the session, because the broker that created it crashed before CONNACK.
+ * Such a client would not subscribe if it received Session Present. If the client did receive CONNACK, it has neither
+ * subscribed nor published at QoS 1 or 2, so a new session loses nothing.
  */
 function isUnheardOf({ isUntold, ticket, subscriptionCount, hasIncoming, inflightCount }: Session): boolean {
   return isUntold === true && ticket === 0 && subscriptionCount === 0 && !hasIncoming && inflightCount === 0;

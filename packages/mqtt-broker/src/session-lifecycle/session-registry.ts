@@ -1,17 +1,17 @@
-// Keeps the sessions of this broker, and leads each through its life: claimed, resumed, left, ended. `attach()` is the
-// part of CONNECT that concerns the session.
+// Holds the sessions of this broker and manages their lifecycle: claim, resume, go offline, end. `attach()` is the
+// session-related part of CONNECT.
 //
-// All steps for one client id run one after the other, so that a client id has one live connection: the old one has
-// been told 0x8E before the new one exists. [MQTT-3.1.4-3]
+// All steps for a client id are serialized by the client lock, so that a client id has one live connection. The old
+// connection is sent 0x8E before the new one is attached. [MQTT-3.1.4-3]
 //
-// A session that ended leaves nothing: no subscription, no record, no cursor, no timer. Its will is published before.
-// While storage does not take the will, or the metadata its end, the session is over, and nobody resumes it here. But
-// whoever takes over from this broker may find the record of a session that lives, and then all that waits for it.
+// Ending a session publishes its will and then removes its subscriptions, record, cursors and timers. While the will
+// cannot be stored or the record cannot be deleted, this broker does not resume the session. A broker that adopts the
+// session may still find a live record, and then finds all its queued messages too.
 //
-// A session that a CONNECT begins ends with its connection where that has no CONNACK: "session present" is for a client
-// that was told of it. [MQTT-3.2.2-4] After a kill the next CONNECT begins anew: session-owner.ts.
+// A new session ends with its connection if no CONNACK was sent, because Session Present is only valid for a client
+// that knows about the session. [MQTT-3.2.2-4] session-owner.ts handles the same case after a crash.
 //
-// Once this is closed no timer runs and none is set: another broker may have the sessions by then.
+// After close() no timer runs or is set, because a peer may own the sessions by then.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ChurnMap } from '@robustmq/stdx/churn-map';
@@ -45,23 +45,25 @@ import { fateOf } from './session-owner.js';
 import type { SessionSurroundings, SessionSurroundingsDeps } from './session-surroundings.js';
 import { Takeovers } from './takeovers.js';
 
-/** Sessions that go offline at once at a start, each with a write to meta: after a kill that is the whole fleet. */
+/**
+ * Sessions taken offline concurrently at startup, each with a metadata write. After a crash this affects all clients.
+ */
 const STARTED_TOGETHER = 256;
-/** Delay until this broker tries again to end a session whose end the metadata did not take. */
+/** Retry delay for ending a session whose record could not be deleted. */
 const END_AGAIN_MS = 5000;
 
-/** Finds sessions at other brokers (session-fetcher.ts). */
+/** Finds sessions on peers (session-fetcher.ts). */
 export interface SessionsElsewhere {
-  /** Attaches a client whose session may be at another broker. Only in the turn of the client. */
+  /** Attaches a client whose session may be on a peer. Requires the client lock. */
   attach(request: AttachRequest): Promise<AttachOutcome>;
-  /** Finds out which broker has the session: the one that can write its record. */
+  /** Determines the session's owner, which is the broker that can write its record. */
   findOut(session: Session): void;
 }
 
 /** The sessions of one broker, by client id. */
 export class SessionRegistry implements LinkOwner {
   readonly factory: SessionFactory;
-  /** Set before clients come; it needs this registry itself. */
+  /** Set after construction and before clients connect, because it depends on this registry. */
   elsewhere!: SessionsElsewhere;
   readonly #deps: SessionSurroundingsDeps;
   readonly #surroundings: SessionSurroundings;
@@ -72,14 +74,14 @@ export class SessionRegistry implements LinkOwner {
   readonly #takeovers: Takeovers;
   readonly #failures: LimitedLog;
   readonly #sessions: ChurnMap<string, Session>;
-  /** Sessions that another broker has given, and may still have: their timers are not for this broker. */
+  /** Sessions that a peer may still own. This broker must not run their timers. */
   readonly #arriving = new Set<Session>();
   readonly #turns = new ClientTurns();
   readonly #awayNotes: AwayNotes<Session>;
   readonly #births: SessionBirths;
   readonly #expiries: ExpiryTimers<Session>;
   #state: 'open' | 'closed' = 'open';
-  /** Sessions that may outlive their connection. */
+  /** Number of persistent sessions. */
   durable = 0;
   online = 0;
   onlineMost = 0;
@@ -146,8 +148,8 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /**
-   * Attaches the client. If it has gone meanwhile, it is detached in the same turn: its next CONNECT finds a valid
-   * record.
+   * Attaches the client. If it has disconnected meanwhile, detaches it under the same lock, so that its next CONNECT
+   * finds a valid record.
    */
   async #attachInTurn(request: AttachRequest): Promise<AttachOutcome> {
     checkIsWaiting(request);
@@ -164,7 +166,7 @@ export class SessionRegistry implements LinkOwner {
 
   async #depart(link: LinkToClient, reason: DetachReason): Promise<void> {
     const { session } = link;
-    if (session.link !== link) return; // another connection has the session
+    if (session.link !== link) return; // already taken over
     const { will, expirySeconds } = session;
     await this.#leave(link, reason);
     const isOnlyAway = session.state === 'open' && will === undefined && session.expirySeconds === expirySeconds;
@@ -172,22 +174,22 @@ export class SessionRegistry implements LinkOwner {
     else await this.note(session);
   }
 
-  /** Notes later that the client is away: until then the session's record says that it is connected. */
+  /** Schedules a deferred write that marks the client as offline. Until then the record shows it as connected. */
   noteLater(session: Session): void {
     if (this.#state === 'open') this.#awayNotes.add(session, noteFor(session.expirySeconds));
   }
 
-  /** A session that was kept before this start: its subscriptions are in force, its timers not yet. */
+  /** Registers a session loaded at startup. Its subscriptions are active, but its timers are not set yet. */
   restored(session: Session, record: SessionRecord): void {
     session.restoreFrom(record);
     this.#add(session);
   }
 
-  /** A session that another broker had. Only in the turn of its client, and where none is here. */
+  /** Registers a session from another broker. Requires the client lock, and that the client has no local session. */
   receive(session: Session, record: SessionRecord): void {
     assert(!this.#sessions.has(session.clientId), 'a client has one session');
-    // The stored record may lack the last epochs of a broker that has ended (isSame()). And the session log of this
-    // broker may name higher epochs, if this broker prepared to take the session over and another one was faster.
+    // The stored record may lack the last epochs of a stopped broker (see isSame()). This broker's session log may also
+    // contain higher epochs, from an adoption that a peer won.
     const epoch = Math.max(record.epoch + 1, this.#births.next());
     session.restoreFrom({ ...record, epoch, holder: { broker: this.#others.epoch, since: epoch } });
     this.#add(session);
@@ -199,22 +201,19 @@ export class SessionRegistry implements LinkOwner {
     return this.#arriving.has(session);
   }
 
-  /** The record of a session that has come names this broker now. */
+  /** Called once the record of a received session names this broker. */
   arrived(session: Session): void {
     this.#arriving.delete(session);
-    // the other broker does not have it after all
+    // The handover did not complete, so this broker commits the cursors again.
     if (session.durable?.cursorState === 'lent') this.#deps.messages.cursors.takeBack(session.durable);
   }
 
-  /** Runs a step in the turn of a client, after the steps that are under way for it. */
+  /** Runs a step under the client lock, after all pending steps for that client. */
   inTurn<T>(clientId: string, step: () => Promise<T>): Promise<T> {
     return this.#turns.take(clientId, step);
   }
 
-  /**
-   * Gives a session to the broker to which its client has connected (GiveSession of session-questions.ts). Never
-   * rejects.
-   */
+  /** Hands a session to the peer that its client has connected to (see GiveSession). Never rejects. */
   async give(question: ForeignQuestion, hand: Parameters<GiveSession>[1]): Promise<void> {
     const { clientId } = question;
     const onFailed = (error: unknown) => sayNotGiven(this.#deps.logger, clientId, error);
@@ -223,12 +222,12 @@ export class SessionRegistry implements LinkOwner {
 
   async #give(question: ForeignQuestion, hand: Parameters<GiveSession>[1]): Promise<void> {
     const { clientId, cleanStart, username, asker } = question;
-    if (this.#state === 'closed') return; // whoever takes over all sessions of this broker has this one, too
+    if (this.#state === 'closed') return; // the session will be adopted with all others
     const next = fateOf(this.get(clientId), { cleanStart, username }, this.#wills, this.#refusals);
     await this.#takeOver({ clientId, username, address: 'another node' });
     const session = await this.#findSession(clientId, next);
-    if (session !== undefined) this.#wills.cancelDelay(session); // the client is back [MQTT-3.1.3-9]
-    await this.#surroundings.leftBehind.settled(clientId); // behind it comes what the client publishes there
+    if (session !== undefined) this.#wills.cancelDelay(session); // the client has reconnected [MQTT-3.1.3-9]
+    await this.#surroundings.leftBehind.settled(clientId); // preserves the client's publish order
     if (session === undefined) {
       await hand(undefined);
       return;
@@ -236,7 +235,7 @@ export class SessionRegistry implements LinkOwner {
     session.expiryTimer?.cancel();
     session.expiresAtMs = undefined;
     this.#wills.keepDue(session);
-    this.#awayNotes.withdraw(session); // its record must not change while the other broker writes it
+    this.#awayNotes.withdraw(session); // the record must not change while the peer writes it
     const above = () => this.#births.next();
     const fate = await giveAway(session, { hand, asker, above }, this.#deps);
     if (fate === 'taken' || fate === 'gone') {
@@ -247,20 +246,20 @@ export class SessionRegistry implements LinkOwner {
     } else {
       if (fate === 'kept') this.arrived(session);
       await this.resumeTimers(session);
-      await this.note(session); // what is kept may name it as connected, with its will
+      await this.note(session); // the record may still show it connected, with a will
     }
   }
 
-  /** Called when a write of the record was refused: another broker has the session, or a new one took its place. */
+  /** Called when a record write was rejected because a peer owns the session or a new session replaced it. */
   fenced(writing: SessionToWrite): void {
     const session = this.#sessions.get(writing.clientId);
-    if (session !== writing) return; // it is known already
+    if (session !== writing) return; // already removed
     void this.inTurn(session.clientId, async () => {
       if (session.state === 'open' && session.link === undefined) this.release(session);
     });
   }
 
-  /** Lets go of a session that another broker has. */
+  /** Releases a session that a peer owns. */
   release(session: Session, others: KnowledgeOfMove = 'may not know'): void {
     assert(session.link === undefined, 'a session that goes elsewhere has no connection here');
     this.#awayNotes.withdraw(session);
@@ -273,15 +272,15 @@ export class SessionRegistry implements LinkOwner {
     this.#surroundings.onReleased(session, others);
   }
 
-  /** Sets the timers of a session that another broker had, or may have had. Only in the turn of the client. */
+  /** Sets the timers of a session that a peer owned or may have owned. Requires the client lock. */
   async resumeTimers(session: Session): Promise<void> {
     const nowMs = this.#deps.clock.wallTime();
     session.offlineSinceMs ??= nowMs;
-    // a clock may have gone back
+    // The wall clock may have moved backwards.
     await this.#goOffline(session, Math.max(-SERVES_ON_MS, nowMs - session.offlineSinceMs));
   }
 
-  /** Sets the timers of all sessions at a start. Clients that were connected have lost their connection now. */
+  /** Sets the timers of all sessions at startup. Clients recorded as connected count as disconnected from now. */
   async startTimers(onProgress?: (text: string) => void): Promise<void> {
     const nowMs = this.#deps.clock.wallTime();
     sayIfClockIsBehind(this.#sessions.values(), { nowMs, logger: this.#deps.logger });
@@ -296,26 +295,26 @@ export class SessionRegistry implements LinkOwner {
     const nowMs = this.#deps.clock.wallTime();
     const since = session.offlineSinceMs;
     session.offlineSinceMs ??= nowMs;
-    const offlineMs = Math.max(0, nowMs - session.offlineSinceMs); // a clock may have gone back
+    const offlineMs = Math.max(0, nowMs - session.offlineSinceMs); // the clock may have moved back
     const hadWill = session.will !== undefined;
     await this.#turns.take(session.clientId, () => this.#goOffline(session, offlineMs));
     const wasConnected = since === undefined;
     if (wasConnected && !hadWill)
-      this.#awayNotes.add(session, 'soon'); // after a kill that may be a whole fleet: clients do not wait for it
+      this.#awayNotes.add(session, 'soon'); // deferred, because after a crash this may be every client
     else if (wasConnected || hadWill !== (session.will !== undefined)) await this.note(session);
   }
 
-  /** Ends all links; sessions and their timers stop here and go on after the next start. */
+  /** Closes all connections and stops the session timers. Sessions and timers resume after the next start. */
   async close(): Promise<void> {
     this.#state = 'closed';
     this.#wills.close();
     this.#expiries.close();
     for (const session of this.#sessions.values()) {
-      session.delivery.detach(); // before all else: a will that comes due below waits in the log for its receivers
+      session.delivery.detach(); // first, so that wills published below are queued in the log
       session.expiryTimer?.cancel();
       this.#wills.cancelDelay(session);
     }
-    const left: Promise<void>[] = []; // together: one after the other, a fleet would take longer than a stop may
+    const left: Promise<void>[] = []; // concurrent, or many clients would exceed the shutdown timeout
     for (const session of this.#sessions.values()) {
       const { link } = session;
       if (link === undefined) continue;
@@ -328,18 +327,18 @@ export class SessionRegistry implements LinkOwner {
     for (const session of this.#sessions.values()) if (session.hasRecord) session.writer.close();
   }
 
-  /** The ticket of the newest CONNECT that was given this client's session here. */
+  /** Returns the ticket of the latest CONNECT that was attached to this client's local session. */
   ticketOf(clientId: string): ConnectTicket | undefined {
     const session = this.#sessions.get(clientId);
     return session && { number: session.ticket, sinceMs: session.connectMs };
   }
 
-  /** Whether the record of the client's session still says that it is connected. */
+  /** Returns whether the session record still shows the offline client as connected. */
   isKeptAsConnected(clientId: string): boolean {
     return this.#awayNotes.has(this.#sessions.get(clientId));
   }
 
-  /** Attaches a client whose session is here, or nowhere. Only in the turn of the client. */
+  /** Attaches a client whose session is local or does not exist. Requires the client lock. */
   async attachHere(request: AttachRequest): Promise<AttachOutcome> {
     if (this.#state === 'closed') throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
     const { port, connect } = request;
@@ -354,7 +353,7 @@ export class SessionRegistry implements LinkOwner {
     const isKeptAsConnected = this.#awayNotes.withdraw(session);
     this.#beginConnection(session, request);
     const record = isKeptAsConnected && isSame(before, session) ? 'stays' : 'changes';
-    const isWanted = isHere ? undefined : request.isWaiting; // the end of its last connection is to be written as well
+    const isWanted = isHere ? undefined : request.isWaiting; // a takeover must always be written
     const claimed = record === 'stays' ? this.#surroundings.confirmOurs(session) : saveIfKept(session, isWanted);
     if (claimed !== undefined) await this.#claim(claimed, session, { before, record });
     const asked = found && this.#surroundings.beforeReturn(found, port);
@@ -362,7 +361,7 @@ export class SessionRegistry implements LinkOwner {
     return { sessionPresent: found !== undefined, link: this.#connect(session, request) };
   }
 
-  /** The session that goes on, if there is one. */
+  /** Returns the session to resume, if any. Discards a session that cannot be resumed. */
   async #findSession(clientId: string, next: 'resume' | 'discard'): Promise<Session | undefined> {
     const known = this.#sessions.get(clientId);
     if (known === undefined || (next === 'resume' && !isOver(known))) return known;
@@ -370,10 +369,10 @@ export class SessionRegistry implements LinkOwner {
     return undefined;
   }
 
-  /** The session is this client's from here on; what is kept does not say so yet. */
+  /** Assigns the session to the new connection, in memory only. */
   #beginConnection(session: Session, { port, connect: { will }, sessionExpirySeconds }: AttachRequest): void {
     session.expiryTimer?.cancel();
-    session.expiresAtMs = undefined; // it may be connected for longer than that
+    session.expiresAtMs = undefined; // the connection may outlast the old expiry
     this.#wills.cancelDelay(session);
     session.username = port.username;
     session.expirySeconds = sessionExpirySeconds;
@@ -427,22 +426,22 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /**
-   * Ends the connection that is here. A will with a delay goes when the next one is let in (MQTT5 §3.1.3.2.2), and
-   * comes due where that is refused.
+   * Closes the client's local connection. A delayed will is cancelled if the new connection is admitted (MQTT5
+   * §3.1.3.2.2), and becomes due otherwise.
    */
   async #takeOver(owner: NewOwner): Promise<void> {
     const link = this.#sessions.get(owner.clientId)?.link;
     if (link === undefined) return;
     const served = this.#takeovers.lastPackets(link);
     const reason = (served && (await served)) ?? this.#takeovers.say(link, owner);
-    const left = this.#leave(link, reason); // first: a connection that ends detaches by itself, and finds nothing to do
+    const left = this.#leave(link, reason); // first, so that the connection's own detach is a no-op
     link.port.disconnect(ReasonCode.sessionTakenOver);
-    await left; // nothing is written of it: the record of the new connection, or the end of the session, is next
+    await left; // no write: the new connection or the session's end writes next
   }
 
   /**
-   * CONNACK follows when the session is certain to be ours. `before` is what a resumed session was before this
-   * connection changed it.
+   * Waits until ownership is confirmed, which must precede CONNACK. On failure, rolls a resumed session back to
+   * `before`.
    */
   async #claim(
     claimed: Promise<void>,
@@ -453,29 +452,29 @@ export class SessionRegistry implements LinkOwner {
       await claimed;
       this.arrived(session);
     } catch (error) {
-      // The client is refused and tries again; the session is as it was.
+      // Roll the session back. The client is refused and retries.
       if (before === undefined) {
         this.#remove(session);
         session.state = 'ended';
-        // tried again there; its client hears of the first failure
+        // EndedRecords retries the deletion. The client gets the original error.
         if (isUnclear(error)) this.#surroundings.endedRecords.remove(session.writer).catch(() => {});
       } else {
-        const { epoch, holder } = session; // they may have been written
+        const { epoch, holder } = session; // may have been written already
         const offlineSinceMs = before.offlineSinceMs ?? this.#deps.clock.wallTime();
         session.restoreFrom({ ...before, epoch, holder, offlineSinceMs });
         await this.#goOffline(session, this.#deps.clock.wallTime() - offlineSinceMs);
-        // the writer sees to a record that was to change
+        // If the record was to change, the writer repairs it.
         if (record === 'stays' && session.state === 'open') this.noteLater(session);
       }
       throw error;
     }
   }
 
-  /** The connection is over. Its record is still to be written, where the session goes on. */
+  /** Detaches a connection from its session. If the session continues, the caller must write its record. */
   async #leave(link: LinkToClient, reason: DetachReason): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'a connection leaves its session once');
-    // The client would take what it hears next for the session that it had before.
+    // The client never learned of this session, and would mistake a later Session Present for its previous session.
     const isUntold = !link.isStarted && session.epoch === session.born;
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
     link.retire();
@@ -496,11 +495,11 @@ export class SessionRegistry implements LinkOwner {
     await this.#goOffline(session, 0);
   }
 
-  /** The will comes due and the session's end is set; `offlineMs` have passed already. */
+  /** Schedules the will and the session expiry. `offlineMs` have already elapsed. */
   async #goOffline(session: Session, offlineMs: number): Promise<void> {
     assert(session.link === undefined, 'who is connected is not away');
     assert(session.state === 'open', 'who is away has a session that goes on');
-    if (this.#arriving.has(session)) return; // its client may be where it was: SessionMoves.giveBack() finds out
+    if (this.#arriving.has(session)) return; // a peer may own it: see SessionMoves.giveBack()
     const leftMs = leftOf(session, offlineMs);
     if (session.lifetime === 'transient' || leftMs <= 0) {
       await this.#end(session, undefined);
@@ -514,17 +513,17 @@ export class SessionRegistry implements LinkOwner {
   #onExpired(session: Session): void {
     void this.#turns.take(session.clientId, async () => {
       if (session.link !== undefined || session.state !== 'open') return;
-      if (session.expirySeconds > 0) this.expired++; // else it was over before
+      if (session.expirySeconds > 0) this.expired++; // else it had already ended
       await this.#end(session, undefined);
     });
   }
 
-  /** Writes its record; a failure is logged, and the next change writes again. */
+  /** Writes the session record. A failure is logged, and the next change retries the write. */
   async note(session: Session): Promise<void> {
     await session.note({ error: (fields, message) => this.#failures.say(fields, message) });
   }
 
-  /** Ends a session whose time is over. It is erased after its will is published and its record is removed. */
+  /** Ends an expired session. It is erased after its will is published and its record is deleted. */
   async #end(session: Session, link: LinkToClient | undefined): Promise<void> {
     if (session.state === 'ended') return;
     assert(session.link === undefined, 'a session is over when nobody is connected to it');
@@ -539,15 +538,15 @@ export class SessionRegistry implements LinkOwner {
     }
     if (session.lifetime === 'transient') session.delivery.end();
     if (link !== undefined) await this.#surroundings.onDetached(session, link);
-    session.expirySeconds = 0; // the next start is to find it over, too
+    session.expirySeconds = 0; // so that it is also expired after a restart
     session.offlineSinceMs ??= this.#deps.clock.wallTime();
     if (awaits === 'will') await this.note(session);
     else this.#expiries.set(session, END_AGAIN_MS);
   }
 
-  /** A will that had to wait is not in the way any more. */
+  /** Called when a pending will has been published or dropped. */
   #onWillGone(session: Session): void {
-    if (this.#state === 'closed') return; // the next start does it, and finds it published: its producer is known
+    if (this.#state === 'closed') return; // left to the next start; the producer id deduplicates the will
     void this.#turns.take(session.clientId, () =>
       isOver(session) && session.will === undefined && session.lateWills === undefined
         ? this.#end(session, undefined)
@@ -556,16 +555,16 @@ export class SessionRegistry implements LinkOwner {
   }
 
   /**
-   * Ends a session whose client begins anew, whatever comes of its will. Errors: MetaError, and then the session stays:
-   * a broker that finds its record would go on with it. [MQTT-3.1.2-4]
+   * Ends a session that is replaced by a new one, whether or not its will can be published. Errors: MetaError. The
+   * session then remains, because a broker that finds its record would resume it. [MQTT-3.1.2-4]
    */
   async discard(session: Session): Promise<void> {
     await this.#wills.publish(session, () => this.#onWillGone(session));
     if (session.durable !== undefined && session.hasRecord)
       await session.writer.remove().catch((error: unknown) => {
-        if (isFenced(error)) this.release(session); // its places are another broker's
-        if (!isPassing(error)) return; // that has it, or nobody can read it
-        void this.note(session); // its will has gone, and perhaps its connection
+        if (isFenced(error)) this.release(session); // its cursors belong to a peer
+        if (!isPassing(error)) return; // a peer owns the record, or it is unreadable
+        void this.note(session); // its will, and perhaps its connection, is gone
         throw error;
       });
     await this.#erase(session, undefined);

@@ -1,5 +1,5 @@
-// The parts of the broker that the life of a session concerns: its subscriptions, its places in the log, messages on
-// their way, publishers that are held. Each part is made of those before it; the sessions themselves come last
+// Wires up the components that take part in the session lifecycle: subscriptions, cursors, pending writes and publisher
+// backpressure. Each component depends only on earlier ones. The sessions themselves are created last
 // (session-registry.ts).
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -58,11 +58,11 @@ export interface SessionSurroundingsDeps {
 
 export class SessionSurroundings {
   readonly deps: SessionSurroundingsDeps;
-  /** The sessions of this broker by client id. The registry alone adds and removes them. */
+  /** The sessions of this broker by client id. Only the registry adds and removes them. */
   readonly sessions = new ChurnMap<string, Session>();
   readonly handshakes = new SessionsInHandshake();
   readonly unreleased: UnreleasedPackets;
-  /** The note on messages that share groups have handed out ahead of their places. */
+  /** The record of messages that share groups have dispatched ahead of their cursors. */
   readonly ahead: HandedAheadNote;
   readonly catchUp: CatchUp;
   readonly search: WaitingSearch;
@@ -115,7 +115,7 @@ export class SessionSurroundings {
       subscriptions: this.subscriptions,
       sessions: () => this.sessions.values(),
       onRoom: (session) => {
-        this.groups.connected(session); // it may read what it declined
+        this.groups.connected(session); // it may now be allowed to read what it declined
         this.onRoom(session);
       },
     });
@@ -158,24 +158,24 @@ export class SessionSurroundings {
       ends: () => messages.handedOut.ends(),
       knownEnds: () => messages.handedOut.knownEnds(),
       catchUp: () => this.catchUp.all(),
-      onTaken: () => void this.search.run(), // reports its own failures
+      onTaken: () => void this.search.run(), // logs its own failures
     });
   }
 
-  /** The deliveries of all sessions that read the log. */
+  /** Yields the deliveries of all persistent sessions. */
   *deliveries(): Generator<DurableDelivery> {
     for (const { durable } of this.sessions.values()) if (durable !== undefined) yield durable;
   }
 
-  /** A session has room or a connection again. */
+  /** Called when a session has free capacity or a connection again. */
   onRoom(session: Session): void {
     this.deps.messages.onRoom(session);
     this.borrowed.onRoom(session);
   }
 
   /**
-   * Called before a client is given a session of which nothing changes. Where another broker may have taken over,
-   * storage decides: rejects when it refuses this broker. Undefined while that cannot be.
+   * Confirms ownership before a session is resumed without a record write. If a peer may have adopted the session,
+   * appends to the session log, which rejects if this broker is fenced. Otherwise returns undefined.
    */
   confirmOurs({ clientId, epoch }: Session): Promise<void> | undefined {
     const { cluster, sessionLog } = this.deps;
@@ -183,29 +183,29 @@ export class SessionSurroundings {
     return sessionLog.noteState({ kind: 'state', clientId, epoch, kept: [] });
   }
 
-  /** A client is about to have its session again; undefined when nothing takes long. */
+  /** Prefetches permissions before a client resumes its session. Returns undefined if there is nothing to wait for. */
   beforeReturn(session: Session, port: SessionPort): Promise<void> | undefined {
     assert(session.link === undefined, 'rights are asked for before the client is here');
     return this.recheck.askAhead(session, port);
   }
 
-  /** CONNACK is on its way: the session may send. */
+  /** Called once CONNACK is queued, so that the session may send. */
   onStarted(session: Session): void {
     const { index, owedRetained, retainedOnSubscribe } = this.deps.messages;
     assert(session.link !== undefined, 'who is noted as here has a connection');
-    index.noteLink(session); // CONNACK is on its way: nothing comes before it [MQTT-3.2.0-1]
+    index.noteLink(session); // no packet may precede CONNACK [MQTT-3.2.0-1]
     void retainedOnSubscribe.send(session, owedRetained.started(session));
     this.groups.connected(session);
     this.onRoom(session);
   }
 
-  /** Called when the client has closed its connection while packets that it sent are still served. */
+  /** Called when the client has closed its connection while its packets are still being processed. */
   onLeaving(session: Session): void {
     this.groups.connected(session);
     this.borrowed.onLeft(session);
   }
 
-  /** The connection is gone, the session lives on: its cursors are worth committing. */
+  /** Called when a session outlives its connection. Commits its cursors. */
   async onDetached(session: Session, link: LinkToClient): Promise<void> {
     assert(session.link === undefined, 'who is noted as away has none');
     const { index, changed, replays, cursors } = this.deps.messages;
@@ -221,7 +221,10 @@ export class SessionSurroundings {
     if (!link.acks.isClear) this.leftBehind.add(link.session.clientId, this.deps.messages.settled());
   }
 
-  /** Takes it out of every index and deletes what is stored of it; undefined when nothing is left to wait for. */
+  /**
+   * Removes an ended session from all indexes and deletes its stored state. Returns undefined if there is nothing to
+   * wait for.
+   */
   onEnded(session: Session, link: LinkToClient | undefined): Promise<void> | undefined {
     assert(session.state === 'ended', 'nothing is removed of a session that goes on');
     if (link !== undefined) this.#noteUnanswered(link);
@@ -243,7 +246,7 @@ export class SessionSurroundings {
     }
   }
 
-  /** Called when another broker has the session: it leaves every index here, and its stored data stays. */
+  /** Removes a session that a peer owns from all local indexes. Its stored state remains. */
   onReleased(session: Session, others: KnowledgeOfMove): void {
     assert(session.state === 'ended', 'a session that another broker has is over here');
     const { retainedReader, cursors } = this.deps.messages;
@@ -254,15 +257,16 @@ export class SessionSurroundings {
   }
 
   /**
-   * A new subscription gets nothing that was published before it, also where the session or this broker has not read to
-   * the end. What other brokers send at QoS 0 may come after it was read, so then the place is needed as well.
+   * Returns the start offsets of a new subscription, which must not receive earlier messages even if the session or
+   * this broker lags. A session with QoS 0 subscriptions always needs them, because a QoS 0 message from a peer may
+   * arrive after it was read from the log.
    */
   #sinceFor({ durable, beginnings, subscriptionsAtQoS0 }: Session): ReadonlyMap<number, number> {
     if (durable === undefined) return FROM_NOW_ON;
     const { messages } = this.deps;
     const isSentSome = subscriptionsAtQoS0 > 0;
     const since = new Map<number, number>();
-    // where a start would find it, and no higher than it stands
+    // The cursors that a restart would load. They are never ahead of the current cursors.
     const places = messages.cursors.committedOf(durable) ?? beginnings;
     for (const [shard, end] of messages.handedOut.knownEnds().entries())
       if (isSentSome || (places[shard] ?? end) < end) since.set(shard, end);
@@ -270,7 +274,7 @@ export class SessionSurroundings {
   }
 }
 
-/** Whether a client's kept session has a subscription to an exclusive filter. */
+/** Returns a function that checks whether a client's stored session subscribes to an exclusive filter. */
 function isKeptIn(store: SessionStore) {
   return async (clientId: string, filter: string): Promise<boolean> => {
     const kept = await store.readWhole(clientId);

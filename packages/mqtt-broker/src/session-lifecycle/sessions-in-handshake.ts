@@ -3,30 +3,30 @@ import type { SessionState } from '../session/session-log-entry.js';
 import { stateOf } from './unreleased-packets.js';
 
 /**
- * Durable sessions that may have packets of QoS 2 under way. A snapshot of the session log asks all of them in one
- * turn, and of 100,000 sessions few are among them.
+ * Tracks the persistent sessions that may have QoS 2 packets in flight. A session log snapshot visits them
+ * synchronously, and they are usually a small fraction of all sessions.
  */
 export class SessionsInHandshake {
   readonly #sessions = new Set<Session>();
 
-  /** A packet of QoS 2 begins its way or goes on, in either direction. */
+  /** Called when a QoS 2 handshake starts or advances, in either direction. */
   begin(session: Session): void {
     if (session.durable !== undefined) this.#sessions.add(session);
   }
 
-  /** Sessions that may have QoS 2 packets under way. More sessions may be added while a caller iterates. */
+  /** Yields the sessions that may have QoS 2 packets in flight. Sessions may be added during iteration. */
   *sessions(): Generator<Session> {
     for (const session of this.#sessions)
       if (session.state === 'open') yield session;
       else this.#sessions.delete(session);
   }
 
-  /** The QoS 2 packets under way in all sessions at this very moment. */
+  /** Yields the current QoS 2 state of each session. */
   *states(): Generator<SessionState> {
     for (const session of this.sessions()) {
       const state = stateOf(session);
       if (state !== undefined) yield state;
-      else if (!session.hasIncoming) this.#sessions.delete(session); // what is being stored has no place yet
+      else if (!session.hasIncoming) this.#sessions.delete(session); // a packet being stored has no position yet
     }
   }
 }

@@ -1,8 +1,8 @@
-// The end of a connection whose client id comes again.
+// Closes a connection that is taken over by a new connection with the same client id.
 //
-// What the client sent there before is served first, where it waits here: its last packet may be DISCONNECT, and then
-// no will is due. A connection of which nothing waits ends at once, and every other after LAST_PACKETS_MS: its client
-// may still be sending. A large message waits no longer for other brokers.
+// Buffered packets of the old connection are processed first, because the last one may be a DISCONNECT that cancels the
+// will. A connection without buffered packets closes immediately. Any other closes after at most LAST_PACKETS_MS,
+// because its client may still be sending. A large message is published without waiting for peers.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,7 +14,7 @@ import type { LinkToClient } from '../session/session.js';
 import { addressOf } from '../transport/transport.js';
 import type { NewOwner } from './session-checks.js';
 
-/** The client waits so long for CONNACK. */
+/** The longest that this delays the new connection's CONNACK. */
 const LAST_PACKETS_MS = 1000;
 
 interface TakeoversDeps {
@@ -23,11 +23,11 @@ interface TakeoversDeps {
   readonly reached: LimitReport;
 }
 
-/** Serves the last packets of connections whose clients have connected again, and logs why they end. */
+/** Drains connections that are being taken over, and logs the takeover. */
 export class Takeovers {
   readonly #clock: Clock;
   readonly #log: LimitedLog;
-  /** Connections that are served to the end, and who hears of that. */
+  /** Connections being drained, each with its completion callback. */
   readonly #served = new Map<LinkToClient, (reason: DetachReason | undefined) => void>();
 
   readonly #reached: LimitReport;
@@ -39,8 +39,8 @@ export class Takeovers {
   }
 
   /**
-   * Resolves when a connection of which packets wait has ended by itself, with the reason, or has had its time.
-   * Undefined when nothing waits. Only in the turn of the client.
+   * Drains a connection's buffered packets. Resolves with the reason if the connection closes by itself, or with
+   * undefined on timeout. Returns undefined if nothing is buffered. Requires the client lock.
    */
   lastPackets(link: LinkToClient): Promise<DetachReason | undefined> | undefined {
     if (link.port.isBehind !== true) return undefined;
@@ -53,16 +53,16 @@ export class Takeovers {
       };
       const timer = this.#clock.setTimer(LAST_PACKETS_MS, () => settle(undefined));
       this.#served.set(link, settle);
-      queueMicrotask(() => link.publishNow()); // it may end at once, which needs the next turn of the client
+      queueMicrotask(() => link.publishNow()); // deferred: it may detach, which needs the client lock
     });
   }
 
-  /** A connection has ended by itself. */
+  /** Called when a connection has closed by itself. */
   onEnded(link: LinkToClient, reason: DetachReason): void {
     this.#served.get(link)?.(reason);
   }
 
-  /** The connection is ended for the new one. */
+  /** Logs the takeover and returns the detach reason for the old connection. */
   say({ port }: LinkToClient, { clientId, username, address }: NewOwner): DetachReason {
     const addresses = { address, before: addressOf(port.peer) };
     this.#log.say({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');

@@ -1,11 +1,11 @@
-// QoS 2 packets of durable sessions that were published and not released, as a start must know them: who sends one
-// again must not have it published twice.
+// Persists the inbound QoS 2 packets of persistent sessions that are waiting for PUBREL, so that a retransmission after
+// a restart is not published twice.
 //
-// A start finds most by reading the messages since the last snapshot of the session log, which carry their packet ids.
+// Recovery finds most of them in the messages stored since the last session log snapshot, which carry their packet ids.
 //
-// - A packet whose message goes from storage before the next snapshot is in the session log before that.
-// - Nothing is written of a packet behind the step that releases it: a start would take the next packet of this id for
-//   it.
+//   - If a message is deleted before the next snapshot, its packet is first written to the session log.
+//   - No entry for a packet is written after its release entry. Otherwise recovery would treat the next packet with
+//     that id as a duplicate.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -26,10 +26,13 @@ export class UnreleasedPackets {
   readonly #clock: Clock;
   readonly #log: SessionLog;
   readonly #sessions: () => Iterable<Session>;
-  /** By message shard, an offset. The session log has all packets whose messages lie below it. */
+  /** For each message shard, the offset below which all unreleased packets are in the session log. */
   #keptBelow: readonly number[];
 
-  /** `starts`: the first offset of each message shard. What lay below went when the session log had its packets. */
+  /**
+   * `starts` are the log start offsets of the message shards. Packets below them were logged before their messages were
+   * trimmed.
+   */
   constructor(log: SessionLog, { clock, sessions, starts }: UnreleasedPacketsDeps) {
     this.#clock = clock;
     this.#log = log;
@@ -37,33 +40,33 @@ export class UnreleasedPackets {
     this.#keptBelow = starts;
   }
 
-  /** PUBREL came: `then` runs when that is kept, for a durable session. */
+  /** Handles PUBREL. For a persistent session, `then` runs once the release is stored. */
   release(session: Session, packetId: number, then: () => void): void {
     const { incoming, lifetime } = session;
     const packet = incoming.get(packetId);
     assert(packet !== undefined && packet.kind !== 'storing', 'a packet is released when PUBREC has answered it');
     const at = placeOf(packet) ?? releasedAt(packet);
-    // A packet without a place was not stored, and a restart knows nothing of it anyway.
+    // A packet without a position was never stored, so recovery cannot find it.
     if (at === undefined || lifetime === 'transient') {
       incoming.take(packetId);
       then();
       return;
     }
-    incoming.set(packetId, { kind: 'releasing', at }); // nothing may be written of it behind the step that releases it
-    // PUBREL may come twice, and then another packet of this id
+    incoming.set(packetId, { kind: 'releasing', at }); // prevents entries after the release entry
+    // PUBREL may arrive twice, and another packet may then reuse the id.
     const isSame = () => releasedAt(incoming.get(packetId)) === at;
     const released = () => {
       if (isSame()) incoming.take(packetId);
       then();
     };
     const failed = () => {
-      // the client is disconnected, and sends PUBREL again
+      // The client is disconnected and will resend PUBREL.
       if (isSame()) incoming.set(packetId, { kind: 'received', at });
     };
     this.#log.note(session, { kind: 'released', packetId, at }, { then: released, failed });
   }
 
-  /** Called when the client has another message of this packet id, and will not release this one. */
+  /** Called when the client has reused the packet id for another message and will never release the old one. */
   forget(session: Session, packetId: number): void {
     const packet = session.incoming.get(packetId);
     if (packet?.kind === 'storing')
@@ -72,19 +75,17 @@ export class UnreleasedPackets {
     session.incoming.take(packetId);
   }
 
-  /**
-   * The message of the packet is about to go from its place: from now on the session log has it. Errors: when the
-   * packet cannot be kept.
-   */
+  /** Writes a packet to the session log because its message is about to be deleted. Rejects if the write fails. */
   async keep(session: Session, packetId: number, { shard, offset }: StoredAt): Promise<void> {
     const at = session.lifetime === 'durable' ? placeOf(session.incoming.get(packetId)) : undefined;
-    // else the id is another packet's by now
+    // If the position differs, the packet id has been reused.
     if (at?.shard === shard && at.offset === offset) await this.#log.noteInbound(session, packetId, at);
   }
 
   /**
-   * Notes packets in the session log whose messages are about to be trimmed. Returns by message shard below which
-   * offsets the log has all packets: a full disk takes none, and messages have to go nevertheless.
+   * Writes to the session log the packets whose messages are about to be trimmed. Returns, for each message shard, the
+   * offset below which all packets are logged. Failed writes only lower that offset, because trimming must also work on
+   * a full disk.
    */
   async keepBelow(offsets: readonly number[]): Promise<readonly number[]> {
     const keptBelow = [...offsets];
@@ -96,7 +97,7 @@ export class UnreleasedPackets {
         const stays = () => {
           keptBelow[at.shard] = Math.min(keptBelow[at.shard] ?? 0, at.offset);
         };
-        notes.push(this.#log.noteInbound(session, packetId, at).catch(stays)); // the session log has said why
+        notes.push(this.#log.noteInbound(session, packetId, at).catch(stays)); // the session log reports the error
       }
     });
     await Promise.all(notes);
@@ -105,7 +106,7 @@ export class UnreleasedPackets {
   }
 }
 
-/** The packets under way in a session, as a snapshot of the session log has them; undefined where there are none. */
+/** Returns a session's in-flight packets as a session log snapshot entry, or undefined if there are none. */
 export function stateOf(session: Session): SessionState | undefined {
   if (session.durable === undefined) return undefined;
   const kept = [...session.durable.kept()];
@@ -115,7 +116,7 @@ export function stateOf(session: Session): SessionState | undefined {
   return kept.length === 0 ? undefined : { kind: 'state', clientId: session.clientId, epoch: session.epoch, kept };
 }
 
-/** Packets of the client that it has not released, and where their messages lie. */
+/** Yields the inbound packets that are waiting for PUBREL, with the positions of their messages. */
 export function* unreleased({ lifetime, incoming }: Session): Generator<readonly [packetId: number, at: StoredAt]> {
   if (lifetime === 'transient') return;
   for (const [packetId, packet] of incoming.entries()) {
@@ -124,7 +125,7 @@ export function* unreleased({ lifetime, incoming }: Session): Generator<readonly
   }
 }
 
-/** Undefined while the message is not stored, and when PUBREL has come. */
+/** Returns the position of the packet's message, or undefined before it is stored and after PUBREL. */
 function placeOf(packet: IncomingPacket | undefined): StoredAt | undefined {
   if (packet === undefined || packet.kind === 'releasing') return undefined;
   return packet.kind === 'storing' ? packet.ack.at : packet.at;

@@ -1,14 +1,14 @@
-// A machine that keeps no time while it is off begins in 1970, or on the date of its firmware, until NTP has set its
-// clock. What is kept by such a time would be months or years old a moment later: sessions, messages and delays would
-// be over. So time goes on from what was stored last, until the clock is set.
+// Substitutes a plausible time while the system clock is not set. A machine without a real-time clock boots in 1970, or
+// at its firmware date, until NTP sets the clock. Sessions, messages and delays stamped with that time would expire as
+// soon as the clock is set. Time therefore continues from the latest stored timestamp until then.
 //
-//   - A clock before 2026 is not set.
-//   - Nor is one that is between a day and ten years behind what was stored last. It may as well be right, after one
-//     that was ahead. Either mistake ends sessions early, once. But a machine without a battery makes the first one
-//     possible with every power failure, and a clock that is days ahead and is set back is an accident. What comes of
-//     it: the time of what is stored stays ahead, also after the next start, and is as good for saying how old it is.
-//   - Tokens and bans are dated elsewhere: they go by the clock of the machine, unless that is before 2026.
-//   - In a cluster only the first rule counts: what is stored may have the time of a machine whose clock is ahead.
+//   - A clock before 2026 counts as unset.
+//   - So does a clock that is between one day and ten years behind the latest stored timestamp. That clock may be
+//     correct, if an earlier clock was ahead, and either wrong guess expires sessions early once. But a machine without
+//     a battery can lose its time on every power failure, whereas a clock that runs days ahead is rare. In that rare
+//     case, stored timestamps stay ahead across restarts but still measure age correctly.
+//   - Tokens and bans are dated by other machines, so they use the system clock unless it is before 2026.
+//   - In a cluster only the first rule applies, because stored timestamps may come from a machine whose clock is ahead.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -16,17 +16,17 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardStorage } from '@robustmq/storage-adapter';
 import { SessionStore } from '../session/session-store.js';
 
-/** No clock that is set says less: there was no version before. */
+/** No release is older, so a correct clock cannot be earlier. */
 const SET_FROM_MS = Date.UTC(2026, 0, 1);
 const DAY_MS = 86_400_000;
-/** A clock that had the hour of another time zone is behind by less than this. */
+/** A clock that was set for the wrong time zone is behind by less than this. */
 const BEHIND_MS_MIN = DAY_MS;
-/** No firmware is older. A clock that fails may be ahead by more: it began in 2036, or in 2099. */
+/** No firmware is older than this. A larger gap means that a faulty clock was ahead, for example in 2036 or 2099. */
 const BEHIND_MS_MAX = 3653 * DAY_MS;
 
 export interface PlausibleClockDeps {
   readonly storage: ShardStorage;
-  /** The metadata that have the sessions. */
+  /** The metadata service that stores the sessions. */
   readonly meta: MetaClient;
   readonly tenant: string;
   readonly logger: Logger;
@@ -40,7 +40,7 @@ export interface PlausibleClocks {
   readonly access: Clock;
 }
 
-/** Errors: StorageError, MetaError. */
+/** Returns clocks that substitute a plausible time while the system clock is unset. Errors: StorageError, MetaError. */
 export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): Promise<PlausibleClocks> {
   const { storage, meta, tenant, logger, datedBy } = deps;
   const startMs = clock.wallTime();
@@ -63,7 +63,7 @@ function isOfFirmware(behindMs: number): boolean {
   return behindMs > BEHIND_MS_MIN && behindMs < BEHIND_MS_MAX;
 }
 
-/** The clock while it is set, and the time that has passed since `fromMs` while it is not. */
+/** Returns a clock that reports the system time if that is set, and otherwise `fromMs` plus the elapsed time. */
 function goingOn(
   { clock, fromMs, sinceMs }: { readonly clock: Clock; readonly fromMs: number; readonly sinceMs: number },
   isSet: (ms: number, goesOnMs: number) => boolean,
@@ -88,6 +88,6 @@ async function timeOfNewest(storage: ShardStorage, prefix: string): Promise<numb
     const { records } = await storage.read(shard, { from: newest, maxRecords: 1, maxBytes: 1 });
     return records[0]?.timestampMs ?? 0;
   });
-  const found = await Promise.allSettled(times); // who needs a shard that cannot be read says so
+  const found = await Promise.allSettled(times); // the users of an unreadable shard report the error
   return Math.max(0, ...found.map((time) => (time.status === 'fulfilled' ? time.value : 0)));
 }

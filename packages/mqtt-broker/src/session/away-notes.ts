@@ -1,10 +1,10 @@
-// Writes some time later that a client is away, together with all clients that left about then: such a write costs a
-// fraction of one by itself, and a client that is back by then costs none.
+// Defers and batches the record writes that mark clients as offline. A batched write is much cheaper than a single
+// write, and a client that reconnects in time needs no write at all.
 //
-// Until then what is kept says that the client is connected, and a start after a kill takes it for that: the time of
-// its session begins then, so that it expires later than it had to, never earlier. The longer a session lives, the
-// longer the note may wait: a second, or a hundredth of its time. This is only for sessions of which nothing else has
-// changed: a will that was discarded is noted at once.
+// Until the write, the record shows the client as connected. After a crash the expiry interval therefore starts at the
+// restart, so the session may expire late but never early. The delay is one second or, for long-lived sessions, at most
+// 1% of the expiry interval. Only otherwise unchanged sessions are deferred: a discarded will, for example, is written
+// immediately.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -14,12 +14,12 @@ const SOON_MS = 1000;
 /** Long enough for devices that wake up every few minutes. */
 const LATE_MS = 300_000;
 const PARTS_OF_ITS_TIME = 100;
-/** As many notes as one transaction takes. The event loop goes on between two of them. */
+/** Writes per batch: the capacity of one transaction. The event loop runs between batches. */
 const TOGETHER = OPERATIONS_MAX;
 
 export type AwayNote = 'soon' | 'late';
 
-/** How long the note of a session may wait that expires after so many seconds. */
+/** Returns how long the write may be deferred for a session with this expiry interval. */
 export function noteFor(expirySeconds: number): AwayNote {
   return expirySeconds * 1000 >= LATE_MS * PARTS_OF_ITS_TIME ? 'late' : 'soon';
 }
@@ -27,7 +27,7 @@ export function noteFor(expirySeconds: number): AwayNote {
 export class AwayNotes<Session> {
   readonly #notes: Readonly<Record<AwayNote, DelayedNotes<Session>>>;
 
-  /** `write` never rejects. */
+  /** `write` must not reject. */
   constructor(clock: Clock, write: (session: Session) => Promise<void>) {
     this.#notes = {
       soon: new DelayedNotes(clock, { delayMs: SOON_MS, write }),
@@ -39,17 +39,19 @@ export class AwayNotes<Session> {
     this.#notes[note].add(session);
   }
 
-  /** Whether the stored record still says that the client is connected: if it is back, that may cost no write. */
+  /**
+   * Returns whether the stored record still shows the client as connected, in which case a reconnect may need no write.
+   */
   has(session: Session | undefined): boolean {
     return session !== undefined && (this.#notes.soon.has(session) || this.#notes.late.has(session));
   }
 
-  /** The client is back, or its session is over. Returns whether what is kept says that it never left. */
+  /** Cancels the write because the client reconnected or the session ended. Returns whether a write was pending. */
   withdraw(session: Session): boolean {
     return this.#notes.soon.withdraw(session) || this.#notes.late.withdraw(session);
   }
 
-  /** Writes what is left. */
+  /** Flushes all pending writes. */
   async close(): Promise<void> {
     await Promise.all([this.#notes.soon.close(), this.#notes.late.close()]);
   }
@@ -59,7 +61,7 @@ class DelayedNotes<Session> {
   readonly #clock: Clock;
   readonly #delayMs: number;
   readonly #write: (session: Session) => Promise<void>;
-  /** When the note of each session is to be written, the first one first. */
+  /** The due time of each session's write, earliest first. */
   readonly #due = new Map<Session, number>();
   #timer: Timer | 'closed' | undefined;
 
@@ -74,8 +76,8 @@ class DelayedNotes<Session> {
 
   add(session: Session): void {
     assert(this.#timer !== 'closed', 'who leaves while the broker ends is written at once');
-    this.#due.delete(session); // to the back
-    this.#due.set(session, Math.ceil(this.#clock.now() + this.#delayMs)); // a whole number needs no memory of its own
+    this.#due.delete(session); // move to the end
+    this.#due.set(session, Math.ceil(this.#clock.now() + this.#delayMs)); // an integer needs no heap allocation
     this.#timer ??= this.#clock.setTimer(this.#delayMs, () => void this.#writeDue());
   }
 
@@ -94,7 +96,7 @@ class DelayedNotes<Session> {
   }
 
   async #writeDue(): Promise<void> {
-    await this.#writeUntil(this.#clock.now() + SOON_MS); // with them those of the next second: few writes for many
+    await this.#writeUntil(this.#clock.now() + SOON_MS); // include the next second, for larger batches
     if (this.#timer === 'closed') return;
     const [nextMs] = this.#due.values();
     this.#timer =

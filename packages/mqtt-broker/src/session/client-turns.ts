@@ -1,11 +1,11 @@
-// Runs the steps for one client id one after the other, so that a client id has one live connection.
+// The client lock: serializes the steps for each client id, so that a client id has one live connection.
 
 import { ChurnMap } from '@robustmq/stdx/churn-map';
 
 export class ClientTurns {
   readonly #last = new ChurnMap<string, Promise<unknown>>();
 
-  /** Begins at once when nothing is under way for this client id, and otherwise after that, however it ends. */
+  /** Runs the step immediately if the client id is idle, and otherwise after the previous step has settled. */
   take<T>(clientId: string, step: () => Promise<T>): Promise<T> {
     const before = this.#last.get(clientId);
     const mine = before === undefined ? step() : before.then(step, step);
@@ -17,7 +17,7 @@ export class ClientTurns {
     return mine;
   }
 
-  /** Resolves when all that is under way now has ended. */
+  /** Resolves when all currently pending steps have settled. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#last.values());
   }

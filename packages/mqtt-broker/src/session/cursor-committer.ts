@@ -1,19 +1,20 @@
-// Cursors into the message shards, of durable sessions and of share groups: committed together and not for each
-// acknowledgement, because a cursor that lags costs a repeated delivery after a crash and nothing else.
+// Commits the cursors of persistent sessions and share groups, and trims the message shards. Commits are batched,
+// because a lagging cursor only causes redelivery after a crash.
 //
-//   consumer group  mqtt/<tenant>/sessions/<clientId>          offsets by message shard
-//                   mqtt/<tenant>/shares/<group>/<filter>
+// The consumer groups store one offset per message shard:
+//   - `mqtt/<tenant>/sessions/<clientId>`
+//   - `mqtt/<tenant>/shares/<group>/<filter>`
 //
 // Invariants:
-// - A committed cursor is never above what is in flight: a crash repeats, it does not lose.
-// - A message shard is trimmed only below what every owner still needs. Their committed cursors may lie lower: a start
-//   lifts them to the beginning of the log. Groups are asked before sessions, because a message passes from one to the
-//   other (durable-inflight.ts).
-// - The first acknowledgement of a quiet time is committed at once, so that every life of a broker that keeps crashing
-//   gets further than the one before. Those behind it are gathered, the longer the more there was to write: a few
-//   sessions are a quarter of a second behind, many at most `cursorCommitIntervalMs`.
-// - Nothing is committed for a session that gets nothing, though its place moves with the log: that would be every
-//   session and shard each minute. What a start has to look through for it is bounded by LAG_WORTH_A_COMMIT.
+//   - A committed cursor never passes an in-flight message, so a crash may repeat messages but never loses them.
+//   - A message shard is trimmed only below the offsets that all cursor owners still need. Committed cursors may be
+//     lower; startup raises them to the log start. Groups are queried before sessions, because messages pass from
+//     groups to sessions (durable-inflight.ts).
+//   - The first acknowledgement after an idle period is committed immediately, so that a broker in a crash loop still
+//     makes progress. Later ones are batched, with a delay that grows with the previous batch: 250 ms for a few
+//     sessions, at most `cursorCommitIntervalMs` for many.
+//   - An idle session's cursors advance with the log but are not committed, because that would write every session and
+//     shard each minute. LAG_WORTH_A_COMMIT bounds how much startup must scan for such a session.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -26,13 +27,13 @@ import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { CursorOwner, CursorOwners } from '../log/cursor-owner.js';
 import type { SessionRecord } from './session-record.js';
 
-/** A log that other brokers read as well: it is trimmed to what none of them needs. */
+/** A log that peers also read. It is trimmed only below the low watermarks of all brokers. */
 export interface CommonLog {
-  /** Called when this broker begins to find out what it needs of the log. */
+  /** Called before this broker computes its low watermarks. */
   beginTrim(): void;
   /**
-   * Tells the other brokers that this one needs nothing below these offsets. `knowsAll`: whether it knows all sessions
-   * whose places it has to keep. Returns by shard up to where it may trim; nothing where another broker does.
+   * Publishes this broker's low watermarks. `knowsAll` returns whether this broker knows all sessions whose messages it
+   * must retain. Returns the offset up to which each shard may be trimmed, or no offsets if a peer does the trimming.
    */
   agree(needed: readonly number[], knowsAll: () => boolean): Promise<readonly number[]>;
 }
@@ -42,38 +43,40 @@ export interface CursorCommitterDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly options: { readonly cursorCommitIntervalMs: number; readonly trimIntervalMs: number };
-  /** The end of what was handed out of a shard. */
+  /** Returns the offset up to which a shard has been dispatched. */
   readonly endOf: (shard: number) => number;
-  /** The end of the shard as far as this broker has heard. */
+  /** Returns the highest log end offset of a shard known to this broker. */
   readonly knownEndOf: (shard: number) => number;
-  /** The needs of other brokers that read the log as well. */
+  /** The low watermarks of the peers. */
   readonly floors: CommonLog;
   readonly shards: {
     readonly ids: readonly ShardId[];
     readonly starts: readonly Offset[];
     readonly ends: readonly Offset[];
-    /** Message shards that are trimmed. */
+    /** The message shards that are subject to trimming. */
     readonly trimmed: ReadonlySet<number>;
   };
 }
 
-/** Commits started at once: enough to share a group commit, few enough to leave room for messages. */
+/** Concurrent commits: enough to share a group commit, few enough to leave capacity for messages. */
 const COMMITS_TOGETHER = 64;
-/** A commit costs the metadata 3 ms of CPU and each offset 0.1 ms: with these rests, 1 to 3 % of a core. */
+/**
+ * A commit costs the metadata service 3 ms of CPU plus 0.1 ms per offset. These pauses limit that to 1 to 3% of a core.
+ */
 const REST_MS_MIN = 250;
 const REST_MS_PER_OFFSET = 4;
 assert(REST_MS_MIN < SESSION_OPTIONS.cursorCommitIntervalMs.standard, 'few cursors are committed sooner than many');
-/** A start reads a million messages in a few seconds, for all sessions together (backlog-scan.ts). */
+/** Startup scans a million messages in a few seconds, once for all sessions (backlog-scan.ts). */
 const LAG_WORTH_A_COMMIT = 1_000_000;
-/** Lagging cursors that one round of trimming commits. More would take some seconds of CPU in a minute. */
+/** Limit on the lagging cursors committed per trim round. More would cost seconds of CPU per minute. */
 const LAGGING_COMMITS_MAX = 500;
 
-/** A consumer as a start finds it. */
+/** A stored consumer, as loaded at startup. */
 export interface KeptConsumer {
   readonly consumer: string;
-  /** By message shard, the offset where the consumer began. */
+  /** The consumer's start offset in each message shard. */
   readonly beginnings: readonly number[];
-  /** The generation of the consumer's place, where several brokers have sessions. */
+  /** The consumer group generation, used in a cluster. */
   readonly generation?: number | undefined;
 }
 
@@ -90,24 +93,24 @@ const NOBODY: CursorOwners = {
 /** Commits the cursors of all sessions and shared subscriptions of one broker. */
 export class CursorCommitter {
   readonly #deps: CursorCommitterDeps;
-  /** Owners whose cursor has moved since the last commit, with the message shards. */
+  /** Owners whose cursors have moved since the last commit, with the affected message shards. */
   readonly #moved = new Map<CursorOwner, Set<number>>();
   #owners: CursorOwners = NOBODY;
   #restTimer: Timer | undefined;
   #intervalTimer: Timer | undefined;
   #trimTimer: Timer | undefined;
-  /** The write under way of each owner: the next one begins behind it, or a place could go back. */
+  /** Each owner's in-flight commit. Commits are serialized per owner, so that a cursor never moves backwards. */
   readonly #writing = new Map<CursorOwner, Promise<void>>();
-  /** Commits and trims, one after the other. */
+  /** Serializes commit rounds and trims. */
   #running: Promise<void> = Promise.resolve();
-  /** Commits at the interval. They run beside the others, because with many sessions a round takes minutes. */
+  /** The periodic commit round. It runs independently of `#running`, because with many sessions it takes minutes. */
   #onInterval: Promise<void> = Promise.resolve();
   #state: 'new' | 'open' | 'closed' = 'new';
-  /** `busy`: cursors are being committed, or were just now. */
+  /** `busy` during a commit round and the pause after it. */
   #pace: 'quiet' | 'busy' = 'quiet';
-  /** Offsets that the last round wrote. */
+  /** Number of offsets written in the last round. */
   #written = 0;
-  /** By message shard, the offset below which messages are gone, as far as this broker knows. */
+  /** The log start offset of each message shard, as far as this broker knows. */
   readonly #trimmedTo: number[];
 
   constructor(deps: CursorCommitterDeps) {
@@ -115,9 +118,7 @@ export class CursorCommitter {
     this.#trimmedTo = [...deps.shards.starts];
   }
 
-  /**
-   * Messages that are stored and not trimmed: those that wait for a session, and those it has had since the last trim.
-   */
+  /** Number of stored, untrimmed messages: those queued for a session, and those delivered since the last trim. */
   get keptMessages(): number {
     return this.#trimmedTo.reduce((sum, from, shard) => sum + this.#deps.endOf(shard) - from, 0);
   }
@@ -131,7 +132,7 @@ export class CursorCommitter {
     this.#hasten();
   }
 
-  /** Called for every ack: cheap. */
+  /** Marks a cursor as moved. Called for every ack, so it must be cheap. */
   moved(owner: CursorOwner, shard: number): void {
     if (owner.cursorState !== 'kept') return;
     assert(shard < this.#trimmedTo.length, 'a cursor moves in a message shard');
@@ -141,9 +142,7 @@ export class CursorCommitter {
     if (this.#pace === 'quiet') this.#hasten();
   }
 
-  /**
-   * The offsets where a consumer goes on reading: where it began, if nothing was committed since. Errors: StorageError.
-   */
+  /** Returns a consumer's cursors, or its start offsets if nothing was committed. Errors: StorageError. */
   async read(
     consumer: string,
     { beginnings, holder }: Pick<SessionRecord, 'beginnings' | 'holder'>,
@@ -152,7 +151,7 @@ export class CursorCommitter {
     return places;
   }
 
-  /** Does what `read()` does for many consumers, in their order. */
+  /** Like `read()` for many consumers. Results are in input order. */
   async readAll(consumers: readonly KeptConsumer[]): Promise<readonly (readonly number[])[]> {
     const found = await this.#findAll(consumers);
     const lowered = found.flatMap(({ beyond }, i) => {
@@ -165,8 +164,8 @@ export class CursorCommitter {
   }
 
   /**
-   * Like `readAll()`, but changes nothing, because another broker may have the consumers by now. Undefined for each
-   * consumer whose place would have to be lowered.
+   * Like `readAll()`, but never writes, because a peer may own the consumers by now. Returns undefined for each
+   * consumer whose cursors would have to be lowered.
    */
   async lookAt(consumers: readonly KeptConsumer[]): Promise<readonly (readonly number[] | undefined)[]> {
     return (await this.#findAll(consumers)).map(({ places, beyond }) => (beyond.length > 0 ? undefined : places));
@@ -182,9 +181,7 @@ export class CursorCommitter {
     });
   }
 
-  /**
-   * The offsets where a consumer goes on reading; undefined when nothing was committed for it. Errors: StorageError.
-   */
+  /** Returns a consumer's cursors, or undefined if nothing was committed. Errors: StorageError. */
   async find(consumer: string): Promise<readonly number[] | undefined> {
     const offsets = await this.#deps.storage.committedOffsets(consumer);
     return offsets.length === 0 ? undefined : this.#placesOf({ consumer, beginnings: [] }, offsets);
@@ -198,12 +195,12 @@ export class CursorCommitter {
       return Math.min(Math.max(committed, starts[n] ?? 0, beginnings[n] ?? 0), knownEndOf(n));
     });
     const isBeginning = places.length === beginnings.length && places.every((place, n) => place === beginnings[n]);
-    return isBeginning ? beginnings : places; // of most sessions of a fleet: they need no list of their own
+    return isBeginning ? beginnings : places; // the common case needs no extra array
   }
 
   /**
-   * Committed offsets beyond the end of their shard, because messages are gone (load-sessions.ts), with the offsets to
-   * which they are to be lowered.
+   * Returns corrections for committed offsets that are beyond the log end because messages were lost
+   * (load-sessions.ts).
    */
   #beyond(offsets: readonly GroupOffset[], places: readonly number[]): readonly GroupOffset[] {
     const { ids } = this.#deps.shards;
@@ -213,21 +210,21 @@ export class CursorCommitter {
     });
   }
 
-  /** Takes the places that were read from storage as the owner's committed places. */
+  /** Sets the owner's committed cursors to those read from storage. */
   restored(owner: CursorOwner, cursors: readonly number[]): void {
     assert(cursors.length === this.#trimmedTo.length, 'a place names an offset of each message shard');
     owner.committedAt = cursors;
     owner.committed(cursors);
   }
 
-  /** The places at which a start would find the owner now; undefined when nothing was committed for it yet. */
+  /** Returns the owner's committed cursors, or undefined if nothing was committed yet. */
   committedOf(owner: CursorOwner): readonly number[] | undefined {
     return owner.committedAt;
   }
 
   /**
-   * Commits now where the owner has moved, and waits for what is being written of it. A failure is logged: the cursor
-   * then lags, which costs a repetition after a crash.
+   * Waits for the owner's in-flight commit, then commits its moved cursors. A failure is only logged, because a lagging
+   * cursor merely causes redelivery after a crash.
    */
   async commit(owner: CursorOwner): Promise<void> {
     while (this.#writing.has(owner)) await this.#writing.get(owner);
@@ -235,7 +232,7 @@ export class CursorCommitter {
     if (moved !== undefined) await this.#begin(owner, moved);
   }
 
-  /** Commits its whole place. */
+  /** Commits the owner's cursors in all shards. */
   async commitWhole(owner: CursorOwner): Promise<void> {
     while (this.#writing.has(owner)) await this.#writing.get(owner);
     await this.#begin(owner, this.#deps.shards.ids.keys());
@@ -254,10 +251,10 @@ export class CursorCommitter {
     const { storage, shards, options, logger } = this.#deps;
     const now = owner.cursors();
     assert(now.length === shards.ids.length, 'a place names an offset of each message shard');
-    const before = owner.committedAt; // only a difference is written
+    const before = owner.committedAt; // write only changed offsets
     const changed = [...moved].filter((n) => before?.[n] !== now[n]);
     if (changed.length === 0) {
-      if (before !== undefined) owner.committed(before); // a handshake may have ended below it meanwhile
+      if (before !== undefined) owner.committed(before); // a handshake below it may have completed
       return;
     }
     const after = [...(before ?? shards.starts)];
@@ -267,19 +264,19 @@ export class CursorCommitter {
     try {
       const { consumer, generation } = owner;
       await storage.commitOffsets(consumer, offsets, generation === undefined ? {} : { generation });
-      if (isForgotten(owner)) return; // meanwhile: its place is deleted behind this commit
+      if (isForgotten(owner)) return; // its consumer group is deleted after this commit
       owner.committedAt = after;
       owner.committed(after);
       this.#written += offsets.length;
     } catch (error) {
-      this.#written += options.cursorCommitIntervalMs; // no hurry: storage is not there
+      this.#written += options.cursorCommitIntervalMs; // back off: storage is unavailable
       for (const n of changed) this.moved(owner, n);
       const { consumer } = owner;
       logger.warn({ consumer, error: errorMessage(error) }, 'a cursor could not be committed; trying again');
     }
   }
 
-  /** The owner has ended: its place is deleted. Errors: StorageError. */
+  /** Deletes the cursors of an owner that has ended. Errors: StorageError. */
   async forget(owner: CursorOwner): Promise<void> {
     owner.cursorState = 'forgotten';
     this.#moved.delete(owner);
@@ -287,26 +284,26 @@ export class CursorCommitter {
     await this.remove(owner.consumer);
   }
 
-  /** Deletes a place that has no owner. Errors: StorageError. */
+  /** Deletes a consumer group that has no owner. Errors: StorageError. */
   async remove(consumer: string): Promise<void> {
     await this.#deps.storage.deleteGroup(consumer);
   }
 
-  /** Called when the owner is given to another broker, which commits for it once it has taken it. */
+  /** Suspends commits for an owner that is being handed to a peer. */
   lend(owner: CursorOwner): void {
     assert(owner.cursorState !== 'forgotten', 'what has ended here goes nowhere');
     owner.cursorState = 'lent';
     this.#moved.delete(owner);
   }
 
-  /** Called when the other broker has not taken the owner. */
+  /** Resumes commits after a failed handover. */
   takeBack(owner: CursorOwner): void {
     assert(owner.cursorState === 'lent', 'what comes back was given');
     owner.cursorState = 'kept';
     for (const shard of this.#deps.shards.ids.keys()) this.moved(owner, shard);
   }
 
-  /** The owner goes on elsewhere: its place stays as it was committed. */
+  /** Stops tracking an owner that has moved to a peer. Its committed cursors remain. */
   release(owner: CursorOwner): void {
     owner.cursorState = 'forgotten';
     this.#moved.delete(owner);
@@ -318,11 +315,11 @@ export class CursorCommitter {
     for (const timer of [this.#restTimer, this.#intervalTimer, this.#trimTimer]) timer?.cancel();
     await Promise.all([this.#running, this.#onInterval]);
     await this.#inCrowds([...this.#moved.keys()], (owner) => this.commit(owner));
-    // what went out at QoS 0 moved them too
+    // QoS 0 deliveries also advance group cursors.
     await this.#inCrowds([...this.#owners.groups()], (group) => this.commitWhole(group));
   }
 
-  /** Commits at the end of the turn, with all acknowledgements that it brings, and then rests. */
+  /** Commits at the end of this event-loop iteration, to include all its acknowledgements, and then pauses. */
   #hasten(): void {
     if (this.#state !== 'open' || this.#moved.size === 0) return;
     this.#pace = 'busy';
@@ -372,14 +369,14 @@ export class CursorCommitter {
       await Promise.all(owners.slice(i, i + COMMITS_TOGETHER).map(commit));
   }
 
-  /** Removes messages that no session needs any more, and keeps short what a start would have to look through. */
+  /** Trims messages that no session needs, and commits lagging cursors to bound the startup scan. */
   async #trim(): Promise<void> {
     const { storage, logger, shards, endOf, floors } = this.#deps;
     floors.beginTrim();
-    // first: an owner made meanwhile begins above
+    // Read first, so that an owner created meanwhile starts above these offsets.
     const lowest = this.#owners.settledEnds().map((end, shard) => Math.min(end, endOf(shard)));
     assert(lowest.length === shards.ids.length, 'every message shard has an end below which all is settled');
-    const lagging: CursorOwner[] = [...this.#owners.groups()]; // few, and each reads for itself after a start
+    const lagging: CursorOwner[] = [...this.#owners.groups()]; // few, and each reads the log itself after a restart
     await this.#lower(lowest, { owners: lagging, onLag: () => {} });
     const onLag = (owner: CursorOwner) => lagging.length < LAGGING_COMMITS_MAX && lagging.push(owner);
     await this.#lower(lowest, { owners: this.#owners.sessions(), onLag });
@@ -407,7 +404,7 @@ export class CursorCommitter {
     }
   }
 
-  /** Lowers the offsets to what the owners need. */
+  /** Lowers `lowest` to the offsets that the owners still need. */
   async #lower(
     lowest: number[],
     { owners, onLag }: { readonly owners: Iterable<CursorOwner>; readonly onLag: (owner: CursorOwner) => void },

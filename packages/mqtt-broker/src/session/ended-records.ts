@@ -1,19 +1,18 @@
-// Records of sessions that end with their connection, and have one because of their will: they go with them, or as soon
-// as meta takes that. So does the record that a refused CONNECT may have left. All others end when their record has
-// gone (session-registry.ts).
+// Deletes, with retries, the records of clean sessions that were stored only for their will, and records that a refused
+// CONNECT may have left. All other sessions end only after their record is deleted (session-registry.ts).
 //
-// A record that stays is more than litter: a start takes the session for one that lives, and publishes the will that
-// its client has discarded [MQTT-3.14.4-3]. A newer session of the same client may have put its own record in the place
-// of it by then; the writer of the ended one finds that out, because it reads what is kept first, and leaves it alone.
+// A leftover record is harmful: startup would treat the session as live and publish a will that the client has
+// discarded [MQTT-3.14.4-3]. A newer session of the same client may replace the record before a retry. The old writer
+// reads the stored record first, and does not delete the newer one.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { isPassing, type RecordWriter } from './record-writer.js';
 
-/** How many are removed at once, the store bounds. */
+/** The session store limits how many deletions run concurrently. */
 const RETRY_MS = 5000;
-/** Clients come and go while the metadata is away. Beyond it records stay until the next start. */
+/** Bounds the retry queue during a metadata outage. Further records remain until the next start. */
 const LEFT_MAX = 100_000;
 
 export class EndedRecords {
@@ -27,7 +26,7 @@ export class EndedRecords {
     this.#givenUp = new LimitedLog(clock, logger, { level: 'warn', linesMax: 1 });
   }
 
-  /** Errors: as of RecordWriter; what may pass is tried again here. */
+  /** Deletes the record, and schedules a retry after a transient error. Errors: those of RecordWriter. */
   async remove(writer: RecordWriter): Promise<void> {
     this.#left.delete(writer);
     try {
@@ -38,7 +37,7 @@ export class EndedRecords {
     }
   }
 
-  /** Ends all removals: another broker may have the sessions. */
+  /** Stops all retries, because a peer may own the sessions. */
   close(): void {
     if (this.#retry !== 'closed') this.#retry?.cancel();
     this.#retry = 'closed';
@@ -55,7 +54,7 @@ export class EndedRecords {
     this.#left.add(writer);
     this.#retry ??= this.#clock.setTimer(RETRY_MS, () => {
       this.#retry = undefined;
-      for (const left of [...this.#left]) this.remove(left).catch(() => {}); // reported when it failed first
+      for (const left of [...this.#left]) this.remove(left).catch(() => {}); // the first failure was reported
     });
   }
 }

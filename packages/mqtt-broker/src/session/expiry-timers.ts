@@ -1,7 +1,7 @@
-// Ends the sessions of clients that are away when their time is over.
+// Expires the sessions of offline clients.
 //
-// A timer for each would take 400 bytes for a week. So a session has one in its last hour, and once an hour all are
-// looked at.
+// A timer per session would hold 400 bytes for as long as a week. A session therefore gets a timer only in its last
+// hour, and all sessions are scanned hourly.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -12,12 +12,12 @@ import type { Session } from './session.js';
 
 const LAST_MS = 3_600_000;
 
-/** NTP may set back a clock that has run without it by this much. */
+/** How far NTP may step back a clock that has drifted. */
 const CLOCK_BACK_MS_MAX = 10_000;
 
 export interface ExpiringSession {
   readonly link: object | undefined;
-  /** When the session ends, by the monotonic clock, while it has no timer yet. */
+  /** The expiry time on the monotonic clock. Set only while the session has no timer. */
   expiresAtMs: number | undefined;
   expiryTimer: Timer | undefined;
 }
@@ -29,7 +29,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   #nextReview: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
-  /** `onDue` may be called for a session whose client is back. */
+  /** `onDue` may be called for a session whose client has reconnected. */
   constructor(
     clock: Clock,
     parts: { readonly sessions: () => Iterable<Expiring>; readonly onDue: (session: Expiring) => void },
@@ -39,18 +39,18 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
     this.#review = new PortionedLoop(clock, { items: parts.sessions, visit: (session) => this.#arm(session) });
   }
 
-  /** Sets the end of a session anew. `leftMs`: Infinity for a session that does not end by itself. */
+  /** Sets or replaces a session's expiry. `leftMs` is Infinity for a session that never expires. */
   set(session: Expiring, leftMs: number): void {
     session.expiryTimer?.cancel();
     session.expiresAtMs = undefined;
     if (leftMs === Number.POSITIVE_INFINITY || this.#state === 'closed') return;
-    // up to 24 days a whole number needs no memory of its own
+    // An integer of up to 24 days needs no heap allocation.
     session.expiresAtMs = Math.ceil(this.#clock.now() + leftMs);
     this.#arm(session);
     this.#nextReview ??= this.#clock.setTimer(LAST_MS, () => this.#lookAtAll());
   }
 
-  /** Sets no timers from now on. Timers of sessions stay: they are cancelled one by one. */
+  /** Stops setting timers. The caller must cancel the existing session timers. */
   close(): void {
     this.#state = 'closed';
     this.#nextReview?.cancel();
@@ -75,13 +75,13 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   }
 }
 
-/** Milliseconds until the session ends of a client that has been away for so long. */
+/** Returns the milliseconds until a session expires whose client has been offline for `offlineMs`. */
 export function leftOf({ expirySeconds }: Session, offlineMs: number): number {
   return expirySeconds === SESSION_NEVER_EXPIRES ? Number.POSITIVE_INFINITY : expirySeconds * 1000 - offlineMs;
 }
 
 /**
- * Called at a start: sets the end of each session whose client had left and that has no will, as most of a fleet.
+ * Sets, at startup, the expiry of each session that was already offline and has no will, which is the common case.
  * Returns all other sessions.
  */
 export function setAbsent(timers: ExpiryTimers<Session>, sessions: Iterable<Session>, nowMs: number): Session[] {
@@ -98,10 +98,10 @@ function leftToAbsent(session: Session, nowMs: number): number {
   const { lifetime, offlineSinceMs, will, lateWills } = session;
   const isAbsent = offlineSinceMs !== undefined && will === undefined && lateWills === undefined;
   if (lifetime === 'transient' || !isAbsent) return 0;
-  return Math.max(0, leftOf(session, Math.max(0, nowMs - offlineSinceMs))); // a clock may have gone back
+  return Math.max(0, leftOf(session, Math.max(0, nowMs - offlineSinceMs))); // the clock may have moved back
 }
 
-/** Warns at a start when a client left at a time that is still to come: then the clock is behind. */
+/** Warns at startup if a stored disconnect time is in the future, which means that the clock is behind. */
 export function sayIfClockIsBehind(
   sessions: Iterable<Session>,
   { nowMs, logger }: { readonly nowMs: number; readonly logger: Logger },

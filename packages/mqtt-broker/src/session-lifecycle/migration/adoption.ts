@@ -1,11 +1,11 @@
-// After a broker has ended, all others take over its sessions, each a part of them.
+// Adopts the sessions of a stopped broker. Each remaining broker adopts a share of them.
 //
-//   - The client id and the list of brokers say which broker takes a session. No broker relies on that: the record
-//     decides, and after a while all brokers take the sessions that are left.
-//   - A client that comes before its session was taken over gets it at once, at the broker where it is. So clients that
-//     were connected have a moment to come: a session that another broker had taken would have to move once more.
-//   - The log of the ended broker is removed when no record names that broker any more. To find out, all records are
-//     read once at first, and again when other brokers have taken some sessions.
+//   - The client id and the broker list determine which broker adopts a session. Correctness depends only on the
+//     session record: after a delay, every broker adopts any remaining session.
+//   - If a client reconnects first, the broker it connects to adopts its session immediately. Clients that were
+//     connected therefore get a grace period, because a session adopted by another broker would have to migrate again.
+//   - The stopped broker's session log is deleted when no record names that broker. To detect this, all records are
+//     scanned at the start, and again after peers have adopted sessions.
 
 import { assert } from '@robustmq/stdx/assert';
 import { chosenFor } from '@robustmq/stdx/chosen-for';
@@ -38,42 +38,42 @@ export interface AdoptionDeps {
   readonly consumerOf: PreparedSessionsDeps['consumerOf'];
   readonly logs: Pick<SessionLogs, 'recover' | 'remove' | 'endsNow'>;
   readonly floors: Pick<LogFloors, 'of' | 'forget'>;
-  /** Called after sessions were taken over: there may be messages for them. */
+  /** Called after sessions were adopted, because they may have queued messages. */
   readonly onAdopted: () => void;
-  /** Called after a session was taken over because its client connected here. */
+  /** Called after a session was adopted because its client connected to this broker. */
   readonly onReturned: () => void;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-/** Sessions taken over at once: enough to keep storage and metadata busy. */
+/** Sessions adopted concurrently: enough to keep storage and the metadata service busy. */
 const TOGETHER = 64;
-/** Clients come back about a second after their connection has ended, and a fleet takes longer. */
+/** A client reconnects about a second after losing its connection. A large fleet takes longer. */
 const COMING_BACK_MS = 2000;
 const COMING_BACK_MS_MAX = 15_000;
 const LOOK_MS = 250;
-/** Brokers that start at one time are soon done with their part, and clients wait for that. */
+/** Short at first, because brokers that start together finish their shares quickly and clients are waiting. */
 const AGAIN_MS = { first: 50, longest: 500 };
-/** How long each broker takes only its own part. */
+/** How long each broker adopts only its own share. */
 const OWN_MS = 1300;
-/** Sessions of others that are looked at before all records are read again. */
+/** Number of sessions from the peers' shares that are sampled before all records are scanned again. */
 const LOOKED_AT = 16;
 
-/** The state that an ended broker has left, as it was found. */
+/** A snapshot of the state that a stopped broker left. */
 interface Left extends LeftState {
-  /** By client id, the sessions of the ended broker. */
+  /** The stopped broker's sessions, by client id. */
   readonly held: ReadonlyMap<string, HeldSession>;
   readonly prepared: PreparedSessions;
-  /** The ends of the message shards after it had ended. An offset beyond them is that of a lost message. */
+  /** The log end offsets of the message shards after the broker stopped. A higher offset refers to a lost message. */
   readonly ends: readonly number[];
-  /** When this broker took over the last session of the ended one. */
+  /** When this broker last adopted a session of the stopped broker. */
   takenMs: number;
 }
 
 export class Adoption {
   readonly #deps: AdoptionDeps;
   readonly #left = new Map<number, Promise<Left>>();
-  /** By the epoch of an ended broker, the clients that had sessions there, as soon as they are known. */
+  /** The sessions of each stopped broker, by broker epoch. Set as soon as they have been read. */
   readonly #clients = new Map<number, ReadonlyMap<string, HeldSession>>();
   readonly #running = new Map<number, Promise<void>>();
   readonly #ended = new AbortController();
@@ -83,22 +83,22 @@ export class Adoption {
     this.#deps = deps;
   }
 
-  /** Begins to take over the sessions of all brokers that have ended. */
+  /** Starts adopting the sessions of all stopped brokers. */
   look(): void {
     for (const { epoch } of this.#deps.others.ended) void this.run(epoch);
   }
 
-  /** Resolves when no session names the broker any more, and what it left is gone. Never rejects. */
+  /** Resolves when no session record names the stopped broker and its state is deleted. Never rejects. */
   run(epoch: number): Promise<void> {
-    if (epoch === this.#deps.others.epoch) return Promise.resolve(); // this broker continues that life
+    if (epoch === this.#deps.others.epoch) return Promise.resolve(); // this broker continues that instance
     const running = this.#running.get(epoch) ?? this.#run(epoch).finally(() => this.#running.delete(epoch));
     this.#running.set(epoch, running);
     return running;
   }
 
   /**
-   * Takes over the session of a client that has come, from an ended broker. Undefined when another broker was faster.
-   * Only in the turn of the client. Errors: MetaError, StorageError.
+   * Adopts the session of a connecting client from a stopped broker. Returns undefined if a peer adopted it first.
+   * Requires the client lock. Errors: MetaError, StorageError.
    */
   async adopt(clientId: string, epoch: number): Promise<Session | undefined> {
     const session = await this.#takeFound(clientId, epoch);
@@ -107,9 +107,8 @@ export class Adoption {
   }
 
   /**
-   * Like `adopt()`, but uses the records that were read ahead, and does not read them again. Undefined also when the
-   * session's record was not read ahead. `holder`: the epoch of the broker that had the session a moment ago, where
-   * that is known.
+   * Like `adopt()`, but uses only prefetched records, and returns undefined if the record was not prefetched. `holder`
+   * is the epoch of the session's last owner, if known.
    */
   async adoptPrepared(clientId: string, holder?: number): Promise<Session | undefined> {
     for (const { epoch } of this.#deps.others.ended) {
@@ -135,7 +134,7 @@ export class Adoption {
     return found && (await this.#take(found.stored, epoch, found.places));
   }
 
-  /** `places`: undefined where they were not read yet. */
+  /** `places` is undefined if the cursors have not been read yet. */
   async #take(stored: StoredSession, epoch: number, places?: readonly number[]): Promise<Session | undefined> {
     assert(epoch !== this.#deps.others.epoch, 'a broker takes no session over from itself');
     if (!this.#isLeftBy(stored.record.holder, epoch)) return undefined;
@@ -150,21 +149,21 @@ export class Adoption {
     return session;
   }
 
-  /** The storage lost messages while no broker ran that could notice (load-sessions.ts). */
+  /** Adopts a session that refers to messages that storage lost while no broker was running (load-sessions.ts). */
   async #takeLowered(session: StoredSession, left: Left): Promise<Session | undefined> {
     const { store, moves } = this.#deps;
     const lowered = await lower(store, { session, ends: left.ends }).catch((error: unknown) => {
-      if (!isFenced(error)) throw error; // otherwise another broker was faster
+      if (!isFenced(error)) throw error; // fenced: a peer adopted it first
     });
     return lowered ? await moves.adopt(lowered, left) : undefined;
   }
 
-  /** The broker whose session log has the packets under way of the sessions that `holder` had. */
+  /** Returns the epoch of the broker instance whose session log has the in-flight packets of `holder`'s sessions. */
   lifeOf(holder: SessionHolder | undefined): number {
     return holder !== undefined && this.#deps.others.isRemembered(holder.broker) ? holder.broker : BEFORE;
   }
 
-  /** Whether no broker that has ended had a session of this client; false while that is not known. */
+  /** Returns true if it is certain that no stopped broker owned a session of this client. */
   hasNothingOf(clientId: string): boolean {
     const { others } = this.#deps;
     return !others.isSettling && others.ended.every(({ epoch }) => this.#clients.get(epoch)?.has(clientId) === false);
@@ -187,7 +186,7 @@ export class Adoption {
         return;
       } catch (error) {
         if (signal.aborted) return;
-        this.#left.delete(epoch); // read again
+        this.#left.delete(epoch); // reload on retry
         logger.warn(
           { epoch, error: errorMessage(error) },
           'sessions of a broker that has ended could not be taken over: trying again',
@@ -197,10 +196,7 @@ export class Adoption {
     }
   }
 
-  /**
-   * Takes over sessions without waiting for their clients: those whose clients were away before, or whose wills are
-   * due.
-   */
+  /** Adopts the sessions that need no grace period: the client was already offline, or a will is due. */
   async #takeAway(epoch: number): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
@@ -214,8 +210,8 @@ export class Adoption {
   }
 
   /**
-   * Waits for clients that were connected to the ended broker: each has its session taken over where it comes. Resolves
-   * when none has come for a while.
+   * Waits for the stopped broker's clients to reconnect, so that each session is adopted where its client connects.
+   * Resolves when no client has reconnected for a while.
    */
   async #awaitClients(epoch: number, beganMs: number): Promise<void> {
     const { clock } = this.#deps;
@@ -225,13 +221,16 @@ export class Adoption {
     while (!this.#ended.signal.aborted && isComing()) await pause(clock, LOOK_MS, this.#ended.signal);
   }
 
-  /** Whether brokers may wait for clients. They do not while another broker joins, which has to know all sessions. */
+  /**
+   * Returns whether the grace period applies. It does not while a broker is joining, because that broker must know all
+   * sessions.
+   */
   #mayWait(beganMs: number): boolean {
     const { clock, others } = this.#deps;
     return clock.now() - beganMs < COMING_BACK_MS_MAX && others.listed.every(({ state }) => state !== 'joining');
   }
 
-  /** Takes over the rest of the sessions: at first only this broker's part. */
+  /** Adopts the remaining sessions, starting with this broker's share. */
   async #takeRest(epoch: number, beganMs: number): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
@@ -242,7 +241,7 @@ export class Adoption {
       if (!this.#mayWait(beganMs)) othersFromMs = Math.min(othersFromMs, clock.now() + OWN_MS);
       const part = clock.now() < othersFromMs ? 'own' : 'all';
       if (part === 'all' || !(await this.#isAnyLeft(others, epoch))) {
-        // A scan that follows no takeover is a poll, and no progress.
+        // If nothing was adopted since the last scan, this scan is only a poll and reports no progress.
         const found = await this.#find(epoch, this.taken > takenAtScan ? this.#deps.onProgress : undefined);
         takenAtScan = this.taken;
         if (found.length === 0) return;
@@ -254,17 +253,17 @@ export class Adoption {
 
   async #forget(epoch: number): Promise<void> {
     const { others, logs, floors, onAdopted } = this.#deps;
-    onAdopted(); // for those whose clients have come
-    this.#clients.delete(epoch); // first: whoever finds its client there reads what is about to go
+    onAdopted(); // for sessions adopted on CONNECT
+    this.#clients.delete(epoch); // first, so that no lookup reads the state deleted below
     if (epoch !== BEFORE) {
-      await logs.remove(epoch); // the one of before stays, for one broker at a time
+      await logs.remove(epoch); // the single-broker log is never deleted
       await floors.forget(epoch);
       await others.forget(epoch);
     }
-    this.#left.delete(epoch); // last: a client that comes late would have all read again
+    this.#left.delete(epoch); // last, or a late client would reload everything
   }
 
-  /** The clients whose records name the broker. */
+  /** Returns the client ids whose records name the stopped broker. */
   async #find(epoch: number, onProgress: AdoptionDeps['onProgress']): Promise<string[]> {
     const { held } = await this.#leftBy(epoch);
     return held.size === 0 ? [] : [...(await this.#heldBy(epoch, onProgress)).keys()];
@@ -274,13 +273,13 @@ export class Adoption {
     return this.#deps.store.heldBy((holder) => this.#isLeftBy(holder, epoch), onProgress);
   }
 
-  /** Whether sessions of the ended broker are left, judged by the first few. */
+  /** Returns whether the stopped broker still owns sessions, judging by the first few client ids. */
   async #isAnyLeft(clientIds: readonly string[], epoch: number): Promise<boolean> {
     const kept = await Promise.all(clientIds.slice(0, LOOKED_AT).map((clientId) => this.#deps.store.read(clientId)));
     return kept.some((one) => one !== undefined && this.#isLeftBy(one.record.holder, epoch));
   }
 
-  /** Returns those that others are to take. */
+  /** Adopts this broker's share of the sessions, or all of them. Returns the client ids left to peers. */
   async #takePart(epoch: number, found: readonly string[], part: 'own' | 'all'): Promise<readonly string[]> {
     const { others, registry } = this.#deps;
     const brokers = others.listed.map((broker) => broker.epoch);
@@ -298,7 +297,8 @@ export class Adoption {
   }
 
   async #takeAbsent(clientId: string, epoch: number): Promise<void> {
-    if (this.#deps.registry.get(clientId) === undefined) await this.#takeFound(clientId, epoch); // else it was faster
+    // else CONNECT adopted it
+    if (this.#deps.registry.get(clientId) === undefined) await this.#takeFound(clientId, epoch);
   }
 
   #isLeftBy(holder: SessionHolder | undefined, epoch: number): boolean {
@@ -306,18 +306,18 @@ export class Adoption {
     return this.lifeOf(holder) === epoch;
   }
 
-  /** Read once for all its sessions. */
+  /** Returns the stopped broker's state, which is read once for all its sessions. */
   #leftBy(epoch: number): Promise<Left> {
     const known = this.#left.get(epoch) ?? this.#read(epoch);
     this.#left.set(epoch, known);
-    known.catch(() => this.#left.delete(epoch)); // whoever waits for it hears of it
+    known.catch(() => this.#left.delete(epoch)); // the caller gets the error
     return known;
   }
 
   async #read(epoch: number): Promise<Left> {
     const { clock, others, logs, floors, catchUp } = this.#deps;
     const held = await this.#heldBy(epoch, this.#deps.onProgress);
-    this.#clients.set(epoch, held); // nobody writes for that broker any more: they only grow fewer
+    this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
     const lostAtMs = others.ended.find((life) => life.epoch === epoch)?.lostAtMs;
     const prepared = new PreparedSessions(this.#deps, ({ record }) => this.#isLeftBy(record.holder, epoch));
     const left = { lostAtMs, recovered: new Map(), floor: [], ends: [], held, prepared, takenMs: clock.now() };

@@ -6,15 +6,17 @@ import { MqttError } from '../../protocol/errors.js';
 export interface CatchUpDeps {
   readonly clock: Clock;
   readonly messages: Pick<EngineMessages, 'path' | 'handedOut'>;
-  /** The ends of the message shards now, whichever brokers have appended. Errors: StorageError. */
+  /** Returns the current log end offsets of the message shards, including appends by peers. Errors: StorageError. */
   readonly endsNow: () => Promise<readonly number[]>;
 }
 
 const LOOK_MS = 2;
-/** Storage has a moment; a client whose messages take longer is refused elsewhere, and comes again. */
+/** Timeout for storage. If a client's messages take longer, the peer refuses the client, which then reconnects. */
 export const SETTLED_MS_MAX = 3_000;
 
-/** Waits until this broker has handed out as much of the log as other brokers, so that their places lie below. */
+/**
+ * Waits until this broker has dispatched as much of the log as its peers, so that their cursors are not ahead of it.
+ */
 export class CatchUp {
   readonly #deps: CatchUpDeps;
 
@@ -22,14 +24,12 @@ export class CatchUp {
     this.#deps = deps;
   }
 
-  /** Resolves when all that the log holds now was handed out here. Errors: SESSION_ELSEWHERE, StorageError. */
+  /** Resolves when this broker has dispatched up to the current log end. Errors: SESSION_ELSEWHERE, StorageError. */
   async all(): Promise<void> {
     await this.to(await this.#deps.endsNow());
   }
 
-  /**
-   * Resolves when the log was handed out up to these ends. Errors: SESSION_ELSEWHERE when storage takes too long.
-   */
+  /** Resolves when this broker has dispatched up to `ends`. Errors: SESSION_ELSEWHERE if storage takes too long. */
   async to(ends: readonly number[]): Promise<void> {
     const { clock, messages } = this.#deps;
     for (const [shard, end] of ends.entries()) messages.path.onGrown(shard, end);
@@ -38,7 +38,7 @@ export class CatchUp {
   }
 }
 
-/** Errors: SESSION_ELSEWHERE after three seconds. */
+/** Polls until the condition holds. Errors: SESSION_ELSEWHERE after three seconds. */
 export async function waitUntil(clock: Clock, isSo: () => boolean, why: string): Promise<void> {
   const endMs = clock.now() + SETTLED_MS_MAX;
   while (!isSo()) {

@@ -4,18 +4,19 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 
 /**
- * Longer than a shard takes to get another writer. A client is not kept away by storage that only this broker lacks.
+ * Longer than a shard's writer failover. Bounded, so that storage that only this broker cannot reach does not lock a
+ * client out.
  */
 export const LEFT_BEHIND_MS_MAX = 5_000;
 
 /**
- * Messages on their way to storage whose clients have left, wills included. What these clients publish at another
- * broker is to lie behind them.
+ * Tracks the pending writes of disconnected clients, including wills. Messages that such a client publishes on another
+ * broker must be stored after these writes.
  */
 export class LeftBehind {
   readonly #clock: Clock;
   readonly #failures: LimitedLog;
-  /** By client id. `all` resolves when everything of the client is stored, or never will be. */
+  /** By client id. `all` resolves when all writes of the client have succeeded or failed permanently. */
   readonly #underWay = new Map<string, { readonly all: Promise<void>; readonly sinceMs: number }>();
 
   constructor(clock: Clock, logger: Logger) {
@@ -32,8 +33,8 @@ export class LeftBehind {
   }
 
   /**
-   * Resolves when nothing of the client is under way, or after a time limit: one for all visits of the client while
-   * storage is away.
+   * Resolves when the client has no pending writes, or on timeout. All reconnects during a storage outage share one
+   * deadline.
    */
   async settled(clientId: string): Promise<void> {
     const left = this.#underWay.get(clientId);

@@ -1,4 +1,4 @@
-// A CONNECT looks for the session of its client at all other brokers, and among what those have left that ended.
+// Finds the session of a connecting client, either on a peer or among the sessions of stopped brokers.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -31,10 +31,10 @@ export interface SessionFetcherDeps {
   readonly silence: MetaSilence;
 }
 
-/** The record of a session as an earlier attempt found it, when the session could not be taken yet. */
+/** The session record as read by an earlier attempt that could not acquire the session. */
 interface SeenRecord {
   revision: number;
-  /** A broker that was on the list. */
+  /** The session's owner, which was in the broker list at that time. */
   holder?: number;
   readMs: number;
 }
@@ -44,12 +44,12 @@ interface Fetched {
 }
 
 /**
- * A broker that ended or stands still is off the list after 10 s, and its sessions are taken over in the seconds after
- * that. Below the 15 s that a connection has for its admission (`admissionTimeoutMs`).
+ * A stopped or stalled broker leaves the broker list after 10 s, and adopting its sessions takes a few more seconds.
+ * Must be below the 15 s of `admissionTimeoutMs`.
  */
 const PATIENCE_MS = 14_000;
 const AGAIN_MS = 250;
-/** A whole fleet may wait for one broker: the metadata is asked less often than the others are. */
+/** A whole fleet may be waiting for one broker, so the metadata service is polled less often than the peers. */
 const READ_AGAIN_MS = 2000;
 assert(ANSWER_MS_MAX < PATIENCE_MS, 'a client waits longer than for one broker that does not answer');
 assert(LEASE_MS < PATIENCE_MS, 'a client waits until the broker that had its session is off the list');
@@ -67,14 +67,15 @@ export class SessionFetcher implements SessionsElsewhere {
   async attach(request: AttachRequest): Promise<AttachOutcome> {
     const { registry, silence } = this.#deps;
     const { clientId } = request.connect;
-    if (isToBeKept(request) && !registry.isKeptAsConnected(clientId)) await silence.untilWritable(); // before anything is ended
+    // before any takeover
+    if (isToBeKept(request) && !registry.isKeptAsConnected(clientId)) await silence.untilWritable();
     const known = registry.get(clientId);
-    // A session whose end the metadata did not take may belong to another broker that goes on with it.
+    // If the end of a session could not be stored, a peer may have resumed that session.
     if (known !== undefined && isOver(known)) await registry.discard(known);
     return await (registry.get(clientId) === undefined ? this.#fetchAndAttach(request) : this.#attachOwn(request));
   }
 
-  /** The session that is here may be another broker's by now: it is asked for there, then. */
+  /** Attaches the client to its local session. If a peer owns the session by now, fetches it from that peer. */
   async #attachOwn(request: AttachRequest): Promise<AttachOutcome> {
     const { registry } = this.#deps;
     try {
@@ -106,8 +107,8 @@ export class SessionFetcher implements SessionsElsewhere {
   }
 
   /**
-   * Ends the connection that the client has elsewhere, and puts its session in force here where it goes on. `settle` is
-   * to be called when it is known whether the client has it. Errors: SESSION_ELSEWHERE, MetaError.
+   * Closes the client's connection on any peer, and activates the session here if it is resumed. The caller must call
+   * `settle` once it knows whether the client was attached. Errors: SESSION_ELSEWHERE, MetaError.
    */
   async #fetch(question: SessionQuestion, ticket: ConnectTicket): Promise<Fetched> {
     const { clock, others, moves, adoption, handedOut } = this.#deps;
@@ -115,9 +116,9 @@ export class SessionFetcher implements SessionsElsewhere {
     const endMs = clock.now() + PATIENCE_MS;
     const seen: SeenRecord = { revision: NO_REVISION, readMs: 0 };
     for (;;) {
-      const wasNobodys = adoption.hasNothingOf(clientId); // else it may have been taken over behind the question
+      const wasNobodys = adoption.hasNothingOf(clientId); // else a peer may adopt it after responding
       const asked = await others.questions.ask(question, ticket);
-      // new subscriptions begin behind what the client may have had in a session before
+      // New subscriptions start after the messages that the client may have received in an earlier session.
       for (const [shard, offset] of asked.ends.entries()) handedOut.noteEnd({ shard, offset });
       if (asked.session !== undefined) {
         const { session, told } = await moves.receive(clientId, asked.session).catch((error: unknown) => {
@@ -131,7 +132,7 @@ export class SessionFetcher implements SessionsElsewhere {
             return;
           }
           moves.taken(session);
-          void told.then(taken, taken); // the old broker keeps its filters until then
+          void told.then(taken, taken); // the old broker retains the filters until then
         };
         return {
           settle: (outcome) => {
@@ -152,11 +153,13 @@ export class SessionFetcher implements SessionsElsewhere {
     }
   }
 
-  /** `found`: the session is here now, or there is none. Errors: SESSION_ELSEWHERE, MetaError, StorageError. */
+  /**
+   * Returns `found` if the session is now local or does not exist. Errors: SESSION_ELSEWHERE, MetaError, StorageError.
+   */
   async #findLeft(clientId: string, without: readonly number[], seen: SeenRecord): Promise<'found' | 'not yet'> {
     const { clock, others, adoption, store } = this.#deps;
     const isSilent = seen.holder !== undefined && others.isListed(seen.holder) && !without.includes(seen.holder);
-    // a broker that has the session by now answers the question; but it may have ended
+    // A new owner would respond to the request. The record is still polled, because that owner may have stopped.
     if (isSilent && clock.now() - seen.readMs < READ_AGAIN_MS) return 'not yet';
     seen.readMs = clock.now();
     const kept = await store.read(clientId);
@@ -166,10 +169,10 @@ export class SessionFetcher implements SessionsElsewhere {
       const isNew = seen.revision !== kept.revision;
       seen.revision = kept.revision;
       seen.holder = holder.broker;
-      if (holder.broker === others.epoch) return 'found'; // the record is left over
-      // it may have taken the session since it was asked
+      if (holder.broker === others.epoch) return 'found'; // stale record
+      // The peer may have acquired the session since it responded.
       if (without.includes(holder.broker)) return isNew ? 'not yet' : 'found';
-      return 'not yet'; // it is not heard: it answers again, or goes off the list
+      return 'not yet'; // unreachable: it will respond or leave the broker list
     }
     const life = adoption.lifeOf(holder);
     if (life !== BEFORE && !others.ended.some(({ epoch }) => epoch === life)) return 'not yet'; // it may still write

@@ -1,4 +1,4 @@
-// A session goes to another broker, where its client is; or it does not get there.
+// The sending side of a session migration: hands a session to the peer that its client has connected to.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,8 +14,8 @@ import { stateOf } from '../unreleased-packets.js';
 import { waitUntil } from './catch-up.js';
 
 /**
- * More epochs than an earlier version gives to a session that it takes and then lets go: one as the session comes, one
- * for its connection.
+ * More epochs than an older release uses for a session that it acquires and then releases: one on arrival, one for the
+ * connection.
  */
 const EPOCHS_OF_A_TAKER = 3;
 
@@ -25,19 +25,21 @@ interface GiveAwayDeps {
   readonly messages: EngineMessages;
 }
 
-/** A session that another broker asks for. */
+/** A peer's request for a session. */
 interface Giving {
   readonly hand: (session: MovedSession) => Promise<GivenOutcome>;
-  /** The epoch of the other broker. */
+  /** The epoch of the requesting broker. */
   readonly asker: number;
-  /** An epoch above those of all sessions that this broker has heard of. */
+  /** Returns an epoch above all session epochs known to this broker. */
   readonly above: () => number;
 }
 
 /**
- * Gives the session to the broker that asked, and returns which broker has it then. `gone`: another broker, and perhaps
- * not the one that asked. `here`: no other broker was given it. `kept`: the broker that can write the record has it, so
- * a late claim of the other one fails. Never rejects.
+ * Hands the session to the requesting broker and returns who owns it afterwards. Never rejects.
+ *
+ *   - `gone`: a peer, not necessarily the requester.
+ *   - `here`: this broker, because the session was never sent.
+ *   - `kept`: this broker, because it rewrote the record. A late claim by the requester fails.
  */
 export async function giveAway(
   session: Session,
@@ -56,7 +58,8 @@ export async function giveAway(
   const { is, epoch } = await hand(packed);
   if (is === 'taken') return 'taken';
   session.epoch = Math.max(session.epoch + EPOCHS_OF_A_TAKER, above());
-  if (is === 'returned') writer.doubt({ broker: asker, epoch: epoch ?? Number.MAX_VALUE }); // it may have written, and let go
+  // it may have written the record first
+  if (is === 'returned') writer.doubt({ broker: asker, epoch: epoch ?? Number.MAX_VALUE });
   try {
     await writer.save();
     return 'kept';
@@ -68,14 +71,14 @@ export async function giveAway(
   }
 }
 
-/** Logs that a session could not be given. The other broker gets no answer, and refuses its client. */
+/** Logs a failed handover. The peer gets no response and refuses its client. */
 export function sayNotGiven(logger: Logger, clientId: string, error: unknown): void {
   logger.warn({ clientId, error: errorMessage(error) }, 'a session could not be given to another broker');
 }
 
 /**
- * Collects all that another broker needs to go on with a session that is away. Errors: SESSION_ELSEWHERE,
- * SESSION_FENCED, MetaError.
+ * Collects the state that a peer needs to resume an offline session. Errors: SESSION_ELSEWHERE, SESSION_FENCED,
+ * MetaError.
  */
 export async function pack(session: Session, { clock, messages }: Omit<GiveAwayDeps, 'logger'>): Promise<MovedSession> {
   const { durable, incoming, writer } = session;
@@ -85,11 +88,11 @@ export async function pack(session: Session, { clock, messages }: Omit<GiveAwayD
     Array.from(incoming.entries()).some(([, { kind }]) => kind === 'storing' || kind === 'releasing');
   await waitUntil(clock, () => !isStoring(), 'messages of the client are still on their way to storage');
   await waitUntil(clock, () => !durable.holdsReplays, 'the session log does not have all messages for the client yet');
-  await messages.replays.commit(session); // the other broker finds their places in storage
+  await messages.replays.commit(session); // the peer reads the replay cursors from storage
   if (messages.hasGivenUp())
     throw new MqttError('SESSION_ELSEWHERE', 'this broker ends, and only its log tells which messages are stored');
   await writer.quiet();
-  if (writer.revision === undefined) await writer.save(); // the other broker writes in its place
+  if (writer.revision === undefined) await writer.save(); // the peer needs a revision to replace
   messages.cursors.lend(durable);
   return {
     record: session.record(),

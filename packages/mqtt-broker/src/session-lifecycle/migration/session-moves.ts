@@ -1,11 +1,12 @@
-// Sessions on their way from one broker to another: asked for by a CONNECT, or left by a broker that has ended.
+// The receiving side of session migration and adoption.
 //
 // Invariants:
-//   - A record names the broker that has the session, and changes by compare and swap: who comes second lets go.
-//   - What is under way at QoS 2 is in the log of the new broker before the record names it: after a kill one log
-//     counts for a session.
-//   - A session is given when this broker has handed out all that the old one had: nothing comes twice, and nothing is
-//     left out.
+//   - The session record names the owning broker and is updated by compare-and-swap. The broker that loses releases the
+//     session.
+//   - In-flight QoS 2 state is in the new broker's session log before the record names that broker, so that only one
+//     log is needed to recover a session after a crash.
+//   - This broker accepts a session only after it has dispatched as far as the old broker, so that no message is
+//     duplicated or skipped.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -42,13 +43,11 @@ export interface SessionMovesDeps {
   readonly catchUp: CatchUp;
 }
 
-/** The state that an ended broker has left of its sessions, besides their records. */
+/** The session state that a stopped broker left, apart from the session records. */
 export interface LeftState {
   readonly lostAtMs: number | undefined;
   readonly recovered: ReadonlyMap<string, RecoveredSession>;
-  /**
-   * By message shard, an offset below which no session of the ended broker needs anything, and messages may be gone.
-   */
+  /** The stopped broker's low watermark in each message shard. Messages below it may have been trimmed. */
   readonly floor: readonly number[];
 }
 
@@ -65,10 +64,7 @@ export class SessionMoves {
     this.#deps = deps;
   }
 
-  /**
-   * Puts a session in force that another broker gives. Only in the turn of its client. Errors: SESSION_ELSEWHERE,
-   * MetaError.
-   */
+  /** Activates a session handed over by a peer. Requires the client lock. Errors: SESSION_ELSEWHERE, MetaError. */
   async receive(
     clientId: string,
     moved: MovedSession,
@@ -93,7 +89,7 @@ export class SessionMoves {
     const recovered = recoveredFrom(moved.handshakes);
     const places = { positions, unread, recovered, sentBelow: moved.sentBelow };
     const { session, told } = this.#enforce(stored, places);
-    // perhaps not written yet
+    // These subscription records may not be stored yet.
     session.giveBackUnsaved(new Map(owed(session).map(({ record }) => [record.number, record])));
     for (const packetId of received)
       session.incoming.set(packetId, { kind: 'received', at: recovered.inbound.get(packetId) });
@@ -109,8 +105,8 @@ export class SessionMoves {
   }
 
   /**
-   * Takes over a session of an ended broker. Undefined when another broker was faster. Only in the turn of its client.
-   * `places`: where the session goes on reading, when that is known. Errors: MetaError, StorageError.
+   * Adopts a session of a stopped broker. Returns undefined if a peer adopted it first. Requires the client lock.
+   * `places` are the session's cursors, if already read. Errors: MetaError, StorageError.
    */
   async adopt(
     stored: StoredSession,
@@ -119,7 +115,7 @@ export class SessionMoves {
   ): Promise<Session | undefined> {
     const { registry, cursors, messages, floors, silence } = this.#deps;
     const { clientId } = stored;
-    // The place of a session that gets nothing is seldom committed.
+    // The cursors of an idle session are rarely committed, so they may be below the low watermark.
     const positions = raisedTo(floor, places ?? (await this.#placesOf(stored)));
     const pinned = { ...stored, subscriptions: await messages.replays.pinned(clientId, stored.subscriptions) };
     const { session, told } = this.#enforce(pinned, { positions, recovered: recovered.get(clientId) });
@@ -127,11 +123,11 @@ export class SessionMoves {
     messages.awayPlaces.addUnexplored(positions.map((offset, shard) => ({ shard, offset, to: ends[shard] ?? offset })));
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const { will, offlineSinceMs = lostAtMs ?? this.#deps.clock.wallTime() } = session;
-    // Without a will the record goes on to say that the client is connected: most clients are back before that has to
-    // change.
+    // Without a will, the record still shows the client as connected, because most clients reconnect before it must be
+    // updated.
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
     try {
-      // the floor of the other broker goes when the record names this one
+      // The stopped broker's low watermark no longer protects the session once the record names this broker.
       if (session.durable !== undefined) await silence.waitFor(floors.lowerTo(session.durable.needed()));
       await told;
       await this.#noteState(session);
@@ -155,16 +151,16 @@ export class SessionMoves {
     return record.beginnings.length > 0 ? await cursors.read(factory.consumerOf(clientId), record) : [];
   }
 
-  /** The record of a session that was given names this broker now. */
+  /** Called once the record of a received session names this broker. */
   taken(session: Session): void {
     this.#deps.registry.arrived(session);
     this.#deps.subscriptions.takeExclusiveAgain(session);
   }
 
   /**
-   * Gives back a session whose client could not be let in. A write without an answer may have made the session ours,
-   * and the other broker may not hear that it has it again: so the broker that can write the record has it. Never
-   * rejects.
+   * Resolves the ownership of a received session whose client could not be admitted. An unacknowledged write may have
+   * made this broker the owner, and the peer may never learn that the session was returned. Therefore the broker that
+   * can write the record owns the session. Never rejects.
    */
   async giveBack(session: Session, { settle }: Pick<AskedSession, 'settle'>): Promise<void> {
     const { clock, registry } = this.#deps;
@@ -180,10 +176,9 @@ export class SessionMoves {
 
   async #tryToKeep(session: Session): Promise<'taken' | 'returned' | 'unknown'> {
     const { registry } = this.#deps;
-    // The write of another broker was faster, perhaps of the one that gave the session. Nothing is kept of a session
-    // that has ended.
+    // A peer, possibly the sender, wrote the record first. Without a record, the session has simply ended.
     if (session.state === 'ended') return session.hasRecord ? 'returned' : 'taken';
-    if (!registry.isArriving(session)) return 'taken'; // its client was here meanwhile, or is
+    if (!registry.isArriving(session)) return 'taken'; // its client has connected meanwhile
     const { will } = session;
     try {
       await session.writer.save();
@@ -193,16 +188,16 @@ export class SessionMoves {
       return 'taken';
     } catch (error) {
       if (isPassing(error) && !registry.isClosed) return 'unknown';
-      // A passing error here means that this broker ends, and the record may name it: the messages stay until others
-      // take them over.
+      // After a transient error this broker is shutting down, and the record may name it. Retain the messages until a
+      // peer adopts the session.
       if (!isPassing(error)) registry.release(session);
       return 'returned';
     }
   }
 
   /**
-   * Puts a received session in force in one turn, so that no message is handed out in between. `told`: all other
-   * brokers know its filters.
+   * Activates a received session synchronously, so that no message is dispatched in between. `told` resolves when all
+   * peers know its filters.
    */
   #enforce(stored: KeptSession, found: FoundPlaces): { readonly session: Session; readonly told: Promise<void> } {
     const { registry, factory, subscriptions, messages } = this.#deps;
@@ -211,15 +206,15 @@ export class SessionMoves {
     const told = subscriptions.restore(session, stored.subscriptions).then((dropped) => {
       if (dropped.length > 0) session.giveBackUnsaved(new Map(dropped.map((number) => [number, undefined])));
     });
-    if (stored.subscriptionsAre === 'apart') session.takeUnsaved(); // they are as they were written
+    if (stored.subscriptionsAre === 'apart') session.takeUnsaved(); // already stored unchanged
     messages.owedRetained.restored(session);
-    told.catch(() => {}); // whoever waits for it hears of it
+    told.catch(() => {}); // the caller gets the error
     return { session, told };
   }
 
   /**
-   * Writes the record of the session until the outcome is known: a write whose answer is lost may have made the session
-   * ours, and no other broker would look for it then. Errors: SESSION_FENCED, MetaError.
+   * Retries the record write until its outcome is known. A write whose response was lost may have made this broker the
+   * owner, and then no peer would adopt the session. Errors: SESSION_FENCED, MetaError.
    */
   async #claim({ writer }: Session): Promise<void> {
     const { clock, registry } = this.#deps;
@@ -240,7 +235,10 @@ export class SessionMoves {
   }
 }
 
-/** Raises each place to its floor. Returns the given list where nothing changes, because many sessions share one. */
+/**
+ * Raises each cursor to its low watermark. Returns the same array if nothing changes, because many sessions share one
+ * array.
+ */
 function raisedTo(floor: readonly number[], places: readonly number[]): readonly number[] {
   if (places.every((offset, shard) => offset >= (floor[shard] ?? 0))) return places;
   return places.map((offset, shard) => Math.max(offset, floor[shard] ?? 0));

@@ -1,8 +1,8 @@
-// Reads many sessions of an ended broker at once. One by one, each costs three reads of the metadata, and a whole fleet
-// comes back together.
+// Prefetches the sessions of a stopped broker in batches. Reading a single session costs three metadata reads, and a
+// whole fleet reconnects at once.
 //
-// Another broker may take over a session after it was read here. A broker that takes a session writes its record and
-// names the revision that it has read: the write of the slower one is refused.
+// A peer may adopt a session after it was prefetched. This is safe because an adopting broker writes the record
+// conditionally on the revision that it read, so the later write fails.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
@@ -10,7 +10,7 @@ import type { SessionStore, StoredSession } from '../../session/session-store.js
 
 export interface PreparedSession {
   readonly stored: StoredSession;
-  /** By message shard, the offset where the session goes on reading. */
+  /** The session's cursor in each message shard. */
   readonly places: readonly number[];
 }
 
@@ -21,32 +21,32 @@ export interface PreparedSessionsDeps {
 }
 
 const TOGETHER = 500;
-/** Sessions that are read ahead, some 60 MB. Others are read when their clients come. */
+/** Limit on prefetched sessions, about 60 MB. Further sessions are read when their clients connect. */
 const SESSIONS_MAX = 100_000;
 
-/** Clients whose sessions are read together. */
+/** Clients whose sessions are read in one batch. */
 interface Page {
   readonly clientIds: readonly string[];
-  /** Resolves when it was read, or cannot be. */
+  /** Resolves when the read has succeeded or failed. */
   reading?: Promise<void>;
 }
 
-/** The sessions of one ended broker, read ahead. */
+/** The prefetched sessions of one stopped broker. */
 export class PreparedSessions {
   readonly #deps: PreparedSessionsDeps;
   readonly #isLeft: (stored: StoredSession) => boolean;
   readonly #pages = new Map<string, Page>();
   readonly #sessions = new Map<string, PreparedSession>();
-  /** Sessions that are being read. */
+  /** Number of sessions being read. */
   #underWay = 0;
 
-  /** `isLeft`: whether the session was not taken over yet. */
+  /** `isLeft` returns whether a session has not been adopted yet. */
   constructor(deps: PreparedSessionsDeps, isLeft: (stored: StoredSession) => boolean) {
     this.#deps = deps;
     this.#isLeft = isLeft;
   }
 
-  /** Sessions that may be asked for. `clientIds`: in the order of the metadata. */
+  /** Registers sessions for prefetching. `clientIds` must be in metadata key order. */
   expect(clientIds: readonly string[]): void {
     const missing = clientIds.filter((clientId) => !this.#pages.has(clientId) && !this.#sessions.has(clientId));
     for (let i = 0; i < missing.length; i += TOGETHER) {
@@ -55,7 +55,7 @@ export class PreparedSessions {
     }
   }
 
-  /** Reads what is expected before it is asked for. */
+  /** Prefetches all registered sessions. */
   async readAhead(signal: AbortSignal): Promise<void> {
     for (const page of new Set(this.#pages.values())) {
       if (signal.aborted) return;
@@ -64,8 +64,8 @@ export class PreparedSessions {
   }
 
   /**
-   * Returns a session once. A caller that could not take it over has to read the present record. Undefined for sessions
-   * that are to be read alone.
+   * Returns a prefetched session and removes it from the cache, so a caller that fails to adopt it must read the
+   * current record. Returns undefined if the session must be read individually.
    */
   async take(clientId: string): Promise<PreparedSession | undefined> {
     const page = this.#pages.get(clientId);
@@ -80,7 +80,7 @@ export class PreparedSessions {
     if (this.#sessions.size + this.#underWay >= SESSIONS_MAX) return Promise.resolve();
     this.#underWay += page.clientIds.length;
     page.reading = this.#readPage(page.clientIds)
-      .catch(() => {}) // whoever reads one alone hears of it
+      .catch(() => {}) // the individual read reports the error
       .finally(() => {
         this.#underWay -= page.clientIds.length;
         for (const clientId of page.clientIds) this.#pages.delete(clientId);
