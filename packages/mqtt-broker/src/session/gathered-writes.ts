@@ -1,9 +1,9 @@
-// Transactions of many sessions that are due at the same time go to the metadata as one, which costs it a quarter or
-// less of what each costs alone. A fleet that comes back writes one small record for each client.
+// Batches concurrent writes of many sessions into one metadata transaction, which costs a quarter or less of separate
+// transactions. This matters when a fleet reconnects and writes one small record per client.
 //
-// If the condition of one does not hold, the whole fails without any effect: then each is tried by itself. If it is
-// unknown whether the whole was applied, nothing is tried again here: our own change would fail the conditions, and
-// look like that of another broker. Each caller reads the stored record first.
+// If any condition fails, the batch has no effect and each write is retried individually. A batch with an unknown
+// outcome is not retried here: if it was applied, the conditions would fail as if a peer had changed the records. Each
+// caller rereads its record instead.
 
 import {
   type Compare,
@@ -20,27 +20,23 @@ import { CodedError } from '@robustmq/stdx/coded-error';
 import { MqttError } from '../protocol/errors.js';
 import { closedBecause } from '../transport/connection-closed.js';
 
-/**
- * One operation less than the metadata takes, for the condition with which a broker proves that its epoch still holds.
- */
+/** One below the metadata service's limit, to leave room for the condition that checks the broker's epoch. */
 export const OPERATIONS_MAX = 127;
-/** A third of what the metadata takes. A transaction that is larger goes alone. */
+/** A third of the metadata service's request limit. A larger write is sent alone. */
 export const OPERATION_BYTES_MAX = 512 * 1024;
 assert(OPERATIONS_MAX < DEFAULT_REQUEST_LIMITS.operationsMax, 'the metadata takes the condition of the broker, too');
 assert(3 * OPERATION_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.requestBytesMax, 'keys and conditions have room beside it');
-/** Transactions under way at one time. Further changes are gathered meanwhile. */
+/** Limit on in-flight transactions. Further writes are batched meanwhile. */
 const UNDER_WAY_MAX = 1;
 
 export interface SessionWrite {
-  /**
-   * The client of the session: two writes of one client id never share a transaction, where both conditions would hold.
-   */
+  /** Two writes of one client id never share a transaction, because both conditions would hold. */
   readonly clientId: string;
   readonly when: Compare;
   readonly then: readonly Operation[];
   /**
-   * Asked before the write is sent, and not again: a sent write may have been applied. A write without this function is
-   * always wanted.
+   * Returns whether the write is still needed. Called only before sending, because a sent write may have been applied.
+   * Default: always needed.
    */
   readonly isWanted?: (() => boolean) | undefined;
 }
@@ -54,16 +50,16 @@ interface Waiting extends SessionWrite {
 
 type Outcome = Pick<TransactionResult, 'succeeded' | 'revision'>;
 
-/** Sends the changes of all session records of one broker. */
+/** Sends the session record writes of one broker. */
 export class GatheredWrites {
   readonly #clock: Clock;
   readonly #transact: (transaction: Transaction) => Promise<TransactionResult>;
-  /** Whether the error says that the metadata is gone, so that waiting writes need not be tried now. */
+  /** Returns whether an error means that the metadata service is unavailable, so that queued writes should fail too. */
   readonly #isGone: (error: unknown) => boolean;
-  /** A session has one write under way at a time, so the queue is never longer than there are sessions. */
+  /** Bounded by the number of sessions, because each session has at most one pending write. */
   readonly #waiting = new BoundedQueue<Waiting>(Number.MAX_SAFE_INTEGER);
   #underWay = 0;
-  /** When the oldest change in the transaction under way was asked for. */
+  /** When the oldest write of the in-flight transaction was submitted. */
   #underWaySinceMs = 0;
   #state: 'idle' | 'gathering' = 'idle';
 
@@ -77,7 +73,7 @@ export class GatheredWrites {
     this.#isGone = isGone;
   }
 
-  /** How long the oldest change of the transaction under way has waited; 0 when there is none. */
+  /** How long the oldest write of the in-flight transaction has waited, or 0 if there is none. */
   get waitedMs(): number {
     return this.#underWay === 0 ? 0 : this.#clock.now() - this.#underWaySinceMs;
   }
@@ -110,7 +106,7 @@ export class GatheredWrites {
     }
   }
 
-  /** The next writes to send together. Empty when no write that waits is still wanted. */
+  /** Dequeues the next batch, which is empty if no queued write is still needed. */
   #takeGroup(): Waiting[] {
     const group: Waiting[] = [];
     const clientIds = new Set<string>();
@@ -155,7 +151,7 @@ export class GatheredWrites {
     await Promise.all(group.map((one) => this.#run([one])));
   }
 
-  /** Refuses all waiting writes after one has waited a whole time limit for a service that is gone. */
+  /** Rejects all queued writes after one has timed out on an unavailable service. */
   #refuseWaiting(error: unknown): void {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) next.reject(error);
   }
@@ -163,7 +159,7 @@ export class GatheredWrites {
 
 const unsent = () => closedBecause('the client has gone, and nothing was written for it');
 
-/** Whether an error says that the write was dropped because nobody needed it any more. */
+/** Returns whether the error means that the write was dropped because it was no longer needed. */
 export function isUnsent(error: unknown): boolean {
   return error instanceof MqttError && error.code === 'CONNECTION_CLOSED';
 }
@@ -174,7 +170,7 @@ export function bytesOf(operations: readonly Operation[]): number {
   return bytes;
 }
 
-/** Whether a change may have been made, or be made yet. */
+/** Returns whether the failed write may have been applied, or may still be. */
 export function isUnclear(error: unknown): boolean {
   return !(error instanceof CodedError) || error.next === 'unknown';
 }

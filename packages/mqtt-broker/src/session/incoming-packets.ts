@@ -1,8 +1,8 @@
-// QoS 2 packets of one client between PUBLISH and PUBREL: each is published once, however often it is sent.
-// [MQTT-4.3.3-10]
+// Tracks a client's inbound QoS 2 packets between PUBLISH and PUBREL, so that each is published once however often it
+// is sent. [MQTT-4.3.3-10]
 //
-// A device that has restarted may have forgotten which packet ids it has not released, and begins with 1 again. What it
-// publishes then is no repetition: one has DUP [MQTT-3.3.1-1] and the same content.
+// A restarted device may forget its unreleased packet ids and start again at 1. Its new messages are not duplicates,
+// because a duplicate has the DUP flag [MQTT-3.3.1-1] and the same content.
 
 import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
@@ -11,14 +11,15 @@ import type { StoredAt } from '../log/stored-at.js';
 import type { PublishPacket } from '../protocol/packets.js';
 
 /**
- * A packet of QoS 2 from the client.
+ * The state of an inbound QoS 2 packet.
  *
- * `storing`: until its message is kept. `received`: until PUBREL; a repetition is answered again. If the message has
- * reached only `some` other brokers, the next broker that is given the session sees to the rest. `restored`: the
- * message was found in its shard after a restart, or could not be retained. When the packet comes again, the broker
- * makes sure that it is retained, and that sessions have it that do not read the log. `releasing`: PUBREL has come, and
- * that step is on its way to the session log. Nothing else that is written there may name the packet, or a start would
- * take the next packet of this id for a repetition.
+ *   - `storing`: the message is being stored.
+ *   - `received`: waiting for PUBREL. A duplicate is acknowledged again. If the message has reached only `some` peers,
+ *     the session's next owner forwards it to the rest.
+ *   - `restored`: the message was found in its shard after a restart, or could not be retained. On a duplicate, the
+ *     broker ensures that it is retained and delivered to sessions that do not read the log.
+ *   - `releasing`: PUBREL has arrived and is being written to the session log. No later entry may mention the packet,
+ *     or recovery would treat the next packet with this id as a duplicate.
  */
 export type IncomingPacket =
   | { readonly kind: 'storing'; readonly ack: PendingAck }
@@ -30,16 +31,16 @@ const NO_CONTENTS: ReadonlyMap<number, number> = new Map();
 
 export class IncomingPackets {
   #packets: Map<number, IncomingPacket> | undefined;
-  /** Ids that earlier connections left. */
+  /** Packet ids left by earlier connections. */
   #left: Set<number> | undefined;
-  /** Checksums of topic and payload; not of all that a start has found. */
+  /** Checksums of topic and payload. Recovered packets may have none. */
   #contents: Map<number, number> | undefined;
 
   get size(): number {
     return this.#packets === undefined ? 0 : this.#packets.size;
   }
 
-  /** Packets that count against Receive Maximum, which holds for one connection. (MQTT5 §4.9) */
+  /** Number of packets that count against the Receive Maximum, which applies per connection. (MQTT5 §4.9) */
   get ofThisConnection(): number {
     return this.size - (this.#left === undefined ? 0 : this.#left.size);
   }
@@ -52,7 +53,7 @@ export class IncomingPackets {
     return this.#packets?.get(packetId);
   }
 
-  /** False when the client has given the packet id to another message meanwhile. */
+  /** Returns false if the client has since reused the packet id for another message. */
   isStoring(ack: PendingAck): boolean {
     const packet = this.get(ack.packetId);
     return packet?.kind === 'storing' && packet.ack === ack;
@@ -64,7 +65,7 @@ export class IncomingPackets {
     this.#packets.set(packetId, packet);
   }
 
-  /** Notes the checksum of a packet, if the packet is still known. */
+  /** Records the checksum of a packet, if the packet is still tracked. */
   noteContent(packetId: number, content: number): void {
     if (this.#packets?.has(packetId) !== true) return;
     this.#contents ??= new Map();
@@ -76,20 +77,23 @@ export class IncomingPackets {
     return this.#contents ?? NO_CONTENTS;
   }
 
-  /** Whether an earlier connection has left another message under this packet id, which the client has forgotten. */
+  /**
+   * Returns whether an earlier connection left a different message under this packet id, which the client has
+   * forgotten.
+   */
   isForgotten({ packetId, dup }: PublishPacket, content: number): boolean {
     if (dup || this.#left?.has(packetId) !== true) return false;
     return (this.#contents?.get(packetId) ?? content) !== content;
   }
 
-  /** Returns what was there. */
+  /** Removes and returns the packet. */
   take(packetId: number): IncomingPacket | undefined {
     const packet = this.#packets?.get(packetId);
     if (packet === undefined) return undefined;
     this.#packets?.delete(packetId);
     this.#left?.delete(packetId);
     this.#contents?.delete(packetId);
-    if (this.#contents?.size === 0) this.#contents = undefined; // most sessions have nothing under way
+    if (this.#contents?.size === 0) this.#contents = undefined; // most sessions have nothing in flight
     assert(this.ofThisConnection >= 0, 'what an earlier connection has left is among all');
     return packet;
   }

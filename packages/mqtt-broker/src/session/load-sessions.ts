@@ -1,7 +1,8 @@
-// A storage of bounded loss (a stream with store=relaxed or memory) may come back without the newest messages it had
-// taken, and gives their offsets to other messages. So at a start, before any message is written, everything that is
-// remembered beyond the end of a message shard is lowered to it and kept so: a place that stood there would count
-// messages as delivered that the session never saw.
+// Loads the stored sessions at startup and corrects offsets that are beyond the log end.
+//
+// Storage with relaxed durability (a stream with store=relaxed or memory) may lose its newest messages in a restart and
+// reuse their offsets. Before any message is written, every offset beyond the end of its shard is therefore lowered to
+// that end and persisted. Otherwise the session would skip the new messages.
 
 import type { StoredAt } from '../log/stored-at.js';
 import type { SessionStore, StoredSession } from './session-store.js';
@@ -10,7 +11,7 @@ import type { SessionStore, StoredSession } from './session-store.js';
 const SHARDS_MAX = 2048;
 
 /**
- * Loads all stored sessions, with no place beyond the end of its shard. `ends`: of the message shards. Errors:
+ * Loads all stored sessions, with their offsets capped at `ends`, the log end offsets of the message shards. Errors:
  * MetaError.
  */
 export async function loadSessions(
@@ -31,7 +32,10 @@ export async function loadSessions(
   return loaded;
 }
 
-/** Message shards from this number on are about to be others than before. Errors: MetaError. */
+/**
+ * Resets all offsets in the message shards from this number on, because those shards are about to be replaced. Errors:
+ * MetaError.
+ */
 export async function forgetPlacesFrom(
   shard: number,
   store: SessionStore,
@@ -49,7 +53,7 @@ export function namesLost({ record, subscriptions }: StoredSession, ends: readon
   return false;
 }
 
-/** Stores the session with no offset beyond `ends`. Errors: SESSION_FENCED, MetaError. */
+/** Stores the session with its offsets capped at `ends`. Errors: SESSION_FENCED, MetaError. */
 export async function lower(
   store: Pick<SessionStore, 'write'>,
   { session, ends }: { readonly session: StoredSession; readonly ends: readonly number[] },
@@ -73,7 +77,7 @@ export async function lower(
   return { clientId, record: changes.record, subscriptions: changed, revision, subscriptionsAre: 'apart' };
 }
 
-/** Whether a place lies where messages were, or will be: an offset is the end itself when nothing came since. */
+/** Returns whether a position is beyond the end of its shard. The log end offset itself is valid. */
 export function isBeyond({ shard, offset }: StoredAt, ends: readonly number[]): boolean {
   return offset > (ends[shard] ?? offset);
 }

@@ -1,18 +1,17 @@
-// Writes the stored record of one session, one write at a time. Callers that ask while a write is under way share the
-// next one, which carries the newest state. The record is written when it has changed, subscriptions as far as they
-// have.
+// Writes the stored record of one session, one write at a time. Calls made during a write share the next write, which
+// carries the latest state. Only a changed record and changed subscriptions are written.
 //
-// After a write whose outcome nobody knows, what is kept is read before the next: our own write must not be taken for
-// that of another broker. While its disks are slow the metadata may apply the write after that read: then the next
-// write is refused, and the record is read once more.
+// After a write with an unknown outcome, the stored record is read before the next write, so that this broker's own
+// write is not mistaken for a peer's. A slow metadata service may apply the write after that read. The next write is
+// then rejected, and the record is read again.
 //
-// A new session may find the record of an ended one that could not be removed: it is replaced. The ended one may be
-// removing it at the same moment (ended-records.ts).
+// A new session replaces a leftover record of an ended session, which may be deleting that record concurrently
+// (ended-records.ts).
 //
-// If a record could not be written and its client is away, the write is repeated until it succeeds: nothing else may
-// change for days, and a start meanwhile would take the client for connected and publish the will that it has discarded
-// [MQTT-3.14.4-3]. A newer write, the end of the session and close() take the place of that. Of a client that is here,
-// its DISCONNECT or the end of its connection writes again.
+// A failed write for an offline client is retried until it succeeds. Otherwise the record could stay stale for days,
+// and a restart would treat the client as connected and publish a will that it has discarded [MQTT-3.14.4-3]. A newer
+// write, the end of the session or close() cancels the retry. For a connected client, the next write happens when it
+// disconnects.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -22,23 +21,23 @@ import { isUnsent } from './gathered-writes.js';
 import { BEFORE, type SessionRecord } from './session-record.js';
 import { NO_REVISION, type SessionStore, type StoredSession, type SubscriptionChanges } from './session-store.js';
 
-/** Delay between two attempts for a client that is away. The store bounds how many sessions write at once. */
+/** Retry delay for an offline client. The session store limits how many sessions write concurrently. */
 const RETRY_MS = 5000;
 /**
- * Delay after a write that was dropped because the client had gone. Usually the client connects again before that, and
- * its CONNECT writes the record.
+ * Retry delay after a write was dropped because the client disconnected. Usually the client reconnects sooner, and its
+ * CONNECT writes the record.
  */
 const COMES_AGAIN_MS = 15_000;
 
-/** Attempts to replace the record of an ended session: there is none, there is one, and there is none any more. */
+/** Attempts to replace the record of an ended session. It may appear absent, then present, then deleted. */
 const REPLACING_ATTEMPTS = 3;
 /**
- * Attempts behind a write whose outcome is unknown. Other writes that wait with it build on the same revision, and are
- * refused.
+ * Attempts after a write with an unknown outcome. Only one of the pending writes can succeed, because they all expect
+ * the same revision.
  */
 const DOUBTFUL_ATTEMPTS = 2;
 
-/** The session, as its writer sees it. */
+/** The part of a session that its writer uses. */
 export interface SessionToWrite {
   readonly clientId: string;
   record(): SessionRecord;
@@ -52,95 +51,92 @@ export interface SessionToWrite {
 export interface RecordWriterDeps {
   readonly clock: Clock;
   readonly store: SessionStore;
-  /** Called when another broker has the session of this client. */
+  /** Called when a peer owns the session. */
   readonly onFenced?: (session: SessionToWrite) => void;
 }
 
-/** The stored record of a session, as its writer needs it. */
+/** What the writer needs to know about the stored record. */
 export interface KeptRecord {
   readonly revision: number | 'unknown';
   readonly subscriptionsAre: StoredSession['subscriptionsAre'];
 }
 
-/** Another broker that had the session for a moment. */
+/** A peer that held the session briefly and released it. */
 interface LetGo {
   readonly broker: number;
   /**
-   * The epoch that the other broker got. What it has written since carries a higher one: it was given the session
+   * The session epoch that the peer received. A record with a higher epoch means that the peer acquired the session
    * again.
    */
   readonly epoch: number;
 }
 
-/** Writes the record of one session, one change after the other. */
+/** Serializes the record writes of one session. */
 export class RecordWriter {
   readonly #deps: RecordWriterDeps;
   readonly #session: SessionToWrite;
   #revision: number | 'unknown';
   /**
-   * The revision before the write whose outcome is unknown. `any`: the next write may also replace a newer record, if
-   * that is of a session that has ended or of a broker that gave up.
+   * The revision before the write with the unknown outcome. With `any`, the next write may also replace a newer record,
+   * if it belongs to an ended session or to a peer that released the session.
    */
   #before: number | 'any' = 'any';
-  /** The broker that was given the session last, and let it go: what it has written may be replaced. */
+  /** The last peer that received and released the session. Its record may be overwritten. */
   #hasLetGo: LetGo | undefined;
-  /** `tried`: the record may be gone by our own removal. */
+  /** `tried` means that this writer may have deleted the record. */
   #removal: 'none' | 'tried' = 'none';
-  /** The write under way; undefined while there is none. */
+  /** The last pending operation, or undefined if the writer is idle. */
   #tail: Promise<unknown> | undefined;
   #next: Promise<void> | undefined;
-  /** Whether `#next` is still wanted, if its caller may go. */
+  /** Returns whether `#next` is still needed. Set only if its caller may disconnect. */
   #isWanted: (() => boolean) | undefined;
   #retry: Timer | 'closed' | undefined;
-  /** Whether the record differs from what is kept. */
+  /** Whether the session differs from its stored record. */
   #record: 'same' | 'changed';
-  /** `removed`: the session is over, and nothing is written of it again. */
+  /** `removed` means that the session has ended and is never written again. */
   #state: 'open' | 'removed' = 'open';
 
-  /** `stored`: undefined when nothing is kept of the session. */
+  /** `stored` is undefined if the session has no record. */
   constructor(deps: RecordWriterDeps, session: SessionToWrite, stored: KeptRecord | undefined) {
     this.#deps = deps;
     this.#session = session;
     this.#revision = stored?.revision ?? NO_REVISION;
-    this.#record = stored?.subscriptionsAre === 'inside' ? 'changed' : 'same'; // without them it is of another format
+    this.#record = stored?.subscriptionsAre === 'inside' ? 'changed' : 'same'; // format 1 must be rewritten
   }
 
   get exists(): boolean {
     return this.#revision !== NO_REVISION;
   }
 
-  /** The revision of the stored record; undefined while it is not known. */
+  /** The revision of the stored record, or undefined while it is unknown. */
   get revision(): number | undefined {
     return this.#revision === 'unknown' ? undefined : this.#revision;
   }
 
-  /**
-   * Called when another broker had the session for a moment and let it go: the record is read before the next write.
-   */
+  /** Called after a peer briefly held the session. Forces a read before the next write. */
   doubt(hasLetGo: LetGo): void {
     this.#hasLetGo = hasLetGo;
     this.#revision = 'unknown';
     this.#before = 'any';
   }
 
-  /** Resolves when nothing is being written, or will be by itself. */
+  /** Resolves when the pending write has finished and no retry is scheduled. */
   async quiet(): Promise<void> {
     await this.#tail;
     this.#cancelRetry();
   }
 
   /**
-   * Resolves when a write that began after this call is durable. Nothing is written where all who asked do not want it
-   * any more when it would be sent, and nothing was left to write before: CONNECTION_CLOSED. Other errors:
-   * SESSION_FENCED, MetaError.
+   * Resolves when a write that started after this call is durable. The write is dropped with CONNECTION_CLOSED if no
+   * caller needs it at send time and no earlier change is unsaved. Other errors: SESSION_FENCED, MetaError.
    */
   save(isWanted?: () => boolean): Promise<void> {
-    const isOwed = this.#record === 'changed'; // perhaps that a will was discarded
+    const isOwed = this.#record === 'changed'; // for example a discarded will
     this.#record = 'changed';
     return this.saveSubscriptions(isOwed ? undefined : isWanted);
   }
 
-  /** Like `save()`, for a session whose record has not changed: only its subscriptions are written. */
+  /** Like `save()`, but writes only the subscriptions of a session whose record is unchanged. */
   saveSubscriptions(isWanted?: () => boolean): Promise<void> {
     if (this.#next) {
       this.#isWanted = undefined;
@@ -184,20 +180,20 @@ export class RecordWriter {
       session.giveBackUnsaved(changed);
       if (state === 'changed' && !isUnsent(error)) {
         this.#record = 'changed';
-        this.#isWanted = undefined; // the next write carries it, whoever has gone
+        this.#isWanted = undefined; // the next write must not be dropped
       }
       throw error;
     }
   }
 
-  /** Resolves when the record is gone; at once when there is none. Errors as save(). */
+  /** Deletes the record, if there is one. Errors: as for save(). */
   remove(): Promise<void> {
     const removal = this.#after(async () => {
       if (this.#revision === NO_REVISION) return;
       const session = this.#session;
       const ended = new Map([...session.allUnsaved(), ...session.takeUnsaved()]);
       this.#removal = 'tried';
-      // A write without an answer may still be applied, and this stands behind it.
+      // An unacknowledged write may still be applied, so the delete is sent even if no record was found.
       let isSure = this.#revision !== 'unknown';
       try {
         await this.#change(async (revision) => {
@@ -216,7 +212,7 @@ export class RecordWriter {
     return removal;
   }
 
-  /** Ends all repetitions; a write under way ends as it does. */
+  /** Stops retrying. An in-flight write is not cancelled. */
   close(): void {
     this.#cancelRetry();
     this.#retry = 'closed';
@@ -228,8 +224,8 @@ export class RecordWriter {
   }
 
   /**
-   * Has the next step wait for this one. `onFailed` is called if there is no next step yet; callers hear of every
-   * failure.
+   * Makes the next step wait for this step. `onFailed` is called only if no later step is queued. Callers always
+   * receive the error.
    */
   #follow(step: Promise<void>, onFailed: (error: unknown) => void): void {
     this.#cancelRetry();
@@ -258,7 +254,7 @@ export class RecordWriter {
     assert(this.#retry === undefined, 'a record that could not be written has one attempt ahead');
     this.#retry = this.#deps.clock.setTimer(delayMs, () => {
       this.#retry = undefined;
-      // reported when it failed first
+      // The first failure was already reported.
       if (this.#session.record().offlineSinceMs !== undefined) this.save().catch(() => {});
     });
   }
@@ -268,10 +264,10 @@ export class RecordWriter {
     try {
       const revision = known === 'unknown' ? await this.#findRevision() : known;
       this.#before = revision === NO_REVISION ? 'any' : revision;
-      this.#revision = 'unknown'; // until it is known what came of the change
+      this.#revision = 'unknown'; // until the outcome is known
       const attempts = known === 'unknown' ? DOUBTFUL_ATTEMPTS : 1;
       this.#revision = await this.#attempt(revision, change, revision === NO_REVISION ? REPLACING_ATTEMPTS : attempts);
-      this.#hasLetGo = undefined; // what it has written before is refused from here on
+      this.#hasLetGo = undefined; // the peer's pending writes now fail
     } catch (error) {
       if (isUnsent(error)) this.#revision = known;
       if (isFenced(error)) {
@@ -313,7 +309,7 @@ export class RecordWriter {
   }
 }
 
-/** Whether other brokers have sessions, too: one of them may have had the session meanwhile, and have ended it. */
+/** Returns whether the session is in a cluster, where a peer may have acquired and ended it meanwhile. */
 function isAmongOthers({ holder }: SessionRecord): boolean {
   return holder !== undefined && holder.broker !== BEFORE;
 }
@@ -322,7 +318,7 @@ export function isFenced(error: unknown): boolean {
   return error instanceof MqttError && error.code === 'SESSION_FENCED';
 }
 
-/** Whether another attempt may succeed later. */
+/** Returns whether the error is transient, so that a retry may succeed. */
 export function isPassing(error: unknown): boolean {
   return error instanceof CodedError && !isFenced(error) && error.next !== 'never';
 }

@@ -1,4 +1,4 @@
-/** The beginning of the keys of all session records; the client id follows. */
+/** Returns the key prefix of all session records. The client id follows it. */
 export function sessionsPrefix(tenant = 'default'): string {
   return `mqtt/${tenant}/sessions/`;
 }

@@ -1,30 +1,30 @@
-// One entry of the session log: how far a QoS 2 handshake of a durable session has come.
+// Encodes and decodes session log entries, which record the QoS 2 progress of persistent sessions.
 //
 //   byte 0       kind: 1 sent, 2 received, 3 completed, 4 released, 5 snapshot, 6 state
 //
-//   1 to 4, one step of one message:
+//   1 to 4, one handshake step:
 //     8 bytes      session epoch
 //     2 bytes      packet id
-//     2 + 8 bytes  message shard and offset, as delivery/logged-place.ts names them
+//     2 + 8 bytes  message shard and offset (see delivery/logged-place.ts)
 //     4 + n bytes  client id
 //
-//   5, begins a snapshot: everything before it is superseded
+//   5, the start of a snapshot, which supersedes all earlier entries:
 //     2 bytes      n, the number of message shards
-//     8 × n bytes  for each, from where on messages are to be read: the snapshot speaks of what was published below
-//     8 bytes      the end of the shard of delayed messages then
+//     8 × n bytes  per shard, the offset at which recovery starts to scan; the snapshot covers earlier messages
+//     8 bytes      the log end offset of the delayed-message shard
 //
-//   6, one session's whole state, follows 5 in the same append; alone it adds to what is known: a packet whose delayed
-//   message goes from its shard
+//   6, the full state of one session, after 5 in the same append. Outside a snapshot it adds to the known state,
+//   for example a packet whose delayed message is being deleted:
 //     8 bytes      session epoch
 //     4 + n bytes  client id
 //     4 bytes      m, then m of: 1 byte (1 outbound sent, 2 outbound released, 3 outbound done, 4 inbound),
 //                  2 bytes packet id, 2 + 8 bytes message shard and offset
-//     to the end   for inbound ones that are retained: 2 bytes packet id, 8 bytes when it was published, in ms; and for
-//                  those whose content is known: 2 bytes 0, 4 bytes packet id, 4 bytes checksum (incoming-packets.ts).
-//                  Earlier versions read that as the time of packet id 0, which no message has
+//     remainder    per retained inbound packet: 2 bytes packet id, 8 bytes publish time in ms;
+//                  per inbound packet with a checksum (incoming-packets.ts): 2 bytes 0, 4 bytes packet id,
+//                  4 bytes checksum. Older releases read this as the time of packet id 0, which is never used.
 //
-// Numbers are big-endian. An append is whole or not there, so a snapshot needs no end mark; integrity is
-// storage's, as with every record.
+// Numbers are big-endian. Appends are atomic, so a snapshot needs no end marker. Storage checks the integrity of every
+// record.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
@@ -35,10 +35,12 @@ import type { StoredAt } from '../log/stored-at.js';
 import { MqttError } from '../protocol/errors.js';
 
 /**
- *   sent       a packet id is bound to a message that is about to be sent
- *   received   the client has it (PUBREC)
- *   completed  the handshake is over (PUBCOMP, or the client refused the message)
- *   released   the client has released a message of its own (PUBREL)
+ * A step of a QoS 2 handshake.
+ *
+ *   - `sent`: a packet id is bound to a message that is about to be sent.
+ *   - `received`: the client has received the message (PUBREC).
+ *   - `completed`: the handshake has finished (PUBCOMP, or the client rejected the message).
+ *   - `released`: the client has released a message that it published (PUBREL).
  */
 export type StepKind = 'sent' | 'received' | 'completed' | 'released';
 
@@ -59,7 +61,7 @@ export interface SessionState {
 
 export interface SnapshotStart {
   readonly kind: 'snapshot';
-  /** By message shard, an offset: the snapshot covers what clients of this broker have published below it. */
+  /** For each message shard, the offset below which the snapshot covers the messages of this broker's clients. */
   readonly ends: readonly number[];
   readonly delayedEnd: number;
 }
@@ -75,7 +77,7 @@ const STATE = 6;
 
 for (const kind of ['sent', 'received', 'completed', 'released'] as const)
   assert(STEP_KINDS[STEP_CODES[kind]] === kind, 'a step is read as what it was written as', kind);
-/** Written by hand: every QoS 2 message of a durable session is three of them. */
+/** Encodes a step. Hand-optimized, because every QoS 2 message of a persistent session writes three steps. */
 export function encodeStep({ kind, epoch, packetId, at, clientId }: SessionStep): Buffer {
   assert(packetId !== 0, 'a step of a handshake has a packet id');
   const clientIdBytes = Buffer.byteLength(clientId);

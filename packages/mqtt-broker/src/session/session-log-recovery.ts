@@ -1,4 +1,4 @@
-// Restores QoS 2 handshakes at a start: from the newest snapshot, the steps since, and the messages since.
+// Recovers QoS 2 handshakes at startup from the latest snapshot and the steps and messages stored after it.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -25,11 +25,11 @@ import {
 
 export interface RecoveredSession {
   readonly outbound: Map<number, RestoredDelivery>;
-  /** QoS 2 messages that the client has. */
+  /** QoS 2 messages that the client has received. */
   readonly done: StoredAt[];
-  /** By packet id, messages of the client that it has not released. */
+  /** Inbound messages that are waiting for PUBREL, by packet id. */
   readonly inbound: Map<number, StoredAt>;
-  /** By packet id, checksums of the `inbound` messages (incoming-packets.ts). Earlier versions wrote none. */
+  /** Checksums of the `inbound` messages by packet id (incoming-packets.ts). Older releases wrote none. */
   readonly contents: Map<number, number>;
 }
 
@@ -37,11 +37,11 @@ export interface RecoveryDeps {
   readonly storage: ShardStorage;
   readonly logger: Logger;
   readonly messageShards: readonly ShardId[];
-  /** The ends of the message shards. */
+  /** The log end offsets of the message shards. */
   readonly ends: readonly number[];
-  /** Delayed messages carry their packets like those of message shards. */
+  /** The shard of delayed messages, which also carry their packet ids. */
   readonly delayedShard: ShardId;
-  /** The epoch the session of a client id began with; undefined when it has none. */
+  /** Returns the first epoch of a client's session, or undefined if the client has no session. */
   readonly bornOf: (clientId: string) => number | undefined;
   readonly losses: Pick<LossReport, 'messagesLost'>;
   /** See StartBrokerDeps. */
@@ -51,9 +51,12 @@ export interface RecoveryDeps {
 export interface RecoveredLog {
   readonly sessions: ReadonlyMap<string, RecoveredSession>;
   readonly snapshotAt: number;
-  /** The sum of the message shards' ends at the snapshot. */
+  /** The sum of the message shards' log end offsets at the snapshot. */
   readonly messageEnds: number;
-  /** `lowered`: it named messages that are gone (load-sessions.ts), and needs a new snapshot before one is written. */
+  /**
+   * `lowered` means that the log refers to lost messages (load-sessions.ts), so a snapshot must be taken before any
+   * message is written.
+   */
   readonly places: 'true' | 'lowered';
 }
 
@@ -73,7 +76,7 @@ export async function recoverSessionLog(id: ShardId, deps: RecoveryDeps): Promis
 class Recovery {
   readonly #deps: RecoveryDeps;
   #sessions = new Map<string, RecoveredSession>();
-  /** Places of messages whose senders have released them; a message read later is not inbound then. */
+  /** Positions of released messages, which the message scan must not restore as inbound. */
   #released = new OffsetSets();
   #ends: readonly number[] = [];
   #delayedEnd = 0;
@@ -109,8 +112,8 @@ class Recovery {
       for (const { offset, payload } of records) this.#applyMessage({ shard, offset }, payload);
       from = next;
       this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${from - start} of ${until - start} messages so far`);
-      // Delayed messages that were published meanwhile have left their places, and their marks lie behind the first
-      // end.
+      // Delayed messages published during the scan are replaced by markers after the original log end, so scan those
+      // too.
       if (shard === DELAYED_SHARD && from >= until) until = (await this.#deps.storage.describeShard(id)).end;
     }
   }
@@ -121,19 +124,19 @@ class Recovery {
   }
 
   /**
-   * Forgets places beyond the ends of the message shards (load-sessions.ts). Messages are read after it: their places
-   * are true.
+   * Drops positions beyond the ends of the message shards (load-sessions.ts). The message scan runs afterwards and
+   * yields only valid positions.
    */
   dropLost(): void {
     if (this.#ends.some((offset, shard) => isBeyond({ shard, offset }, this.#deps.ends))) this.#places = 'lowered';
     for (const { outbound, done, inbound } of this.#sessions.values()) {
-      // the client may hold the id
+      // The client may still hold the packet id, so it stays reserved.
       for (const [packetId, delivery] of outbound)
         if (this.#isLost(placeOf(delivery.at).at)) outbound.set(packetId, { ...delivery, at: NOWHERE });
       for (const [packetId, at] of inbound)
         if (this.#isRemoved(at))
-          inbound.set(packetId, NOWHERE); // everybody has the message, and the client has not released it
-        else if (this.#isLost(at)) inbound.delete(packetId); // new when it comes again
+          inbound.set(packetId, NOWHERE); // delivered to all, but not yet released
+        else if (this.#isLost(at)) inbound.delete(packetId); // a retransmission counts as new
       let kept = 0;
       for (const at of done) if (!this.#isLost(at)) done[kept++] = at;
       done.length = kept;
@@ -149,10 +152,10 @@ class Recovery {
     return true;
   }
 
-  /** Whether the message was removed with its shard (retired-shards.ts). */
+  /** Returns whether the message was deleted with its shard (retired-shards.ts). */
   #isRemoved({ shard }: StoredAt): boolean {
     if (shard < this.#deps.messageShards.length || shard >= NOWHERE.shard) return false;
-    this.#places = 'lowered'; // a stream that is new may get the number
+    this.#places = 'lowered'; // a new stream may reuse the shard number
     return true;
   }
 
@@ -170,7 +173,7 @@ class Recovery {
 
   #apply(entry: SessionLogEntry): void {
     if (entry.kind === 'snapshot') {
-      this.#sessions = new Map(); // it supersedes what lies before it
+      this.#sessions = new Map(); // a snapshot supersedes earlier entries
       this.#released = new OffsetSets();
       this.#ends = entry.ends;
       this.#delayedEnd = entry.delayedEnd;
@@ -184,11 +187,11 @@ class Recovery {
   #applyStep({ outbound, done, inbound }: RecoveredSession, { kind, packetId, at }: SessionStep): void {
     switch (kind) {
       case 'sent':
-        outbound.delete(packetId); // to the back, like the next: its id may have been that of an older message
+        outbound.delete(packetId); // move to the end: an older message may have had this id
         outbound.set(packetId, { packetId, at, stage: 'sent' });
         break;
       case 'received':
-        outbound.delete(packetId); // to the back: PUBRELs are repeated in the order of PUBRECs
+        outbound.delete(packetId); // move to the end: PUBRELs are resent in PUBREC order
         outbound.set(packetId, { packetId, at, stage: 'released' });
         if (placeOf(at).source === 'own') done.push(at);
         break;
@@ -213,7 +216,7 @@ class Recovery {
     const { origin } = message;
     if (origin === undefined) return;
     const publishedFrom = found.shard === DELAYED_SHARD ? offsetOfPublished(message) : undefined;
-    if (publishedFrom !== undefined && publishedFrom < this.#delayedEnd) return; // the snapshot speaks of it
+    if (publishedFrom !== undefined && publishedFrom < this.#delayedEnd) return; // covered by the snapshot
     const publishedAtMs = message.retain ? message.publishedAtMs : undefined;
     const at =
       publishedFrom === undefined ? { ...found, publishedAtMs } : { shard: DELAYED_SHARD, offset: publishedFrom };
@@ -226,7 +229,7 @@ class Recovery {
     else contents.set(origin.packetId, contentOf(message)); // as the client sent it
   }
 
-  /** Whether an entry belongs to the present session: a lower epoch is that of an ended session of this client id. */
+  /** Returns whether an entry belongs to the client's current session. A lower epoch belongs to an ended session. */
   #isCurrent(clientId: string, epoch: number): boolean {
     return epoch >= (this.#deps.bornOf(clientId) ?? Number.POSITIVE_INFINITY);
   }
@@ -240,7 +243,7 @@ class Recovery {
   }
 }
 
-/** The messages under way in a session that another broker gives to this one. */
+/** Converts the in-flight messages of a session handed over by a peer. */
 export function recoveredFrom(kept: readonly KeptMessage[]): RecoveredSession {
   const session = nothingUnderWay();
   applyState(session, { kept });

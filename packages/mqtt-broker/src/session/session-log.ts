@@ -1,17 +1,17 @@
-// The session log: QoS 2 exactly once, also across a restart of the broker.
+// The session log, which preserves QoS 2 exactly-once delivery across broker restarts.
 //
-//   mqtt/<tenant>/session-log   session-log-entry.ts, in the order things happened
+//   mqtt/<tenant>/session-log   entries in chronological order (session-log-entry.ts)
 //
-// Messages are in the message shards and their place is all that is written here. What a client has sent at
-// QoS 2 and not released is found by reading the message shards, where its packet id lies with the message:
-// the log only says what was released; and what is not, where a delayed message is published and goes from its shard.
+// Entries contain only the positions of messages. An inbound QoS 2 message is stored with its packet id, so recovery
+// finds unreleased packets by scanning the message shards. The log records their release, and records an unreleased
+// packet only when its message is about to be deleted, as when a delayed message is published.
 //
 // Invariants:
-// - A step is kept before the packet that depends on it is sent: PUBLISH after `sent`, PUBREL after
-//   `received`, PUBCOMP after `released`.
-// - A snapshot supersedes everything before it, and the log is cut there once the snapshot is kept: a
-//   start reads one snapshot, at most so many steps, and the messages since.
-// - Steps of an epoch below the session's first one belong to an ended session of the same client id.
+//   - A step is stored before the packet that depends on it is sent: PUBLISH after `sent`, PUBREL after `received`,
+//     PUBCOMP after `released`.
+//   - A snapshot supersedes all earlier entries, which are trimmed once it is stored. Recovery reads one snapshot, a
+//     bounded number of steps, and the messages since the snapshot.
+//   - Steps with an epoch below the session's first epoch belong to an ended session of the same client id.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -44,28 +44,31 @@ export interface SessionLogDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Steps after which a snapshot is due. */
+  /** Number of steps after which a snapshot is due. */
   readonly entriesMax: number;
 }
 
-/** Messages are read faster than steps are applied: so many more of them may lie behind a snapshot. */
+/** Messages are scanned faster than steps are applied, so this many times more of them may follow a snapshot. */
 const MESSAGES_PER_ENTRY = 4;
-/** Sessions in one append, less the mark that begins the snapshot. */
+/** Limit on the sessions in a snapshot: the records of one append, minus the start marker. */
 const STATES_MAX = 65_535;
 /**
- * Pause before sessions are counted again when they were too many: counting takes a turn as long as a snapshot does.
+ * Backoff after a snapshot had too many sessions, because counting them blocks the event loop as long as a snapshot
+ * does.
  */
 const TOO_MANY_REST_MS = 60_000;
 
-/** Subscribers cannot consume at QoS 2 without this log, and consuming is what frees a full storage. */
+/**
+ * Allows writes when storage is full, because QoS 2 subscribers need this log to consume, and consuming frees space.
+ */
 const RECLAIM = { priority: 'reclaim' } as const;
 
-/** Notes the steps of all QoS 2 handshakes of one broker. */
+/** Records the steps of all QoS 2 handshakes of one broker. */
 export class SessionLog {
   readonly #deps: SessionLogDeps;
   readonly #id: ShardId;
   readonly #log: ShardAppender<PendingStep>;
-  /** The offset where the newest snapshot begins, and the sum of the ends of message shards that it names. */
+  /** The offset of the latest snapshot, and the sum of the message shard ends that it records. */
   #snapshotAt: number;
   #snapshotEnds: number;
   #snapshot: 'idle' | 'running' = 'idle';
@@ -88,7 +91,7 @@ export class SessionLog {
     this.#log = new ShardAppender({ ...deps, handler, ...RECLAIM }, [{ id: from.id, end: from.end }]);
   }
 
-  /** `outcome.then` runs when the step is kept. When it cannot be, the client is disconnected and comes back. */
+  /** Appends a step and calls `outcome.then` once it is stored. If the write fails, the client is disconnected. */
   note(session: Session, step: Omit<SessionStep, 'clientId' | 'epoch'>, outcome?: StepOutcome): void {
     assert(session.lifetime === 'durable', 'the session log is of sessions that outlive their connections');
     const { clientId, epoch } = session;
@@ -99,15 +102,15 @@ export class SessionLog {
   }
 
   /**
-   * A packet of the session that it has not released, and whose message is about to go from storage: a start finds it
-   * here then. Errors: when it cannot be kept.
+   * Records an unreleased packet whose message is about to be deleted, so that recovery still finds it. Rejects if the
+   * write fails.
    */
   noteInbound({ clientId, epoch, incoming }: Session, packetId: number, at: StoredAt): Promise<void> {
     const content = incoming.contents.get(packetId);
     return this.noteState({ kind: 'state', clientId, epoch, kept: [{ kind: 'inbound', packetId, at, content }] });
   }
 
-  /** Notes all that is under way in a session that came from another broker. Errors: when it cannot be kept. */
+  /** Records the in-flight state of a session received from another broker. Rejects if the write fails. */
   noteState(state: SessionState): Promise<void> {
     const payload = encodeState(state);
     return new Promise((resolve, reject) => {
@@ -117,9 +120,9 @@ export class SessionLog {
   }
 
   /**
-   * Takes a snapshot when enough has happened since the last one. `states` is what the sessions hold at this very
-   * moment, and speaks of all that their clients have published below `now`, and of nothing above. With an `entriesMax`
-   * of its own a caller is not made wait after sessions were too many.
+   * Takes a snapshot if enough steps or messages have accumulated. `states` must return the current session states,
+   * covering exactly the messages published below `now`. An explicit `entriesMax` bypasses the backoff after too many
+   * sessions.
    */
   async snapshotIfDue(
     now: LogEnds,
@@ -145,7 +148,7 @@ export class SessionLog {
     return clock.now() < this.#restsUntilMs ? Number.POSITIVE_INFINITY : entriesMax;
   }
 
-  /** Resolves when every step is kept or has failed. */
+  /** Resolves when every pending step has been stored or has failed. */
   quiet(): Promise<void> {
     return this.#log.quiet();
   }
@@ -165,12 +168,12 @@ export class SessionLog {
       }
       records.push({ payload: encodeState(state) });
     }
-    this.#log.flush(0); // steps up to this moment are in the states, and must lie before them
+    this.#log.flush(0); // pending steps are in the states, so they must precede the snapshot
     const { firstOffset } = await this.#deps.storage.append(this.#id, records, RECLAIM);
     assert(firstOffset >= this.#snapshotAt, 'a snapshot takes the place of the one before');
     this.#snapshotAt = firstOffset;
     this.#snapshotEnds = sum(ends);
-    await this.#deps.storage.trim(this.#id, firstOffset); // the snapshot supersedes what lies before it
+    await this.#deps.storage.trim(this.#id, firstOffset); // the snapshot supersedes earlier entries
   }
 
   #onFailed({ session, outcome }: PendingStep, error: unknown): void {

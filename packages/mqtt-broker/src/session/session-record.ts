@@ -1,16 +1,15 @@
-// The record in the metadata of a session that must outlive its connection, or whose will must.
+// The metadata record of a persistent session, or of a clean session that has a will.
 //
-// Format: JSON, so that an operator can read it with any client of the meta service. `v` is the format; a
-// reader refuses one it does not know. Byte strings are base64.
+// The record is JSON, so that an operator can read it with any metadata client. `v` is the format version, and readers
+// reject unknown versions. Byte strings are base64.
 //
 //   {"v":2,"user":"u","born":1,"from":[0,120,7,0],"epoch":4,"expiry":3600,"offlineSince":1764000000000,"at":17,"since":3,
 //    "will":{"topic":"w","payload":"Z29uZQ==","qos":1,"retain":false,"username":"u","epoch":4,"properties":{…}},"late":[]}
 //
-// `late` are wills of earlier connections that storage has not taken yet, mostly none. `untold` is true in what is
-// written before the first CONNACK, and absent in all that follows.
+// `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
+// records written before the first CONNACK, and absent afterwards.
 //
-// The subscriptions of a session have keys of their own (subscription-record.ts). In format 1 they were a list in this
-// record, `subscriptions`.
+// Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
 
 import { MqttError } from '../protocol/errors.js';
 import type { Properties, QoS, Will } from '../protocol/packets.js';
@@ -19,62 +18,73 @@ import { list, object, text, wholeNumber } from './written-fields.js';
 
 export interface WillRecord {
   readonly will: Will;
-  /** The user name of the client that set the will: its right to publish is checked again when the will comes due. */
+  /** The user who set the will. The publish permission is checked again when the will is due. */
   readonly username: string | undefined;
   /**
-   * The epoch of the connection that set the will. The epoch of the session may have risen since, by a CONNECT that was
-   * refused, and may be lower in the stored record. Under one epoch there is one will, before a kill and after it
-   * (will-publisher.ts).
+   * The epoch of the connection that set the will. It identifies the will, even across a crash (will-publisher.ts). The
+   * session's epoch may be higher after a refused CONNECT, or lower in the stored record.
    */
   readonly epoch: number;
 }
 
-/** The life that every cluster of one continues (cluster-of-one.ts). Also stands for an unknown holder. */
+/**
+ * The epoch of the broker instance that every single-broker cluster continues (cluster-of-one.ts). Also stands for an
+ * unknown owner.
+ */
 export const BEFORE = 0;
 
-/** Which broker of several has the session. */
+/** The broker that owns a session in a cluster. */
 export interface SessionHolder {
   /** The epoch of the broker. */
   readonly broker: number;
-  /** The epoch of the session with which the broker got it: what its log says of lower ones was settled elsewhere. */
+  /**
+   * The session epoch at which the broker acquired the session. Entries with lower epochs in its session log are
+   * obsolete.
+   */
   readonly since: number;
 }
 
-/** The holder of a new session. BEFORE is not written: not every storage has the cursor generations of a holder. */
+/**
+ * Returns the owner of a new session. BEFORE is omitted, because an owner requires consumer group generations, which
+ * some storage backends lack.
+ */
 export function holderFor(broker: number, since: number): SessionHolder | undefined {
   return broker === BEFORE ? undefined : { broker, since };
 }
 
 export interface SessionRecord {
-  /** The user it belongs to; undefined for an anonymous one. */
+  /** The user who owns the session, or undefined if it is anonymous. */
   readonly username: string | undefined;
-  /** The first epoch of the session: anything with a lower one belongs to an ended session of this client id. */
+  /** The session's first epoch. Any state with a lower epoch belongs to an ended session of this client id. */
   readonly born: number;
   /**
-   * By message shard, where the shard ended when the session began: the floor of its cursor. Empty for a transient
-   * session.
+   * Each message shard's log end offset when the session was created, which is the minimum of its cursor. Empty for a
+   * clean session.
    */
   readonly beginnings: readonly number[];
-  /** Counts the owners of this client id: a writer with an older one is fenced. */
+  /** Increases with each owner of this client id. A writer with a lower epoch is fenced. */
   readonly epoch: number;
-  /** Seconds the session lives on without a connection; 0 ends with it. */
+  /** The Session Expiry Interval. With 0, the session ends with its connection. */
   readonly expirySeconds: number;
-  /** Milliseconds since 1970 UTC; undefined while connected, and so also after the broker was killed. */
+  /**
+   * The disconnect time in Unix milliseconds. Undefined while the client is connected, and therefore also after a
+   * broker crash.
+   */
   readonly offlineSinceMs: number | undefined;
   readonly will: WillRecord | undefined;
-  /** Wills of earlier connections that storage has not taken yet. */
+  /** Wills of earlier connections that are not stored as messages yet. */
   readonly lateWills?: readonly WillRecord[] | undefined;
-  /** The broker that has the session; undefined where one broker at a time has all sessions. */
+  /** The broker that owns the session. Undefined in single-broker operation. */
   readonly holder?: SessionHolder | undefined;
   /**
-   * True if the record was written before the first CONNACK: after a kill nobody knows whether the client was told of
-   * the session.
+   * True if the record was written before the first CONNACK. After a crash, the client may then be unaware of the
+   * session.
    */
   readonly isUntold?: true | undefined;
 }
 
 const FORMAT = 2;
-/** The earlier format, with the subscriptions inside. */
+/** The older format, which includes the subscriptions. */
 const FORMAT_WHOLE = 1;
 
 export function encodeSessionRecord(record: SessionRecord): Buffer {
@@ -113,7 +123,7 @@ function encodeWill({ will, username, epoch }: WillRecord): object {
   };
 }
 
-/** The shape of the JSON as this file writes it; every field is checked before it is believed. */
+/** The stored JSON. Every field is validated before use. */
 interface WrittenSession {
   v?: unknown;
   user?: unknown;
@@ -132,7 +142,7 @@ interface WrittenSession {
 
 export interface WrittenRecord {
   readonly record: SessionRecord;
-  /** The subscriptions in a record of format 1; undefined where they have keys of their own. */
+  /** The subscriptions in a format 1 record. Undefined if they have their own keys. */
   readonly subscriptions: readonly SubscriptionRecord[] | undefined;
 }
 
@@ -170,16 +180,13 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
   }
 }
 
-/** The part of a record that is needed of a whole fleet when a broker has ended. */
+/** The record fields that adoption needs for every session of a stopped broker. */
 export interface HeldRecord extends Pick<SessionRecord, 'holder' | 'born'> {
-  /** `connected`: its client was there, and no will is due. `away`: all others. */
+  /** `connected` if the client was connected and no will is due, otherwise `away`. */
   readonly client: 'connected' | 'away';
 }
 
-/**
- * Reads from a record which broker has the session. A record that cannot be read yields none: whoever reads it in full
- * reports the damage.
- */
+/** Reads the owner from a record. Returns no owner for a corrupt record, which is reported when it is fully decoded. */
 export function holderIn(bytes: Buffer): HeldRecord {
   try {
     const written = JSON.parse(bytes.toString('latin1')) as WrittenSession; // numbers, checked below
@@ -192,7 +199,7 @@ export function holderIn(bytes: Buffer): HeldRecord {
   }
 }
 
-/** `sessionEpoch`: of a will that was written before wills had one of their own. */
+/** `sessionEpoch` is the default for older records, whose wills have no epoch. */
 function decodeWill(written: unknown, sessionEpoch: number): WillRecord {
   const fields = object(written, 'will');
   const properties = fields['properties'] === undefined ? undefined : object(fields['properties'], 'properties');
@@ -205,7 +212,7 @@ function decodeWill(written: unknown, sessionEpoch: number): WillRecord {
       retain: fields['retain'] === true,
       properties:
         properties &&
-        // Written by encodeWill from the decoder's checked properties; only the bytes changed their form.
+        // encodeWill stored validated properties, and re-encoded only the binary data.
         ({
           ...properties,
           ...(correlationData === undefined

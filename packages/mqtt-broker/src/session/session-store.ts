@@ -1,17 +1,17 @@
-// Sessions in the meta service, written by compare and swap.
+// Stores sessions in the metadata service, using compare-and-swap.
 //
 //   mqtt/<tenant>/sessions/<client id>          session-record.ts
 //   mqtt/<tenant>/subs/<client id>/<number>     subscription-record.ts
 //
-// A write names the revision of the session record that it builds on. Whoever changed the record meanwhile owns the
-// session now: the writer learns so and stops. The record changes with every connection; subscriptions are written
-// beside it.
+// Every write is conditional on the revision of the session record. If the record has changed, another writer owns the
+// session and this writer is fenced. Subscriptions have separate keys, because the record changes with every
+// connection.
 //
-// A session of more subscriptions than one transaction takes is written in several, the record last. A record of format
-// 1 holds all subscriptions itself, so what such a write leaves beside it when the broker dies is removed at the next
-// start, and nothing is missing.
+// A session with too many subscriptions for one transaction is written in several, with the record last. If the broker
+// crashes while it converts a format 1 record, that record still contains all subscriptions, and the next start deletes
+// the partial keys.
 //
-// Writes of one client id follow each other: the caller waits for one before it starts the next.
+// Callers must serialize the writes of each client id.
 
 import {
   DEFAULT_REQUEST_LIMITS,
@@ -48,20 +48,20 @@ import {
   type WrittenSubscription,
 } from './subscription-record.js';
 
-/** How many keys one read brings at start. */
+/** Keys per range read. */
 const LOAD_PAGE = 1000;
 /**
- * Other sessions that may lie between those that are read together, for each of these. In a cluster as large as may be,
- * each broker has a 32nd.
+ * Unrelated keys that a batch read may scan for each requested session. In the largest cluster, each broker owns 1/32
+ * of the sessions.
  */
 const OTHERS_BETWEEN_MAX = 40;
 const { keyBytesMax: KEY_BYTES_MAX } = DEFAULT_REQUEST_LIMITS;
 /**
- * Calls under way: half of what the metadata takes of one client at once. The other half is for other users of that
+ * Limit on in-flight calls: half the metadata service's per-client limit. The rest is for other users of the same
  * client.
  */
 const UNDER_WAY_MAX = 512;
-/** The radix in which numbers of subscriptions are written. Three digits fit behind the longest client id. */
+/** The radix of subscription numbers in keys. Three digits fit after the longest client id. */
 const RADIX = 36;
 
 export interface StoredSession {
@@ -69,32 +69,32 @@ export interface StoredSession {
   readonly record: SessionRecord;
   readonly subscriptions: readonly SubscriptionRecord[];
   readonly revision: number;
-  /** `inside`: its record is of format 1, and the next write is to give each subscription its key. */
+  /** `inside` means a format 1 record. The next write moves each subscription to its own key. */
   readonly subscriptionsAre: 'inside' | 'apart';
 }
 
 export interface HeldSession extends Pick<HeldRecord, 'client'> {
-  /** The epoch from which on its holder has had it. */
+  /** The epoch at which the owner acquired the session. */
   readonly since: number;
 }
 
-/** Changed subscriptions by number; undefined: it has ended. */
+/** Changed subscriptions by number. An undefined value deletes the subscription. */
 export type SubscriptionChanges = ReadonlyMap<number, SubscriptionRecord | undefined>;
 
 export interface SessionChanges {
-  /** The epoch with which the session began. */
+  /** The session's first epoch. */
   readonly born: number;
-  /** The new record; undefined when it stays as it is. */
+  /** The new record, or undefined if it is unchanged. */
   readonly record: SessionRecord | undefined;
   readonly subscriptions: SubscriptionChanges;
   /** See SessionWrite. */
   readonly isWanted?: (() => boolean) | undefined;
 }
 
-/** Longer than an election of the metadata. */
+/** Longer than a metadata leader election. */
 const ANSWER_MS = 2500;
 
-/** 0 stands for "there is none yet": meta revisions of a key begin at 1. */
+/** The revision of a key that does not exist. Real revisions start at 1. */
 export const NO_REVISION = 0;
 
 export interface SessionStoreDeps {
@@ -107,13 +107,13 @@ interface Turn {
   refuse(error: unknown): void;
 }
 
-/** A call on its way to the metadata. */
+/** An in-flight metadata call. */
 interface CallUnderWay {
   end(error: unknown): void;
   limit: Timer | undefined;
 }
 
-/** An entry of the metadata under the client id, in the place of a subscription. */
+/** The content of a subscription key. */
 type FoundSubscription = WrittenSubscription | UnreadableSubscription;
 
 interface UnreadableSubscription {
@@ -123,24 +123,24 @@ interface UnreadableSubscription {
 
 const NO_SUBSCRIPTIONS: readonly FoundSubscription[] = [];
 
-/** The range of keys behind a prefix that many sessions have. */
+/** A key range, relative to a prefix, that covers a batch of sessions. */
 interface KeysBetween {
   readonly first: string;
   readonly last: string;
-  /** How many there are when nothing else lies between them. */
+  /** Number of keys in the range if it contains no unrelated keys. */
   readonly expected: number;
 }
 
 type OnProgress = ((text: string) => void) | undefined;
 
 interface Scan {
-  /** All keys that begin with these parts or lie between them, and some beside them. Default: all keys. */
+  /** Limits the scan to this range, plus a few neighbouring keys. Default: all keys. */
   readonly between?: KeysBetween | undefined;
   /** See StartBrokerDeps. */
   readonly onProgress?: OnProgress;
 }
 
-/** The records of all sessions in the metadata. */
+/** The session records of one tenant. */
 export class SessionStore {
   readonly #meta: MetaClient;
   readonly #deps: SessionStoreDeps;
@@ -148,7 +148,7 @@ export class SessionStore {
   readonly #subscriptionsPrefix: string;
   readonly #lossesPrefix: string;
   readonly #writes: GatheredWrites;
-  /** A session has one call under way at a time, so the queue is never longer than there are sessions. */
+  /** Bounded by the number of sessions, because each session has at most one pending call. */
   readonly #waiting = new BoundedQueue<Turn>(Number.MAX_SAFE_INTEGER);
   readonly #calls = new Set<CallUnderWay>();
   #hurry: { readonly clock: Clock; readonly onSilence: () => void } | undefined;
@@ -166,8 +166,8 @@ export class SessionStore {
   }
 
   /**
-   * Yields all sessions, page by page. A session that cannot be read is set aside, and does not keep others from coming
-   * back. Subscriptions that belong to no session are removed by the end.
+   * Yields all sessions, page by page. An unreadable session is quarantined, so that it does not block the others.
+   * Orphaned subscriptions are deleted at the end.
    */
   async *load(onProgress?: OnProgress): AsyncGenerator<readonly StoredSession[]> {
     const found = await this.#findSubscriptions({ onProgress });
@@ -181,7 +181,7 @@ export class SessionStore {
       for (const kv of kvs) {
         const clientId = kv.key.slice(this.#prefix.length);
         const beside = found.get(clientId) ?? NO_SUBSCRIPTIONS;
-        // a Map from which all is deleted is copied again and again
+        // Overwrite instead of deleting, because a shrinking Map is copied repeatedly.
         if (beside.length > 0) found.set(clientId, NO_SUBSCRIPTIONS);
         const session = readSession(clientId, kv, beside);
         if (typeof session === 'object') {
@@ -205,10 +205,7 @@ export class SessionStore {
     }
   }
 
-  /**
-   * The last time at which a client began a session or left, in milliseconds since 1970, as far as a thousand sessions
-   * tell.
-   */
+  /** Returns the latest session creation or disconnect time among the first thousand sessions, in Unix milliseconds. */
   async lastTime(): Promise<number> {
     const { kvs } = await this.#meta.range({ prefix: this.#prefix }, { limit: LOAD_PAGE });
     const sessions = kvs.map((kv) => readSession(kv.key, kv, NO_SUBSCRIPTIONS));
@@ -219,8 +216,8 @@ export class SessionStore {
   }
 
   /**
-   * Finds the subscriptions of all clients, or of `only` some, by client id. Each is decoded at once, so that no more
-   * memory is taken for a whole fleet than needed.
+   * Reads the subscriptions of all clients, or of those in `only`, by client id. Each is decoded immediately to limit
+   * memory use.
    */
   async #findSubscriptions({
     only,
@@ -244,9 +241,9 @@ export class SessionStore {
 
   async *#pagesBelow(prefix: string, { between, onProgress }: Scan = {}): AsyncGenerator<readonly KeyValue[]> {
     let read = 0;
-    // without its last character a key lies before itself
+    // `after` is exclusive, so drop the last character to start before the first key.
     let after = between && prefix + Array.from(between.first).slice(0, -1).join('');
-    // the one behind them tells that all are found
+    // One extra key shows that the range is complete.
     for (let limit = Math.min((between?.expected ?? LOAD_PAGE) + 1, LOAD_PAGE); ; limit = LOAD_PAGE) {
       const { kvs } = await this.#meta.range({ prefix }, { limit, ...(after === undefined ? {} : { after }) });
       read += kvs.length;
@@ -273,33 +270,32 @@ export class SessionStore {
     );
   }
 
-  /**
-   * Reads a session with its subscriptions as it is stored now. A session that cannot be read is set aside, as at a
-   * start. Errors: MetaError.
-   */
+  /** Reads a session with its subscriptions. An unreadable session is quarantined, as at startup. Errors: MetaError. */
   async readWhole(clientId: string): Promise<StoredSession | undefined> {
     const own = `${this.#subscriptionsPrefix}${clientId}/`;
     const [kv, { kvs: beside, revision }] = await this.#inTurn(() =>
       Promise.all([this.#meta.get(this.#prefix + clientId), this.#readAll(own)]),
     );
     if (kv === undefined) return undefined;
-    // Subscriptions may be newer than the record: a write that builds on it is refused then. They may not be older.
+    // The subscriptions must not be older than the record. Newer ones are safe, because a write based on this record
+    // then fails.
     if (kv.modRevision > revision) return this.readWhole(clientId);
     const subscriptions = new Map<FoundSubscription, KeyValue>();
     for (const one of beside) {
-      const number = numberIn(one.key.slice(own.length)); // the client id may be the beginning of another, up to a slash
+      const number = numberIn(one.key.slice(own.length)); // the key may belong to a longer client id with a slash
       if (number !== undefined) subscriptions.set(readSubscription(number, one.value), one);
     }
     const session = readSession(clientId, kv, [...subscriptions.keys()]);
     if (typeof session === 'object') {
       for (const one of subscriptions.keys())
-        if ('why' in one || one.born >= session.record.born) subscriptions.delete(one); // it goes on, or is about to begin
+        // of the current or a newer session
+        if ('why' in one || one.born >= session.record.born) subscriptions.delete(one);
     } else await this.#setAside(clientId, kv, session);
     await this.#removeUnchanged([...subscriptions.values()]);
     return typeof session === 'object' ? session : undefined;
   }
 
-  /** Reads all keys below a prefix, as of the revision of the first page, or later. */
+  /** Reads all keys with a prefix, at the revision of the first page or later. */
   async #readAll(prefix: string): Promise<{ readonly kvs: readonly KeyValue[]; readonly revision: number }> {
     const first = await this.#meta.range({ prefix }, { limit: LOAD_PAGE });
     const kvs = [...first.kvs];
@@ -312,8 +308,8 @@ export class SessionStore {
   }
 
   /**
-   * Reads many sessions whose keys lie together. Sessions that cannot be read are left out, and those with something to
-   * remove. Where too many other keys lie between them, all are left out: reading each by itself costs less. Errors:
+   * Reads a batch of sessions with nearby keys. Omits sessions that are unreadable or have orphaned subscriptions.
+   * Returns nothing if the range has too many unrelated keys, because individual reads are then cheaper. Errors:
    * MetaError.
    */
   async readMany(clientIds: readonly string[]): Promise<readonly StoredSession[]> {
@@ -326,8 +322,8 @@ export class SessionStore {
       if (between > LOAD_PAGE + OTHERS_BETWEEN_MAX * clientIds.length) return [];
       for (const kv of kvs) if (wanted.has(kv.key.slice(this.#prefix.length))) records.push(kv);
     }
-    // Subscriptions are read after the records, because they may not be older. Their keys have another order, as the
-    // slash comes behind some signs.
+    // Subscriptions are read second, because they must not be older than the records. Their keys sort differently,
+    // because some characters sort before the slash.
     const found = await this.#findSubscriptions({
       only: wanted,
       between: rangeOf(clientIds.map((clientId) => `${clientId}/`)),
@@ -342,8 +338,8 @@ export class SessionStore {
   }
 
   /**
-   * Removes subscriptions of ended sessions, unless they have changed: a new session, which another broker may have,
-   * uses the same keys.
+   * Deletes subscriptions of ended sessions unless they have changed, because a new session, possibly on a peer, reuses
+   * the keys.
    */
   async #removeUnchanged(left: readonly KeyValue[]): Promise<void> {
     for (let i = 0; i < left.length; i += OPERATIONS_MAX) {
@@ -355,7 +351,7 @@ export class SessionStore {
     }
   }
 
-  /** The sessions that such a holder has, by client id. */
+  /** Returns the sessions whose owner matches the predicate, by client id. */
   async heldBy(
     isMeant: (holder: SessionHolder | undefined) => boolean,
     onProgress?: OnProgress,
@@ -369,7 +365,7 @@ export class SessionStore {
     return held;
   }
 
-  /** The record that is kept of one client now. One that cannot be read is set aside, as at a start. */
+  /** Reads a client's session record. An unreadable record is quarantined, as at startup. */
   async read(clientId: string): Promise<Pick<StoredSession, 'record' | 'revision'> | undefined> {
     const found = await this.#inTurn(() => this.#meta.get(this.#prefix + clientId));
     if (found === undefined) return undefined;
@@ -380,8 +376,8 @@ export class SessionStore {
   }
 
   /**
-   * Writes the changes of the session whose record has this revision, and returns the revision it has then.
-   * Errors: SESSION_FENCED, CLIENT_IDENTIFIER_NOT_VALID, and MetaError.
+   * Writes a session's changes if its record has this revision, and returns the resulting revision. Errors:
+   * SESSION_FENCED, CLIENT_IDENTIFIER_NOT_VALID, MetaError.
    */
   async write(clientId: string, changes: SessionChanges, revision: number): Promise<number> {
     const key = this.#prefix + clientId;
@@ -401,23 +397,23 @@ export class SessionStore {
     assert(operations.length > 0, 'a write changes something: it learns nothing of another owner otherwise');
     let written = revision;
     for (const [i, then] of inParts(operations).entries()) {
-      const isWanted = i === 0 ? changes.isWanted : undefined; // what has begun is ended
+      const isWanted = i === 0 ? changes.isWanted : undefined; // a started write is always completed
       written = await this.#replace(clientId, { then, isWanted }, revision);
     }
     return record === undefined ? revision : written;
   }
 
   /**
-   * Removes a session, its record first: a start that finds a record finds the whole session. Errors: SESSION_FENCED,
-   * and MetaError.
+   * Deletes a session. The record goes first, so that startup never finds a partial session. Errors: SESSION_FENCED,
+   * MetaError.
    */
   async remove(clientId: string, subscriptions: Iterable<number>, revision: number): Promise<void> {
     const operations: Operation[] = [{ delete: { key: this.#prefix + clientId } }];
     for (const number of subscriptions) operations.push({ delete: { key: this.#subscriptionKey(clientId, number) } });
     const [first = [], ...others] = inParts(operations);
     await this.#replace(clientId, { then: first }, revision);
-    // A new session of the client may be there already, with subscriptions under the same keys: the next start removes
-    // the remaining ones then.
+    // A new session may already use the same keys. The deletes then have no effect, and the next start removes the
+    // leftovers.
     for (const then of others)
       await this.#writes.write({ clientId, when: this.#hasRevision(clientId, NO_REVISION), then });
   }
@@ -428,8 +424,9 @@ export class SessionStore {
   }
 
   /**
-   * Called when the broker ends. Without a majority of the metadata each call takes as long as a stop may: from here on
-   * the first call that takes longer than an election makes all fail. A start goes on with the records written before.
+   * Shortens the timeouts for shutdown. Without a metadata quorum, a single call would use up the shutdown timeout.
+   * From now on, all calls fail once any call takes longer than an election. The next start uses the records written so
+   * far.
    */
   hurry(clock: Clock, onSilence: () => void): void {
     this.#hurry ??= { clock, onSilence };
@@ -462,24 +459,24 @@ export class SessionStore {
     return written;
   }
 
-  /** How long the change of a session has waited that the metadata is making; 0 when there is none. */
+  /** How long the in-flight session write has waited, or 0 if there is none. */
   get writeWaitedMs(): number {
     return this.#writes.waitedMs;
   }
 
-  /** The call that has waited longest for an answer of the metadata. */
+  /** The oldest in-flight metadata call. */
   get oldestCall(): object | undefined {
     for (const call of this.#calls) return call;
     return undefined;
   }
 
-  /** Fails all calls that wait for the metadata. Their writes may still be applied. */
+  /** Fails all in-flight metadata calls. Their writes may still be applied. */
   endCalls(error: MetaError): void {
     for (const { end } of this.#calls) end(error);
-    this.#calls.clear(); // nobody hears what becomes of them
+    this.#calls.clear(); // their results are ignored
   }
 
-  /** Meta refuses a client that asks for more than it takes at once: the others wait in their order. */
+  /** Limits concurrent calls, because the metadata service rejects the excess. Further calls wait in FIFO order. */
   async #inTurn<T>(call: () => Promise<T>): Promise<T> {
     if (this.#underWay < UNDER_WAY_MAX) this.#underWay++;
     else await new Promise<void>((begin, refuse) => this.#waiting.push({ begin, refuse }));
@@ -493,7 +490,7 @@ export class SessionStore {
       assert(this.#underWay > 0, 'a call ends once');
       assert(next === undefined || this.#underWay === UNDER_WAY_MAX, 'a call waits only while there is no room');
       if (next === undefined) this.#underWay--;
-      else next.begin(); // in the place of this one
+      else next.begin(); // pass the slot on
     }
   }
 
@@ -512,13 +509,16 @@ export class SessionStore {
     });
   }
 
-  /** Refuses all waiting calls after one has waited a whole time limit for a metadata service that is gone. */
+  /** Rejects all queued calls after one has timed out on an unavailable metadata service. */
   #refuseWaiting(error: unknown): void {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) next.refuse(error);
   }
 }
 
-/** `beside`: what lies under the client id as subscriptions. Returns the session, or why it cannot be read. */
+/**
+ * Returns the decoded session, or the reason why it is unreadable. `beside` are the subscriptions stored under the
+ * client id.
+ */
 function readSession(clientId: string, { value, modRevision }: KeyValue, beside: readonly FoundSubscription[]) {
   try {
     const { record, subscriptions: inside } = decodeSessionRecord(clientId, value);
@@ -530,20 +530,19 @@ function readSession(clientId: string, { value, modRevision }: KeyValue, beside:
   }
 }
 
-/** The subscriptions of a session, in the order in which the client made them. */
+/** Returns the subscriptions of a session in creation order. */
 function subscriptionsOf({ born }: SessionRecord, beside: readonly FoundSubscription[]): SubscriptionRecord[] {
   const own = beside.map((one) => {
     if ('why' in one) throw new TypeError(one.why);
     return one.born === born ? one.subscription : undefined;
   });
   const [only] = own;
-  if (own.length === 1 && only !== undefined) return [only]; // of most clients; a list that grows has room for 17
+  if (own.length === 1 && only !== undefined) return [only]; // the common case; a grown array reserves 17 slots
   return own.filter((one) => one !== undefined).sort((one, other) => one.number - other.number);
 }
 
 /**
- * Reads the number at the end of a key. Undefined for a key that this broker does not write: a program may have put it
- * there.
+ * Parses the number at the end of a key. Returns undefined for a foreign key, which an application may have written.
  */
 function numberIn(written: string): number | undefined {
   const number = Number.parseInt(written, RADIX);
@@ -562,18 +561,18 @@ function numberOf(found: FoundSubscription): number {
   return 'why' in found ? found.number : found.subscription.number;
 }
 
-/** The range that holds all these keys, in the order of the metadata, which is that of the bytes. */
+/** Returns the range that covers all these keys in byte order, as the metadata service sorts them. */
 function rangeOf(parts: readonly string[]): KeysBetween {
   const sorted = parts.map((part) => Buffer.from(part)).sort(Buffer.compare);
   return { first: String(sorted[0]), last: String(sorted.at(-1)), expected: parts.length };
 }
 
-/** Whether the key comes after all keys that begin like this. */
+/** Returns whether the key sorts after all keys with this prefix. */
 function isBehind(key: string, beginning: string): boolean {
   return !key.startsWith(beginning) && Buffer.compare(Buffer.from(key), Buffer.from(beginning)) > 0;
 }
 
-/** Splits operations into parts, each as large as one transaction takes. */
+/** Splits operations into chunks that each fit one transaction. */
 function inParts(operations: readonly Operation[]): Operation[][] {
   const parts: Operation[][] = [];
   let bytes = 0;
@@ -592,7 +591,7 @@ function inParts(operations: readonly Operation[]): Operation[][] {
 
 const givenUp = () => new MetaError('UNAVAILABLE', 'The broker ends, and the metadata does not answer.');
 
-/** Meta tries again by itself until its time limit has passed, and says this only then. */
+/** The metadata client retries internally, and returns these errors only after its timeout. */
 function isGone(error: unknown): boolean {
   return error instanceof CodedError && (error.code === 'UNAVAILABLE' || error.code === 'DEADLINE');
 }

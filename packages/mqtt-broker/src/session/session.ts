@@ -1,5 +1,5 @@
-// Lives on from one connection of a client to the next, with its subscriptions, the messages in flight either way, and
-// its will. A session is durable when it was begun with an expiry interval above 0.
+// The in-memory state of a session: its subscriptions, in-flight messages and will. A session is persistent (`durable`)
+// if it was created with an expiry interval above 0.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
@@ -26,32 +26,32 @@ import type { SubscriptionChanges } from './session-store.js';
 import { isSameSubscription, type SubscriptionRecord } from './subscription-record.js';
 
 /**
- * The connection that a session has now, as everything calls it that answers the client or sends to it:
+ * A session's current connection, as used by everything that sends to the client. Implemented in
  * session-lifecycle/session-link.ts.
  */
 export interface LinkToClient extends DeliveryLink, HeldPublisher {
   readonly session: Session;
-  /** The answers to what the client publishes. */
+  /** The pending acknowledgements of the client's PUBLISH packets. */
   readonly acks: AckQueue;
-  /** Whether the client has CONNACK, or it is on its way. */
+  /** Whether CONNACK has been queued or sent. */
   readonly isStarted: boolean;
-  /** Messages that the client has published. */
+  /** Number of messages that the client has published. */
   published: number;
   /** See LinkToSession. */
   publishNow(): void;
-  /** Ends all effects of an old connection, whose packets may still come. */
+  /** Deactivates an old connection, so that its remaining packets are ignored. */
   retire(): void;
 }
 
 /**
- * By filter, all sessions with a filter that matches a topic name, without share groups: of 20,000 subscriptions few
- * concern one message.
+ * Looks up the filters that match a topic name, with their subscribers, excluding share groups. This avoids scanning a
+ * session's subscriptions, of which there may be 20,000.
  */
 export interface FilterIndex {
   filtersOf(topicName: string): readonly FilterSubscribers<Session>[];
 }
 
-/** Topics whose terms a session remembers: one that reads many topics asks for them again and again. */
+/** Size of a session's cache of granted options by topic. */
 const TERMS_KEPT = 256;
 
 const NO_SUBSCRIPTIONS: ReadonlyMap<string, HeldSubscription> = new Map();
@@ -59,24 +59,23 @@ const NOTHING_UNSAVED: SubscriptionChanges = new Map();
 
 export interface HeldSubscription {
   readonly record: SubscriptionRecord;
-  /** The filter with its prefix taken apart. */
+  /** The parsed filter and its prefix. */
   readonly target: SubscriptionTarget;
 }
 
 /**
- * Beyond this many subscriptions made in its life a session uses numbers again: three digits (session-store.ts) name
- * them.
+ * After this many subscriptions a session reuses numbers, because keys have room for three digits (session-store.ts).
  */
 const NUMBERS_BEFORE_REUSE = 36 ** 3;
 
-/** How messages reach the client, made once by the constructor: from the log, or from memory. */
+/** Creates the session's delivery, which reads from the log or from memory. Called once by the constructor. */
 type DeliveryFields =
   | { readonly lifetime: 'durable'; readonly delivery: (session: Session) => DurableDelivery }
   | { readonly lifetime: 'transient'; readonly delivery: (session: Session) => SessionDelivery };
 
 export type SessionFields = DeliveryFields & {
   readonly clientId: string;
-  /** Called once, when there is something to keep: most clients without a durable session never have. */
+  /** Creates the record writer on first use. Most clean sessions never need one. */
   readonly writer: (session: Session) => RecordWriter;
   readonly record: 'kept' | 'none';
 };
@@ -90,59 +89,54 @@ export class Session implements GroupMember {
   readonly clientId: string;
   readonly lifetime: 'transient' | 'durable';
   /**
-   * The only subscription, as most clients have it, or several by topic filter: a Map for one takes 184 bytes. Of a
-   * plain one the record says everything.
+   * A single subscription, which is the common case, or a Map by topic filter. A Map with one entry would take 184
+   * bytes. A single plain subscription needs only its record.
    */
   #subscriptions: SubscriptionRecord | HeldSubscription | Map<string, HeldSubscription> | undefined;
-  /** Topics of the log and what they are granted, while the session reads there; gone when a subscription changes. */
+  /** Cache of the granted options by topic, used while reading the log. Cleared when a subscription changes. */
   #terms: Map<string, SubscriptionTerms | undefined> | undefined;
   #incoming: IncomingPackets | undefined;
   readonly delivery: SessionDelivery;
-  /** By number, changes of subscriptions that are not written yet. */
+  /** Unsaved subscription changes, by number. */
   #unsaved: Map<number, SubscriptionRecord | undefined> | undefined;
-  /** How many of them are at QoS 0. */
+  /** Number of subscriptions at QoS 0. */
   subscriptionsAtQoS0 = 0;
   #lastNumber = -1;
-  /** Free numbers up to the last one, which ended subscriptions had; counted when numbers are used again. */
+  /** Free numbers of ended subscriptions. Computed only once numbers are reused. */
   #numbersLeft: number[] | undefined;
   /**
-   * By message shard, where the last of the session's subscriptions begins or was lowered to QoS 0; ended subscriptions
-   * count as well.
+   * For each message shard, the highest offset at which any subscription, even an ended one, started or was downgraded
+   * to QoS 0.
    */
   #lastSince: Map<number, number> | undefined;
   readonly #makeWriter: ((session: Session) => RecordWriter) | undefined;
   #writer: RecordWriter | undefined;
   link: LinkToClient | undefined;
-  /** Whether an earlier connection was sent more than its link carried (send-pace.ts). */
+  /** Whether an earlier connection was sent more than its network link could carry (send-pace.ts). */
   hasSlowLink = false;
   seat = NO_SEAT;
   state: 'open' | 'ended' = 'open';
-  /** The user it belongs to; undefined for an anonymous one. */
+  /** The user who owns the session, or undefined if it is anonymous. */
   username: string | undefined;
-  /** The epoch it began with, and the newest: one more with every connection. */
+  /** The session's first epoch. `epoch` is the latest, and increases with every connection. */
   born = 0;
-  /** Where the message shards ended when the session began. */
+  /** The log end offsets of the message shards when the session was created. */
   beginnings: readonly number[] = [];
-  /**
-   * Where the message shards ended when the broker was killed under a connected client; undefined for all other
-   * sessions.
-   */
+  /** The log end offsets at the time of a broker crash, if the client was connected then. */
   interruptedAt: readonly number[] | undefined;
   epoch = 0;
-  /**
-   * The ticket of the CONNECT that was last given the session here, and when that CONNECT had come; 0 before the first.
-   */
+  /** The ticket of the latest CONNECT attached on this broker, and its arrival time. 0 before the first. */
   ticket = 0;
   connectMs = 0;
   expirySeconds = 0;
   offlineSinceMs: number | undefined;
   will: WillRecord | undefined;
-  /** Wills of earlier connections that storage has not taken yet. */
+  /** Wills of earlier connections that are not stored as messages yet. */
   lateWills: readonly WillRecord[] | undefined;
   expiresAtMs: number | undefined;
-  /** True while the stored record may lack that a client was told of the session. */
+  /** True while the stored record may not show that the client knows about the session. */
   isUntold: true | undefined;
-  /** This broker, where several brokers have sessions. */
+  /** This broker, if it is part of a cluster. */
   holder: SessionHolder | undefined;
   expiryTimer: Timer | undefined;
   willTimer: Timer | undefined;
@@ -156,12 +150,12 @@ export class Session implements GroupMember {
     else this.#makeWriter = writer;
   }
 
-  /** The delivery of a session that outlives its connection; undefined for all others. */
+  /** The delivery of a persistent session, or undefined for a clean session. */
   get durable(): DurableDelivery | undefined {
-    return this.lifetime === 'durable' ? (this.delivery as DurableDelivery) : undefined; // as DeliveryFields says
+    return this.lifetime === 'durable' ? (this.delivery as DurableDelivery) : undefined; // guaranteed by DeliveryFields
   }
 
-  /** Made at the first use: most clients publish nothing that is to be answered. */
+  /** Created on first use, because most clients never publish at QoS 2. */
   get incoming(): IncomingPackets {
     this.#incoming ??= new IncomingPackets();
     return this.#incoming;
@@ -177,12 +171,12 @@ export class Session implements GroupMember {
     return this.#writer;
   }
 
-  /** Whether meta holds a record of it, or may. */
+  /** Whether a record may exist in the metadata service. */
   get hasRecord(): boolean {
     return this.#writer?.exists === true;
   }
 
-  /** Writes what has changed of it; a failure is logged, and the next change writes again. */
+  /** Writes the session's changes. A failure is logged, and the next change retries the write. */
   async note(log: FailureLog, changed: 'record' | 'subscriptions' = 'record'): Promise<void> {
     if (this.state === 'ended') return;
     try {
@@ -196,12 +190,12 @@ export class Session implements GroupMember {
     this.link?.port.disconnect(ReasonCode.sessionTakenOver, 'another broker has the session now');
   }
 
-  /** The subscriptions by topic filter, as the client wrote it. */
+  /** The subscriptions by topic filter, as sent by the client. */
   get subscriptions(): ReadonlyMap<string, HeldSubscription> {
     return this.#subscriptions === undefined ? NO_SUBSCRIPTIONS : byFilter(this.#subscriptions);
   }
 
-  /** How many it has: `subscriptions` makes a Map of a single one whenever it is asked. */
+  /** Cheaper than `subscriptions.size`, which allocates a Map for a single subscription. */
   get subscriptionCount(): number {
     if (this.#subscriptions === undefined) return 0;
     return this.#subscriptions instanceof Map ? this.#subscriptions.size : 1;
@@ -216,7 +210,7 @@ export class Session implements GroupMember {
     else this.#subscriptions = byFilter(this.#subscriptions).set(record.topicFilter, subscription);
     this.subscriptionsAtQoS0 += countAtQoS0(record) - countAtQoS0(before);
     if (before?.number !== record.number) this.#takeNumber(record.number);
-    // many clients subscribe again whenever they connect
+    // Many clients resubscribe on every connect, so unchanged subscriptions are not written.
     if (before === undefined || !isSameSubscription(before, record)) this.#noteUnsaved(record.number, record);
     this.#terms = undefined;
     this.#noteChange(record.since);
@@ -226,7 +220,7 @@ export class Session implements GroupMember {
     }
   }
 
-  /** Whether a subscription that was lowered to QoS 0 has messages of before that are not acknowledged. */
+  /** Whether a subscription that was downgraded to QoS 0 still has unacknowledged messages from before. */
   get hasEarlierBacklog(): boolean {
     if (this.subscriptionsAtQoS0 === 0) return false;
     return [...this.subscriptions.values()].some(({ record }) => this.isEarlierQueued(record));
@@ -255,7 +249,7 @@ export class Session implements GroupMember {
     this.#terms = undefined;
   }
 
-  /** A free number for a new subscription. */
+  /** Returns an unused number for a new subscription. */
   freeNumber(): number {
     if (this.#lastNumber + 1 < NUMBERS_BEFORE_REUSE) return this.#lastNumber + 1;
     this.#numbersLeft ??= this.#findNumbersLeft();
@@ -271,29 +265,29 @@ export class Session implements GroupMember {
 
   #takeNumber(number: number): void {
     if (this.#numbersLeft?.at(-1) === number) this.#numbersLeft.pop();
-    else if (number <= this.#lastNumber) this.#numbersLeft = undefined; // freeNumber() did not give it: count again
+    else if (number <= this.#lastNumber) this.#numbersLeft = undefined; // not from freeNumber(): recompute
     this.#lastNumber = Math.max(this.#lastNumber, number);
   }
 
   #noteUnsaved(number: number, record: SubscriptionRecord | undefined): void {
-    if (this.lifetime === 'transient') return; // its subscriptions are over with its connection
+    if (this.lifetime === 'transient') return; // never stored
     this.#unsaved ??= new Map();
     this.#unsaved.set(number, record);
   }
 
-  /** Returns the changes of subscriptions since the last call. The caller writes them. */
+  /** Returns the subscription changes since the last call. The caller must write them. */
   takeUnsaved(): SubscriptionChanges {
     const unsaved = this.#unsaved ?? NOTHING_UNSAVED;
     this.#unsaved = undefined;
     return unsaved;
   }
 
-  /** Takes back changes that could not be written. Changes made since are newer, and stay. */
+  /** Restores changes that could not be written. Newer changes take precedence. */
   giveBackUnsaved(changes: SubscriptionChanges): void {
     if (changes.size > 0) this.#unsaved = new Map([...changes, ...(this.#unsaved ?? [])]);
   }
 
-  /** All subscriptions as changes, for a writer that does not know what is stored. */
+  /** Returns all subscriptions as changes, for a writer that does not know what is stored. */
   allUnsaved(): SubscriptionChanges {
     return new Map(Array.from(this.subscriptions.values(), ({ record }) => [record.number, record]));
   }
@@ -314,7 +308,7 @@ export class Session implements GroupMember {
     return this.isLocal;
   }
 
-  /** The connection, once CONNACK is on its way: nothing is sent before it. [MQTT-3.2.0-1] */
+  /** The connection, once CONNACK is queued. No packet may precede CONNACK. [MQTT-3.2.0-1] */
   get openPort(): SessionPort | undefined {
     return this.link?.isStarted === true ? this.link.port : undefined;
   }
@@ -342,27 +336,29 @@ export class Session implements GroupMember {
   /** The reverse of record(). */
   restoreFrom(record: SessionRecord): void {
     const all = { lateWills: undefined, holder: undefined, isUntold: undefined, ...record };
-    // a field that a session lacks is an error of types
+    // The type arguments make a field that Session lacks a compile error.
     Object.assign<Required<SessionRecord>, Required<SessionRecord>>(this, all);
   }
 
   /**
-   * Whether the client may have got the message above its committed cursor: it lay in the log when the broker was
-   * killed.
+   * Returns whether the client may already have received a message, because it was in the log when the broker crashed.
    */
   isPerhapsSent({ shard, offset }: StoredAt): boolean {
     return offset < (this.interruptedAt?.[shard] ?? 0);
   }
 
-  /** Whether a subscription may begin or have changed behind this place: termsFor() tells which. */
+  /** Returns whether a subscription may have started or changed after this position. termsFor() decides exactly. */
   mayBeginBehind({ shard, offset }: StoredAt): boolean {
     return (this.#lastSince?.get(shard) ?? 0) > offset;
   }
 
-  /** How the plain subscriptions of this session want a message of the log; undefined when none does. */
+  /**
+   * Returns the options with which the session's plain subscriptions receive a stored message, or undefined if none
+   * matches.
+   */
   termsFor(message: OutgoingMessage, at: StoredAt, index: FilterIndex): SubscriptionTerms | undefined {
     const { topicName } = message;
-    // Terms that depend on more than the topic are found anew for every message.
+    // Options that depend on more than the topic are not cached.
     if (message.publisherId === this.clientId || this.mayBeginBehind(at)) return this.#findTerms(message, at, index);
     if (this.#terms?.has(topicName)) return this.#terms.get(topicName);
     const found = this.#findTerms(message, at, index);
@@ -372,17 +368,17 @@ export class Session implements GroupMember {
     return found;
   }
 
-  /** How a shared subscription of this session wants a message of its group; undefined when it has none. */
+  /** Returns the options of the session's matching shared subscription, if any. */
   groupTermsFor({ topicName }: OutgoingMessage): SubscriptionTerms | undefined {
     return this.#termsOf('shared', topicName);
   }
 
-  /** How a replay of this session wants the message; undefined when it has none. */
+  /** Returns the options of the session's matching replay, if any. */
   replayTermsFor({ topicName }: OutgoingMessage): SubscriptionTerms | undefined {
     return this.#termsOf('replay', topicName);
   }
 
-  /** How many of its replays want the message. */
+  /** Returns the number of the session's replays that match the message. */
   replaysOf({ topicName }: OutgoingMessage): number {
     let count = 0;
     for (const { target } of this.subscriptions.values())
@@ -414,14 +410,14 @@ export class Session implements GroupMember {
       found.retainAsPublished ||= subscription.retainAsPublished;
       if (subscription.subscriptionIdentifier === undefined) continue;
       identifiers ??= [];
-      identifiers.push(subscription.subscriptionIdentifier); // equal ones as often as they match (MQTT5 §3.3.4)
+      identifiers.push(subscription.subscriptionIdentifier); // duplicates are kept (MQTT5 §3.3.4)
       found.subscriptionIdentifiers = identifiers;
     }
     return found;
   }
 }
 
-/** The terms of the subscription when the message was handed out. */
+/** Returns the grant that applied to the subscription when the message was dispatched. */
 function grantAt(
   subscription: Subscription<Session>,
   { shard, offset }: StoredAt,

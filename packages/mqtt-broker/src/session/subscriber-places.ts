@@ -4,10 +4,10 @@ import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import type { Session } from './session.js';
 import type { SessionIndex } from './session-index.js';
 
-/** Sessions that are asked before the clock is read again. */
+/** Sessions visited between two clock checks. */
 const STEP_SESSIONS = 256;
 
-/** Noted for the durable sessions that have a filter. */
+/** The offsets of the messages queued for a filter's persistent sessions. */
 class SubscriberPlaces extends FilterPlaces {
   readonly #subscribers: FilterSubscribers<Session>;
 
@@ -33,7 +33,7 @@ class SubscriberPlaces extends FilterPlaces {
   }
 }
 
-/** The places of a filter; undefined when no durable session has the filter at QoS 1 or 2. */
+/** Returns a filter's queued offsets, or undefined if no persistent session subscribes to it at QoS 1 or 2. */
 export function placesOf(subscribers: FilterSubscribers<Session>): FilterPlaces | undefined {
   if (subscribers.kept === 0) return undefined;
   subscribers.attachment ??= new SubscriberPlaces(subscribers);
@@ -42,8 +42,8 @@ export function placesOf(subscribers: FilterSubscribers<Session>): FilterPlaces 
 }
 
 /**
- * The places of all filters that only this session has, and that give it more than QoS 0. `noted` are all filters with
- * places: where they are fewer than the subscriptions, those of the session are looked for among them.
+ * Yields the queued offsets of each filter that the session subscribes to at QoS 1 or 2. `noted` contains all filters
+ * with queued offsets. Iterates over `noted` or the subscriptions, whichever is smaller.
  */
 export function* placesOfSession(
   session: Session,
@@ -56,7 +56,7 @@ export function* placesOfSession(
     return;
   }
   for (const { target, record } of subscriptions.values()) {
-    // the last two are read for elsewhere
+    // Shared subscriptions and replays have their own readers.
     if (record.qos === 0 || target.kind === 'shared' || target.kind === 'replay') continue;
     const attachment = index.subscribersOf(target.filter)?.attachment;
     if (attachment instanceof FilterPlaces) yield attachment;

@@ -1,20 +1,21 @@
-// One subscription of a durable session, under a key of its own: a SUBSCRIBE costs what it brings, however many
-// subscriptions there are.
+// The stored form of one subscription of a persistent session. Each has its own key, so that the cost of a SUBSCRIBE
+// does not depend on the number of existing subscriptions.
 //
 //   mqtt/<tenant>/subs/<client id>/<number, in base 36>
 //   {"v":1,"born":1764000000000,"filter":"a/+","qos":1,"nl":0,"rap":0,"rh":0,"id":7,"since":{"3":120},"owed":1}
 //
-// `earlier` is there where messages waited when the QoS became 0: [{"qos":1,"since":{},"until":{"3":140}}].
+// `earlier` is present if messages were queued when the QoS was downgraded to 0:
+// [{"qos":1,"since":{},"until":{"3":140}}].
 //
-// `born` is that of the session: a subscription with another one was left behind by an ended session of the same client
-// id.
+// `born` is the session's first epoch. A subscription with a different value was left by an ended session of the same
+// client id.
 
 import type { QoS, RetainHandling } from '../protocol/packets.js';
 import type { EarlierGrant } from '../routing/subscription.js';
 import { list, object, text, wholeNumber } from './written-fields.js';
 
 export interface SubscriptionRecord {
-  /** Unique within the session. After the subscription has ended another one may get its number. */
+  /** Unique within the session. May be reused after the subscription has ended. */
   readonly number: number;
   readonly topicFilter: string;
   readonly qos: QoS;
@@ -23,30 +24,25 @@ export interface SubscriptionRecord {
   readonly retainHandling: RetainHandling;
   readonly identifier: number | undefined;
   /**
-   * By message shard, the end of the shard when the client subscribed, where that lay above the session's cursor:
-   * earlier messages are not delivered for the subscription.
+   * The log end offset at subscribe time, for each message shard in which the session's cursor was lower. The
+   * subscription does not receive earlier messages.
    */
   readonly since: ReadonlyMap<number, number>;
-  /** Earlier grants, for messages that waited when the QoS became 0: they are not lost with that. [MQTT-3.8.4-4] */
+  /** Earlier grants, which preserve the messages that were queued when the QoS was downgraded to 0. [MQTT-3.8.4-4] */
   readonly earlier: readonly EarlierGrant[] | undefined;
-  /**
-   * `owed`: the client has not acknowledged all retained messages that this subscription brought (pending-retained.ts).
-   */
+  /** `owed` until the client has acknowledged all retained messages for this subscription (pending-retained.ts). */
   readonly retained: 'owed' | undefined;
-  /** The message shard of a bridge's replay, which stays there when its stream is renamed or removed. */
+  /** The message shard to which a bridge's replay is pinned, even if its stream is renamed or removed. */
   readonly shard?: number | undefined;
 }
 
-/** Whether both are written alike. */
+/** Returns whether both subscriptions have the same stored form. */
 export function isSameSubscription(one: SubscriptionRecord, other: SubscriptionRecord): boolean {
   const fields = Object.keys(one) as (keyof SubscriptionRecord)[]; // an object has its own keys
   return fields.every((field) => one[field] === other[field]);
 }
 
-/**
- * The places of a subscription that begins with what comes: nearly all, and a Map of their own would take 200 bytes of
- * each.
- */
+/** A shared empty `since`. Nearly all subscriptions use it, which saves 200 bytes each. */
 export const FROM_NOW_ON: SubscriptionRecord['since'] = new Map();
 
 const FORMAT = 1;
@@ -79,7 +75,7 @@ export interface WrittenSubscription {
   readonly subscription: SubscriptionRecord;
 }
 
-/** Errors: TypeError and SyntaxError, which say what is wrong. */
+/** Throws a TypeError or SyntaxError that describes an invalid record. */
 export function decodeSubscription(number: number, bytes: Buffer): WrittenSubscription {
   const fields = object(JSON.parse(bytes.toString('utf8')), 'subscription');
   if (fields['v'] !== FORMAT) throw new TypeError(`format ${String(fields['v'])} of a subscription is not ${FORMAT}`);

@@ -1,5 +1,4 @@
-// Fields of JSON that was read from the metadata: each is checked before it is believed. Errors: TypeError, with the
-// name of the field.
+// Validators for JSON fields read from the metadata service. Each throws a TypeError that names the field.
 
 export function wholeNumber(value: unknown, name: string, highest = Number.MAX_SAFE_INTEGER): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0 || value > highest)

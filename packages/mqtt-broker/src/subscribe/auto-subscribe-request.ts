@@ -1,4 +1,4 @@
-// The subscription that the broker makes for a client that has not sent a SUBSCRIBE.
+// Builds the request for an automatic subscription, which the broker creates without a SUBSCRIBE.
 
 import type { QoS, SubscriptionRequest } from '../protocol/packets.js';
 import type { Session } from '../session/session.js';
@@ -8,8 +8,8 @@ export interface IdentifiedRequest extends SubscriptionRequest {
 }
 
 /**
- * An automatic subscription takes nothing from the one the client made itself: both are in force, as where filters
- * overlap.
+ * Merges an automatic subscription with the client's own subscription to the same filter. Both apply, as with
+ * overlapping filters.
  */
 export function besideOwn(request: SubscriptionRequest, { subscriptions }: Session): IdentifiedRequest {
   const own = subscriptions.get(request.topicFilter)?.record;

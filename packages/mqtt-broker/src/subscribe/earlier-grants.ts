@@ -1,16 +1,16 @@
-// Remembers what a subscription was granted before its QoS became 0, for messages that waited then.
+// Remembers a subscription's grant from before a downgrade to QoS 0, for the messages that were already queued.
 
 import { at } from '@robustmq/stdx/at';
 import type { QoS } from '../protocol/packets.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 
-/** Times that a subscription was lowered to QoS 0 while messages waited. */
+/** Limit on the downgrades remembered per subscription. */
 const EARLIER_MAX = 8;
 
 /**
- * The earlier grants of a subscription. Messages that wait for the client stay granted when it asks for QoS 0 from now
- * on. [MQTT-3.8.4-4] `ends`: of the message shards, also where this broker has yet to hand out what others have stored.
+ * Returns the earlier grants of a subscription. Queued messages keep their QoS when the client downgrades to QoS 0.
+ * [MQTT-3.8.4-4] `ends` are the log end offsets, including messages from peers that this broker has not dispatched yet.
  */
 export function earlierOf(
   { durable }: Session,
@@ -24,7 +24,7 @@ export function earlierOf(
   if (until.size === 0) return undefined;
   const earlier = known?.earlier ?? [];
   if (!isLowered) return earlier;
-  // Beyond the bound the last grant covers more: messages that came at QoS 0 in between may come twice, and none is
+  // At the limit, the last grant is extended. Messages delivered at QoS 0 in between may be duplicated, but none is
   // lost.
   const since = earlier.length < EARLIER_MAX ? known.since : at(earlier, EARLIER_MAX - 1).since;
   return [...earlier.slice(0, EARLIER_MAX - 1), { qos: known.qos, since, until }];

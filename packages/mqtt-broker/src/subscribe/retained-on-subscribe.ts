@@ -1,12 +1,13 @@
-// Retained messages that a SUBSCRIBE brings. They follow SUBACK, and show what was published before the SUBSCRIBE.
+// Sends the retained messages for a SUBSCRIBE. They follow SUBACK and reflect everything published before the
+// SUBSCRIBE.
 //
-//   - This broker may not know them yet: another one has retained them, or storage takes long. What it knows within a
-//     second is sent then, and all of it when all is known.
-//   - A durable session is owed them from then on, whatever becomes of its connection and of this broker
-//     (pending-retained.ts). When it goes to another broker before that, it is owed them there.
-//   - A message that is retained just behind the SUBSCRIBE may come twice: live, and as the retained message of its
-//     topic. Times do not tell which have come live: those of a topic may run ahead of the clock, and a slow client may
-//     have missed the live one.
+//   - This broker may not have them all yet, because a peer retained them or storage is slow. It sends what it has
+//     within a second, and sends all of them once it has caught up.
+//   - For a persistent session they are then recorded as pending, which survives a disconnect or broker failure
+//     (pending-retained.ts). If the session migrates earlier, the new broker sends them.
+//   - A message retained just after the SUBSCRIBE may arrive twice, live and as a retained message. Timestamps cannot
+//     prevent this, because a topic's timestamps may run ahead of the clock and a slow client may have missed the live
+//     message.
 
 import type { Logger } from '@robustmq/stdx/logger';
 import type { RetainedReader } from '../retained/retained-reader.js';
@@ -23,16 +24,16 @@ export interface RetainedOnSubscribeDeps {
 
 export class RetainedOnSubscribe {
   readonly #deps: RetainedOnSubscribeDeps;
-  /** SUBACK is on its way, and it is not known here yet what is retained for them. */
+  /** Acknowledged subscriptions whose retained messages are not known yet. */
   readonly #asking = new WeakSet<SubscriptionRecord>();
-  /** By topic filter, the newest subscription that gets retained messages once all of them are known here. */
+  /** The latest subscription to each topic filter that is waiting for the retained store to catch up. */
   readonly #waiting = new WeakMap<Session, Map<string, SubscriptionRecord>>();
 
   constructor(deps: RetainedOnSubscribeDeps) {
     this.#deps = deps;
   }
 
-  /** SUBACK is on its way, or the client is back and is owed them. Never rejects. */
+  /** Sends retained messages after SUBACK, or to a reconnected client for which they are pending. Never rejects. */
   async send(session: Session, subscriptions: readonly HeldSubscription[]): Promise<void> {
     if (subscriptions.length === 0) return;
     for (const { record } of subscriptions) this.#asking.add(record);
@@ -42,9 +43,7 @@ export class RetainedOnSubscribe {
     for (const { record } of subscriptions) void this.#sendLater(session, record);
   }
 
-  /**
-   * The record of a subscription for another broker that gets its session: it says whether retained messages are owed.
-   */
+  /** Returns a subscription's record for a handover, marked if retained messages are pending. */
   recordToGive(record: SubscriptionRecord): SubscriptionRecord {
     return this.#asking.has(record) ? { ...record, retained: 'owed' } : record;
   }
@@ -53,22 +52,22 @@ export class RetainedOnSubscribe {
     const { retained, retainedReader } = this.#deps;
     this.#asking.delete(record);
     const held = heldLike(session, record.topicFilter, target);
-    if (held?.record.number !== record.number) return; // it has ended
+    if (held?.record.number !== record.number) return; // unsubscribed meanwhile
     const isOwed = held.record.retained === 'owed';
-    // Most subscriptions find no retained message, and a reading takes a turn of the event loop.
+    // Most subscriptions match no retained message, and a read costs an event-loop iteration.
     if (!isOwed && !retained.mayMatch(target.filter)) return;
-    // A newer subscription to this filter sends the retained messages itself, unless it asked for none: then they are
-    // sent for the older one.
+    // A newer subscription to this filter sends the retained messages itself. If it requested none, they are still sent
+    // for the older subscription.
     const isReplaced = held.record !== record;
     if (isReplaced && held.record.retainHandling === 0) return;
     retainedReader.begin(session, isOwed ? held : this.#owe(session, held));
   }
 
-  /** Sends all retained messages once they are known here. The client may get some twice. */
+  /** Sends all retained messages once the retained store has caught up. The client may receive some twice. */
   async #sendLater(session: Session, subscription: SubscriptionRecord): Promise<void> {
     const { topicFilter } = subscription;
     const before = session.subscriptions.get(topicFilter);
-    // A record of its own: what is being sent now does not pay for it.
+    // Use a new record, so that finishing the current send does not clear the pending mark.
     if (before?.record.number === subscription.number) this.#owe(session, before);
     const waiting = this.#waiting.get(session) ?? new Map<string, SubscriptionRecord>();
     this.#waiting.set(session, waiting);
@@ -77,7 +76,7 @@ export class RetainedOnSubscribe {
     if (isAsked) return;
     let asked: SubscriptionRecord | undefined;
     while (asked !== waiting.get(topicFilter)) {
-      asked = waiting.get(topicFilter); // another one may come, for which more is to be known
+      asked = waiting.get(topicFilter); // a newer subscription needs another wait
       if ((await this.#deps.retained.allKnown()) === 'closed') return;
     }
     waiting.delete(topicFilter);
@@ -86,8 +85,8 @@ export class RetainedOnSubscribe {
   }
 
   /**
-   * Notes that the subscription is owed its retained messages: a start, or another broker that takes the session over,
-   * sends them then. Not at QoS 0.
+   * Marks the subscription's retained messages as pending, so that they are sent after a restart or adoption. Applies
+   * only to persistent sessions at QoS 1 or 2.
    */
   #owe(session: Session, held: HeldSubscription): HeldSubscription {
     if (session.lifetime !== 'durable' || held.record.qos === 0) return held;

@@ -5,7 +5,7 @@ import type { SubscribePacket, UnsubscribePacket } from '../protocol/packets.js'
 import { isFailure, type ReasonCode } from '../protocol/reason-codes.js';
 import type { LinkToClient } from '../session/session.js';
 
-/** In MQTT 3.1 a SUBACK says the QoS and nothing else, also for a filter that the client may not have (§3.8). */
+/** Sends an MQTT 3.1 SUBACK. It has no failure code, so it reports a QoS even for a rejected filter (§3.8). */
 export function answerOld(
   { port, profile }: LinkToClient,
   { packetId, subscriptions }: SubscribePacket,
@@ -28,10 +28,10 @@ export function answerUnsubscribe(
   if (unsuback) port.outbox.write(unsuback);
 }
 
-/** Longer than it takes to remove an unreachable broker from the list and to take over its shared subscriptions. */
+/** Longer than it takes to remove an unreachable broker from the broker list and take over its shared subscriptions. */
 const SUBACK_MS_MAX = 25_000;
 
-/** Waits for the steps that a SUBACK depends on. Rejects when one of them fails, or when they take too long. */
+/** Waits for the steps that a SUBACK depends on. Rejects if a step fails, or on timeout. */
 export function inTime(clock: Clock, steps: readonly Promise<void>[]): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const timer = clock.setTimer(SUBACK_MS_MAX, () =>

@@ -1,12 +1,11 @@
-// Subscriptions that are asked for again, because rights may have gone since they were granted.
+// Authorizes existing subscriptions again, because permissions may have been revoked since they were granted.
 //
-//   - After a change all clients that are here are asked for in portions, and one with very many subscriptions in
-//     several. Until the last of its subscriptions was asked for, such a client gets only messages that the access
-//     rules let it read.
-//   - A client that comes back is asked for before it is sent anything: one with very many subscriptions in portions,
-//     before it has its session. After a change that comes meanwhile it is asked for again.
-//   - What waits for a client is judged when all of its subscriptions were.
-//   - A client that may read only a part of what it subscribes to is asked for with each message, as long as it is here.
+//   - After a permission change, all connected clients are checked in batches, and a client with many subscriptions in
+//     several batches. Until its last batch, each message for such a client is checked against the access rules.
+//   - A reconnecting client is checked before anything is sent to it. A client with many subscriptions is checked in
+//     batches before it is attached, and again if permissions change meanwhile.
+//   - A client's queued messages are checked after all its subscriptions.
+//   - A client that may read only part of a subscription is checked for each message while it is connected.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -21,15 +20,15 @@ import type { Session } from '../session/session.js';
 import type { Subscriptions } from './subscriptions.js';
 
 const WITHDRAWN = 'its subscription has ended, because it has lost the right';
-/** Subscriptions of one session that are asked for before the time is looked at. */
+/** Subscriptions of one session that are checked between two clock reads. */
 const STEP_SUBSCRIPTIONS = 256;
 /**
- * Rights that change again and again while a client comes back must not keep it away: then it is asked for in one
- * piece.
+ * Limit on batched rounds, so that repeated permission changes cannot lock a client out. It is then checked in one
+ * pass.
  */
 const ROUNDS_MAX = 4;
 
-/** Ended subscriptions of one client that are events of their own: it may have had thousands. */
+/** Limit on the events logged for one client's revoked subscriptions, of which there may be thousands. */
 const EVENTS_MAX = 10;
 
 interface SubscriptionRecheckDeps {
@@ -47,7 +46,7 @@ export class SubscriptionRecheck {
   readonly #deps: SubscriptionRecheckDeps;
   readonly #loop: PortionedLoop<void>;
   #changes = 0;
-  /** By connection, the number of changes after which all its subscriptions were checked ahead. */
+  /** For each connection, the value of `#changes` when its subscriptions were checked in advance. */
   readonly #askedAhead = new WeakMap<SessionPort, number>();
 
   constructor(deps: SubscriptionRecheckDeps) {
@@ -55,15 +54,17 @@ export class SubscriptionRecheck {
     this.#loop = new PortionedLoop(deps.clock, { items: () => this.#stepsOfAll(), visit: () => {} });
   }
 
-  /** Withdraws what the clients that are here may not read any more; what they were sent is not called back. */
+  /**
+   * Starts revoking the subscriptions that connected clients may no longer read. Messages already sent are unaffected.
+   */
   begin(): void {
     this.#changes++;
     this.#loop.begin();
   }
 
   /**
-   * Checks the subscriptions of a client that comes back before it is let in. Undefined when they are too few to hold
-   * anybody up.
+   * Checks a reconnecting client's subscriptions in batches before it is attached. Returns undefined if they are few
+   * enough to check in one pass.
    */
   askAhead(session: Session, port: SessionPort): Promise<void> | undefined {
     if (session.subscriptionCount <= STEP_SUBSCRIPTIONS) return undefined;
@@ -78,7 +79,7 @@ export class SubscriptionRecheck {
     }
   }
 
-  /** Checks all subscriptions of one client again, in one piece, unless `askAhead()` has done so. */
+  /** Checks all subscriptions of a client in one pass, unless `askAhead()` has done so. */
   recheck(session: Session): void {
     const port = session.link?.port;
     if (port === undefined) return;
@@ -90,7 +91,7 @@ export class SubscriptionRecheck {
     this.granting(port);
   }
 
-  /** To be called before new subscriptions are in force. */
+  /** Must be called before new subscriptions take effect. */
   granting(port: SessionPort): void {
     if (this.#deps.rights.readsPart(port)) this.#askWithEach(port);
   }
@@ -120,7 +121,7 @@ export class SubscriptionRecheck {
   *#stepsOf(session: Session): Generator<void> {
     const { onRoom } = this.#deps;
     const port = session.link?.port;
-    if (port === undefined) return; // nobody to ask for: done when it comes back
+    if (port === undefined) return; // offline: checked on reconnect
     this.#askWithEach(port);
     const ended: string[] = [];
     for (const some of stepsThrough(session)) {
@@ -130,7 +131,7 @@ export class SubscriptionRecheck {
     }
     this.#finish(session, port, ended);
     this.#askNoLonger(port);
-    onRoom(session); // a share group may have kept messages from it
+    onRoom(session); // a share group may have withheld messages
   }
 
   #withdraw(session: Session, port: SessionPort, topicFilters: readonly string[]): readonly string[] {
@@ -144,9 +145,9 @@ export class SubscriptionRecheck {
     const { clientId: client, username: user } = port;
     for (const topic of ended.slice(0, EVENTS_MAX))
       events.add('refused', { client, user, topic, action: 'subscribe', reason: WITHDRAWN });
-    // A crash before it is kept brings them back, to be asked for again.
+    // After a crash before this write, the subscriptions are restored and checked again.
     if (ended.length > 0 && session.lifetime === 'durable') void session.note(logger, 'subscriptions');
-    // The session keeps its queue, and the client receives none of it until the authorizer answers.
+    // The session keeps its queue, but nothing is delivered until the authorizer responds.
     if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'the authorizer threw while it checked a subscription');
     return ended;
   }
@@ -154,14 +155,14 @@ export class SubscriptionRecheck {
   #finish(session: Session, port: SessionPort, ended: readonly string[]): void {
     const { rights } = this.#deps;
     if (session.link?.port !== port) return;
-    // This runs also when no subscription has ended: messages of filters that the client has unsubscribed from may
-    // still wait for it.
+    // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
+    // unsubscribed from.
     const wasOnlyInEnded = matcherOfEnded(ended, session);
     session.delivery.revoke((topicName) => rights.mayRead(port, topicName) === 'allow' && !wasOnlyInEnded(topicName));
   }
 }
 
-/** The filters of its subscriptions, some at a time. Those that come meanwhile are granted under the new rights. */
+/** Yields the session's filters in batches. Subscriptions added meanwhile are authorized under the new permissions. */
 function* stepsThrough({ subscriptions }: Session): Generator<readonly string[]> {
   const filters = [...subscriptions.keys()];
   for (let from = 0; from < filters.length; from += STEP_SUBSCRIPTIONS)
@@ -169,8 +170,8 @@ function* stepsThrough({ subscriptions }: Session): Generator<readonly string[]>
 }
 
 /**
- * Tells of a topic whether subscriptions that have ended match it, and none that is held. Many messages may wait, so
- * the filters are sorted once, and only when one does.
+ * Returns a predicate for topics that match a revoked subscription and no remaining one. Many messages may be queued,
+ * so the filter trie is built once, on first use.
  */
 function matcherOfEnded(ended: readonly string[], { subscriptions }: Session): (topicName: string) => boolean {
   let filters: TopicTrie<'ended' | 'held'> | undefined;

@@ -1,8 +1,8 @@
-// SUBSCRIBE and UNSUBSCRIBE: what is asked, what is granted, what is kept.
+// Handles SUBSCRIBE and UNSUBSCRIBE: validates, grants and persists subscriptions.
 //
-// A subscription of a durable session is durable before SUBACK says so. It takes effect at once, so that a client which
-// publishes behind its SUBSCRIBE gets its own message. Retained messages follow SUBACK, and show what was published
-// before the SUBSCRIBE.
+// A persistent session's subscription is stored before SUBACK is sent. It takes effect immediately, so that a client
+// that publishes right after its SUBSCRIBE receives its own message. Retained messages follow SUBACK and reflect
+// everything published before the SUBSCRIBE.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -49,33 +49,33 @@ export interface SubscriptionsDeps {
   readonly retained: RetainedStore;
   readonly retainedReader: RetainedReader;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
-  /** The ends of the message shards that the session has not read to: what a new subscription begins at. */
+  /** Returns the start offsets of a new subscription: the log ends of the message shards in which the session lags. */
   readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
   readonly shareGroups: Pick<GroupsOfCluster, 'came' | 'joined' | 'left'>;
   readonly replays: ReplaySubscriptions;
-  /** Tells other brokers which filters are wanted here. */
+  /** Announces this broker's filters to its peers. */
   readonly told: ToldFilters;
   readonly changed: ChangedSubscriptions;
-  /** Exclusive filters that clients of other brokers may have. */
+  /** The cluster-wide ownership of exclusive filters. */
   readonly exclusive: ExclusiveFilters;
   readonly onGranting: (port: SessionPort) => void;
 }
 
 interface Refused {
   readonly reasonCode: ReasonCode;
-  /** The reason in words, for people. */
+  /** A human-readable reason. */
   readonly why: string;
 }
 
 interface Granted extends HeldSubscription {
   readonly kept: Promise<void>;
-  /** The client's former subscription to this filter. */
+  /** The client's previous subscription to this filter. */
   readonly before: HeldSubscription | undefined;
   /** Whether retained messages are sent for the subscription. */
   readonly retained: 'begin' | 'none';
 }
 
-/** Parts of a subscription's record that do not come from the client. */
+/** The inputs to a subscription record that do not come from the client. */
 interface Asked {
   readonly target: SubscriptionTarget;
   readonly known: SubscriptionRecord | undefined;
@@ -86,24 +86,24 @@ interface Asked {
 interface Enforced {
   readonly target: SubscriptionTarget;
   readonly record: SubscriptionRecord;
-  /** Whether a replay begins at its start, or goes on where it is. */
+  /** Whether a replay restarts or resumes from its cursor. */
   readonly replay: 'anew' | 'resume';
 }
 
-/** Subscriptions that each session may have whatever the others hold. */
+/** Subscriptions that each session may have regardless of the node-wide limit. */
 const OWN_SUBSCRIPTIONS = 1000;
 assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'a session may have more than its own');
 
 const LATEST = { kind: 'latest' } as const;
 
-/** Serves SUBSCRIBE and UNSUBSCRIBE of all sessions of one broker. */
+/** Handles SUBSCRIBE and UNSUBSCRIBE for all sessions of one broker. */
 export class Subscriptions {
   readonly #deps: SubscriptionsDeps;
-  /** Subscriptions of those that have more than OWN_SUBSCRIPTIONS, beyond these. */
+  /** Number of subscriptions above OWN_SUBSCRIPTIONS, summed over all sessions. */
   #beyondOwn = 0;
-  /** By exclusive filter, the session on this node that holds it. */
+  /** The local session that holds each exclusive filter. */
   readonly #exclusive = new Map<string, Session>();
-  /** Subscriptions that could not be kept, and what the client had before them: a newer one may go back to them. */
+  /** Maps each subscription that could not be stored to its predecessor, so that a later rollback skips it. */
   readonly #notKept = new WeakMap<SubscriptionRecord, HeldSubscription | undefined>();
 
   constructor(deps: SubscriptionsDeps) {
@@ -130,7 +130,7 @@ export class Subscriptions {
       if (reasonCodes.some(isFailure)) this.#reportUnasked(session, packet, reasonCodes);
     } else if (link.port.version === 3) {
       if (kept) answerOld(link, packet, reasonCodes);
-      else link.port.disconnect(ReasonCode.unspecifiedError); // it has no code for that, and asks again
+      else link.port.disconnect(ReasonCode.unspecifiedError); // MQTT 3.1 has no failure code
     } else {
       const properties = reasonString === undefined ? undefined : { reasonString };
       const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, link.profile);
@@ -140,7 +140,7 @@ export class Subscriptions {
     if (kept) await this.#begin(link, granted);
   }
 
-  /** Puts in force what is not refused. The codes are those of the filters, in their order. [MQTT-3.8.4-6] */
+  /** Activates all subscriptions that are not rejected. Returns one code per filter, in order. [MQTT-3.8.4-6] */
   #grantAll(
     session: Session,
     { packetId, subscriptions, properties }: SubscribePacket,
@@ -167,7 +167,7 @@ export class Subscriptions {
     return { codes, granted, reasonString };
   }
 
-  /** SUBACK is on its way: what waited for the new subscriptions follows. */
+  /** Starts replays, shared deliveries and retained messages once SUBACK is queued. */
   async #begin(link: LinkToClient, granted: readonly Granted[]): Promise<void> {
     const { session } = link;
     for (const { record } of granted) {
@@ -185,13 +185,13 @@ export class Subscriptions {
     const reasonCodes: ReasonCode[] = packet.topicFilters.map((topicFilter) =>
       this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
     );
-    // A crash before this is kept brings the subscription back, and UNSUBACK was not seen: the client asks again. What
-    // it asked for before and could not be kept is kept with this.
+    // A crash before this write restores the subscription, but the client has no UNSUBACK and retries. The write
+    // includes earlier changes that could not be stored.
     const kept = (await this.#keep(session, 'the end of a subscription')) === 'kept';
     const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
     if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
     if (!kept && link.port.version !== 5) {
-      link.port.disconnect(ReasonCode.unspecifiedError); // UNSUBACK has no code for that
+      link.port.disconnect(ReasonCode.unspecifiedError); // no failure code in MQTT 3
       return;
     }
     if (packet.packetId !== NO_PACKET) answerUnsubscribe(link, packet, codes);
@@ -199,8 +199,8 @@ export class Subscriptions {
   }
 
   /**
-   * Puts the subscriptions of a session that was read from storage in force. Returns the numbers of those that cannot
-   * be. Errors: StorageError.
+   * Activates the subscriptions of a stored session. Returns the numbers of those that are no longer valid. Errors:
+   * StorageError.
    */
   async restore(session: Session, subscriptions: readonly SubscriptionRecord[]): Promise<readonly number[]> {
     assert(session.subscriptionCount === 0, 'the subscriptions of a session come back once');
@@ -226,12 +226,12 @@ export class Subscriptions {
       }
       enforced.push(this.#enforce(session, { target, record: subscription, replay: 'resume' }));
     }
-    // callers rely on all filters having been told, so all are awaited
+    // Wait for all of them, because callers rely on every filter having been announced.
     for (const outcome of await Promise.allSettled(enforced)) if (outcome.status === 'rejected') throw outcome.reason;
     return dropped;
   }
 
-  /** Ends the subscriptions here. They go on at another broker, with the session. */
+  /** Removes the subscriptions locally, because the session has moved to a peer. */
   release(session: Session, others: KnowledgeOfMove): void {
     const { replays, told, clock } = this.#deps;
     replays.release(session);
@@ -242,14 +242,14 @@ export class Subscriptions {
     void this.withdrawAll(session, 'elsewhere');
   }
 
-  /** Whether other brokers have to be asked before subscribe(): takeExclusive(). */
+  /** Returns whether takeExclusive() must be called before subscribe(). */
   needsOthers({ subscriptions }: SubscribePacket): boolean {
     return subscriptions.some(({ topicFilter }) => isExclusive(topicFilter));
   }
 
   /**
-   * Takes the exclusive filters of the packet for the session, before it subscribes to them. Returns what subscribe()
-   * is to refuse. Those it did not subscribe to are given back in leaveUnused(). Never rejects.
+   * Acquires the packet's exclusive filters for the session. Returns the rejections to pass to subscribe().
+   * leaveUnused() releases the filters that were not subscribed to. Never rejects.
    */
   async takeExclusive(
     session: Session,
@@ -261,7 +261,7 @@ export class Subscriptions {
       subscriptions.map(async (one, i) => {
         const filter = this.#exclusiveOf(one);
         if (refusals[i] !== undefined || filter === undefined) return refusals[i];
-        if (this.#isAnothers(filter, session)) return undefined; // refused with the others
+        if (this.#isAnothers(filter, session)) return undefined; // subscribe() rejects it
         try {
           return (await exclusive.take(filter, session)) === 'refused' ? ReasonCode.quotaExceeded : undefined;
         } catch (error) {
@@ -273,7 +273,7 @@ export class Subscriptions {
     );
   }
 
-  /** Exclusive filters of the packet that the session does not have after all. */
+  /** Releases the packet's exclusive filters that the session did not subscribe to. */
   leaveUnused(session: Session, { subscriptions }: SubscribePacket): void {
     for (const one of subscriptions) {
       const filter = this.#exclusiveOf(one);
@@ -281,7 +281,7 @@ export class Subscriptions {
     }
   }
 
-  /** Whether another client of this node has the exclusive filter. */
+  /** Returns whether another local client holds the exclusive filter. */
   #isAnothers(filter: string, session: Session): boolean {
     return (this.#exclusive.get(filter) ?? session) !== session;
   }
@@ -292,8 +292,8 @@ export class Subscriptions {
   }
 
   /**
-   * The record of a session from elsewhere names this broker now, and so do its exclusive filters. Not before: a broker
-   * that was slower would take them from the one that has the session.
+   * Moves a received session's exclusive filters to this broker. Must be called only once the record names this broker,
+   * or a broker that lost the race would take them from the session's owner.
    */
   takeExclusiveAgain(session: Session): void {
     for (const { record, target } of session.subscriptions.values())
@@ -301,8 +301,8 @@ export class Subscriptions {
   }
 
   /**
-   * Takes an exclusive filter again after a cut between the brokers. Where another client was faster, the subscription
-   * ends.
+   * Reacquires an exclusive filter, for example after a network partition. Ends the subscription if another client
+   * acquired it first.
    */
   async #takeAgain(session: Session, topicFilter: string, filter: string): Promise<void> {
     const { exclusive, logger } = this.#deps;
@@ -319,15 +319,15 @@ export class Subscriptions {
     await session.note(logger, 'subscriptions');
   }
 
-  /** Ends all subscriptions of a session that ends. Few have ended when it returns; very many end in portions. */
+  /** Removes all subscriptions of an ending session: synchronously if there are few, otherwise in batches. */
   async withdrawAll(session: Session, goesOn: 'nowhere' | 'elsewhere' = 'nowhere'): Promise<void> {
     const filters = session.subscriptions.keys();
     await inPortions(this.#deps.clock, filters, (topicFilter) => this.#withdraw(session, topicFilter, goesOn));
   }
 
   /**
-   * Ends those of the subscriptions that `matches`, and their retained messages, without the client having asked.
-   * Returns their filters; the caller has the change kept.
+   * Revokes the subscriptions that satisfy `matches`, and stops their retained messages. Returns their filters. The
+   * caller must persist the change.
    */
   withdrawWhere(
     session: Session,
@@ -348,7 +348,7 @@ export class Subscriptions {
     return withdrawn;
   }
 
-  /** Puts one in force, unless it is refused. */
+  /** Activates one subscription, unless it is rejected. */
   #grant(session: Session, request: IdentifiedRequest, ends: ReadonlyMap<number, number>): Granted | Refused {
     const { topicFilter, retainHandling } = request;
     const target = this.#parse(topicFilter);
@@ -364,7 +364,7 @@ export class Subscriptions {
     const record = this.#recordOf(session, request, { target, known: before?.record, ends, hasRetained });
     const replay = retainHandling === 0 || before === undefined ? 'anew' : 'resume';
     const kept = this.#enforce(session, { target, record, replay });
-    kept.catch(() => {}); // reported by keep()
+    kept.catch(() => {}); // reported by #keep()
     return { kept, before, record, target, retained: hasRetained ? 'begin' : 'none' };
   }
 
@@ -383,7 +383,7 @@ export class Subscriptions {
     return undefined;
   }
 
-  /** A shared subscription gets no retained messages (MQTT5 §4.8.2), and a replay has them in its stream. */
+  /** Shared subscriptions get no retained messages (MQTT5 §4.8.2), and a replay reads them from its stream. */
   #getsRetained(
     { kind }: SubscriptionTarget,
     { retainHandling, isNew }: Pick<SubscriptionRequest, 'retainHandling'> & { readonly isNew: boolean },
@@ -392,7 +392,10 @@ export class Subscriptions {
     return isWanted && kind !== 'shared' && kind !== 'replay';
   }
 
-  /** `known`: the client's former subscription to this filter; `ends`: where a new subscription begins. */
+  /**
+   * Builds the subscription record. `known` is the previous subscription to this filter, and `ends` are the start
+   * offsets of a new one.
+   */
   #recordOf(
     session: Session,
     { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, qos: asked }: IdentifiedRequest,
@@ -401,10 +404,10 @@ export class Subscriptions {
     const { options, retained: store, replays } = this.#deps;
     const isPinned = target.kind === 'replay' && isBridge(session.clientId);
     const qos = lowerQoS(asked, options.maximumQoS);
-    // or what it got until now lies before its place
+    // An upgrade from QoS 0 needs new start offsets, which exclude the messages already delivered.
     const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
     const isOwed = hasRetained && qos > 0 && session.lifetime === 'durable' && store.mayMatch(target.filter);
-    // All fields by name: an object that is made by spreading another one takes half as much memory again.
+    // List every field, because an object created by spreading takes 50% more memory.
     return {
       number: known === undefined ? session.freeNumber() : known.number,
       topicFilter,
@@ -421,8 +424,8 @@ export class Subscriptions {
   }
 
   /**
-   * The places from which a raised subscription reads what other brokers store; undefined for a new subscription, and
-   * for one that reads nothing.
+   * Returns the offsets from which a subscription upgraded from QoS 0 reads the messages stored by peers. Returns
+   * undefined for a new subscription, or one that does not read the log.
    */
   #sinceRaised(
     session: Session,
@@ -433,7 +436,10 @@ export class Subscriptions {
     return this.#deps.changed.sinceRaised(session, known, filter);
   }
 
-  /** Whether the session may have no more subscriptions. A session with few is not refused because others have many. */
+  /**
+   * Returns whether the session has reached a subscription limit. The node-wide limit does not affect sessions with few
+   * subscriptions.
+   */
   #isFull({ clientId, subscriptionCount: held }: Session): boolean {
     const { subscriptionsMax, subscriptionsNodeMax } = this.#deps.options;
     if (held >= subscriptionsMax) {
@@ -445,7 +451,7 @@ export class Subscriptions {
     return true;
   }
 
-  /** Logs refused automatic subscriptions: the client did not ask for them, so it does not get their reason codes. */
+  /** Logs rejected automatic subscriptions, because the client receives no SUBACK for them. */
   #reportUnasked({ clientId }: Session, { subscriptions }: SubscribePacket, codes: readonly ReasonCode[]): void {
     const refused = subscriptions.flatMap(({ topicFilter }, i) => {
       const code = codes[i] ?? 0;
@@ -459,7 +465,7 @@ export class Subscriptions {
     return parseTopicFilter(topicFilter, { bytesMax, levelsMax });
   }
 
-  /** Takes effect at once; resolves when what it needs besides the session's record is kept. */
+  /** Activates a subscription immediately. Resolves when its state outside the session record is stored. */
   async #enforce(session: Session, { target, record, replay }: Enforced): Promise<void> {
     assert(session.state === 'open', 'a session that has ended subscribes to nothing');
     const before = heldLike(session, record.topicFilter, target);
@@ -470,7 +476,7 @@ export class Subscriptions {
     const { qos, noLocal, retainAsPublished, identifier: subscriptionIdentifier, since, earlier } = record;
     const subscription = { session, qos, noLocal, retainAsPublished, subscriptionIdentifier, since, earlier };
     if (target.kind === 'replay') {
-      // A client that asks for no retained messages with Retain Handling gets no history either.
+      // A client that declines retained messages with Retain Handling gets no history either.
       const start = record.retainHandling === 2 ? { ...target.start, ...LATEST } : target.start;
       return this.#deps.replays.begin(session, { record, filter: target.filter, start }, replay);
     }
@@ -481,7 +487,7 @@ export class Subscriptions {
     if (before !== undefined && kindBefore !== undefined) changed.replaced(session, before, { kind: kindBefore, qos });
     const kind = this.#kindOf(session, { target, record });
     const isKnown = told.hold(target.filter, kind);
-    // behind the new one: never is none known
+    // Release the old filter after announcing the new one, so that peers never see a gap.
     if (kindBefore === 'live' && kind === 'kept') changed.releaseLive(target.filter);
     else if (kindBefore !== undefined) told.release(target.filter, kindBefore);
     if (target.kind === 'shared') await shareGroups.came(target, subscription, replay === 'resume' ? 'known' : 'new');
@@ -489,8 +495,8 @@ export class Subscriptions {
   }
 
   /**
-   * Ends an older subscription to this filter with or without `$exclusive/`: the newer one takes its place.
-   * [MQTT-3.8.4-3] Messages of other brokers go on as where the filter is written alike.
+   * Removes the older subscription to this filter, with or without `$exclusive/`, because the newer one replaces it.
+   * [MQTT-3.8.4-3] Messages from peers continue as for an ordinary resubscribe.
    */
   #dropOtherForm(session: Session, { record, target }: HeldSubscription): void {
     session.drop(record.topicFilter);
@@ -505,7 +511,7 @@ export class Subscriptions {
     else void this.#deps.exclusive.giveBack(filter, session);
   }
 
-  /** `elsewhere`: another broker has the session, or another client what it had to itself. */
+  /** `elsewhere` means that a peer owns the session, or that another client holds the exclusive filter. */
   #withdraw(session: Session, topicFilter: string, goesOn: 'nowhere' | 'elsewhere' = 'nowhere'): boolean {
     const held = session.subscriptions.get(topicFilter);
     if (held === undefined) return false;
@@ -531,8 +537,8 @@ export class Subscriptions {
   }
 
   /**
-   * Goes back to the client's former subscription, as its record says, because the new one could not be kept. If the
-   * subscription has ended since, or a newer one has taken its place, that stays as it is.
+   * Rolls back to the previous subscription because the new one could not be stored. Does nothing if the new one has
+   * since been removed or replaced.
    */
   async #takeBack(session: Session, { record: taken, before: replaced }: Granted): Promise<void> {
     let before = replaced;
@@ -552,7 +558,7 @@ export class Subscriptions {
       if (target.kind === 'exclusive') void this.#takeAgain(session, record.topicFilter, target.filter);
       await inTime(this.#deps.clock, [enforced]);
       const held = session.subscriptions.get(record.topicFilter);
-      // their reading may have ended with it
+      // The replacement may have stopped the retained messages.
       if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
     } catch (error) {
       this.#deps.logger.error(
@@ -562,7 +568,7 @@ export class Subscriptions {
     }
   }
 
-  /** How messages of other brokers reach the subscription. */
+  /** Returns how messages from peers reach the subscription. */
   #kindOf(session: Session, { target, record: { qos } }: HeldSubscription): FilterKind {
     if (target.kind === 'shared') return 'shared';
     const isRead = qos > 0 || this.#deps.changed.isLowered(session, target.filter);
