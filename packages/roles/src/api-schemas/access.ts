@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { atMs, missing, Role } from './fields.js';
 
-/** A name in the metadata. Its form is checked where it is kept. */
+/** A name in the metadata. The store validates its format. */
 const name = z.string().min(1).max(1024);
 
 export const User = z.object({
@@ -15,7 +15,7 @@ export type User = z.infer<typeof User>;
 export const Users = z.object({ items: z.array(User).describe('By name.') });
 export type Users = z.infer<typeof Users>;
 
-/** `POST /users`: adds a user, or changes one. */
+/** `POST /users`: adds or updates a user. */
 export const SetUser = z.strictObject({
   name,
   password: z.string().min(1).max(1024).optional().describe('Needed for a new user. Without it the password stays.'),
@@ -53,11 +53,11 @@ export const Rules = z.object({
 });
 export type Rules = z.infer<typeof Rules>;
 
-/** `POST /rules`: adds a rule set, or replaces the one of that name. */
+/** `POST /rules`: adds or replaces the named rule set. */
 export const SetRules = z.strictObject({ name, rules: z.array(z.string().max(65_535)).max(10_000) });
 export type SetRules = z.infer<typeof SetRules>;
 
-/** `POST /rules/try`: as `POST /rules`, and nothing is changed. No rules: as `DELETE /rules`. */
+/** `POST /rules/try`: a dry run of `POST /rules`, or of `DELETE /rules` if no rules are given. */
 export const TriedRules = z.object({
   say: z.string().describe('How many rights clients would lose and gain, in a sentence.'),
   items: z
@@ -98,7 +98,7 @@ export type Bans = z.infer<typeof Bans>;
 /** A hundred years. */
 const YEARS_MS_MAX = 100 * 365 * 86_400_000;
 
-/** `POST /bans`: bans a client, which is disconnected at once. */
+/** `POST /bans`: adds a ban and disconnects the matching clients immediately. */
 export const AddBan = z.strictObject({
   kind: BanKind,
   value: name,
@@ -125,6 +125,6 @@ export type Change = z.infer<typeof Change>;
 export const Changes = z.object({ items: z.array(Change).describe('The newest first, 200 at most.') });
 export type Changes = z.infer<typeof Changes>;
 
-/** The answer of each route that changes something. */
+/** The response of every mutating route. */
 export const Done = z.object({ say: z.string().describe('What was done, in a sentence.'), warnings });
 export type Done = z.infer<typeof Done>;

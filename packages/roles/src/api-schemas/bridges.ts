@@ -33,7 +33,7 @@ export const OrphanedQueue = z.object({
 });
 export type OrphanedQueue = z.infer<typeof OrphanedQueue>;
 
-/** By name. */
+/** Sorted by name. */
 export const Bridges = z.object({
   items: z.array(BridgeRow),
   orphaned: z

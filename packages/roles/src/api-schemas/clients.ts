@@ -5,8 +5,11 @@ import { ApiEvent } from './events.js';
 import { atMs, missing, next, PAGE, Payload, qos } from './fields.js';
 
 /**
- * `now`: connected. `away`: not connected, and its session lives. `slow`: connected, and messages wait for it.
- * `losing`: connected, and messages for it are dropped.
+ * Client states:
+ *   - `now`: connected.
+ *   - `away`: offline, with a session.
+ *   - `slow`: connected, with queued messages.
+ *   - `losing`: connected, and its messages are being dropped.
  */
 export const ClientState = z.enum(['now', 'away', 'slow', 'losing']);
 export type ClientState = z.infer<typeof ClientState>;
@@ -46,7 +49,7 @@ export type Clients = z.infer<typeof Clients>;
 export const ClientQuery = z.strictObject({ id: z.string().describe('The client id.') });
 export type ClientQuery = z.input<typeof ClientQuery>;
 
-/** 404 with the code NO_CLIENT: it is not connected and has no session. */
+/** The route returns 404 NO_CLIENT if the client is not connected and has no session. */
 export const Client = ClientRow.extend({
   keepAliveS: z.number().optional().describe('What it promised at CONNECT, in seconds. 0: nothing.'),
   sessionEndsS: z
@@ -71,7 +74,7 @@ export const Client = ClientRow.extend({
 });
 export type Client = z.infer<typeof Client>;
 
-/** `DELETE /client`: disconnects it. */
+/** `DELETE /client`: disconnects a client. */
 export const EndClientQuery = z.strictObject({
   id: z.string().describe('The client id.'),
   session: z.stringbool().default(false).describe('Ends its session too: what waits for it is gone.'),

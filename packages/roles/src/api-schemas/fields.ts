@@ -1,9 +1,9 @@
-// Fields that several routes below /api/v1 have. All files of this folder describe the API and do nothing: the server
-// checks requests with these schemas, and the pages of apps/dashboard import the types.
+// Fields shared by several routes under /api/v1. This directory only describes the API: the server validates requests
+// with these schemas, and apps/dashboard imports the types.
 
 import * as z from 'zod';
 
-/** Each role may do what the roles before it may. */
+/** Each role includes the permissions of the roles before it. */
 export const Role = z.enum(['view', 'read', 'operate', 'admin']);
 export type Role = z.infer<typeof Role>;
 
@@ -17,10 +17,9 @@ export const missing = z
   .array(MissingNode)
   .describe('Nodes whose part is not in this answer. Empty when all nodes have answered.');
 
-/** Milliseconds since 1970, by the clock of the node that noted it. */
+/** Milliseconds since 1970, by the clock of the recording node. */
 export const atMs = z.number();
 
-/** The payload of a message. */
 export const Payload = z.object({
   bytes: z.number().describe('How long the whole payload is.'),
   text: z.string().optional().describe('The payload, where its bytes are UTF-8. Text, never HTML.'),
@@ -35,7 +34,7 @@ export const ToDo = z.object({
 });
 export type ToDo = z.infer<typeof ToDo>;
 
-/** A topic, or a filter. `#` is the last level, and `+` is a whole one. */
+/** A topic or topic filter. `#` must be the last level, and `+` must be an entire level. */
 export const topicFilter = z
   .string()
   .min(1)
@@ -44,7 +43,7 @@ export const topicFilter = z
 
 export const qos = z.union([z.literal(0), z.literal(1), z.literal(2)]);
 
-/** `limit` of a list, and the name behind which it goes on: lists have no page numbers. */
+/** Cursor-based pagination: the page size, and the name after which the list continues. */
 export const PAGE = {
   limit: z.coerce.number().int().min(1).max(1000).default(100).describe('How many items to answer with at most.'),
   after: z.string().optional().describe('`next` of the answer before: the list goes on behind this item.'),
@@ -52,7 +51,7 @@ export const PAGE = {
 
 export const next = z.string().optional().describe('There are more items: ask again with `after` set to this.');
 
-/** The body of each answer whose status is 400 or more; its type is `application/problem+json`. */
+/** The body of every response with status 400 or above, sent as `application/problem+json`. */
 export const ApiError = z.object({
   status: z.number().describe('The HTTP status once more.'),
   title: z.string().describe('The kind of error, in a few words. Equal for all errors with this `code`.'),

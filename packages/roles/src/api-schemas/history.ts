@@ -1,5 +1,5 @@
-// GET /history: numbers from before the page was opened. They come from the stream that keeps the topic. Without a
-// stream the nodes remember a day of the numbers that were asked for last.
+// GET /history: past numeric values of a topic, read from the stream that stores it. Without a stream, the nodes keep
+// one day of the most recently requested values in memory.
 
 import * as z from 'zod';
 import { atMs } from './fields.js';

@@ -1,4 +1,4 @@
-// The HTTP API below /api/v1. Nothing here imports from Node, so that the pages of apps/dashboard can import it.
+// The schemas of the HTTP API under /api/v1. They import no Node.js modules, so that apps/dashboard can use them.
 
 export {
   AddBan,

@@ -1,6 +1,5 @@
-// GET /live: server-sent events, as `new EventSource('/api/v1/live?of=overview')` reads them. One stream serves a
-// whole tab: a page that wants something else closes it and opens another one. Each event has a name, and JSON
-// as its data.
+// GET /live: server-sent events, as read by `new EventSource('/api/v1/live?of=overview')`. A browser tab uses one
+// stream, and reopens it to request other parts. Each event has a name and JSON data.
 
 import * as z from 'zod';
 import { ApiEvent } from './events.js';
@@ -37,18 +36,18 @@ export const LiveQuery = z.strictObject({
 });
 export type LiveQuery = z.input<typeof LiveQuery>;
 
-/** `POST /live/pong`: the reader of a stream is still there. */
+/** `POST /live/pong`: confirms that the reader of a stream is alive. */
 export const LivePong = z.strictObject({ id: z.string().max(64).describe('As in the event `ping`.') });
 
-/** The data of each event, by its name. */
+/** The data of each event, by event name. */
 export const LiveEvents = {
   /** Sent once a second. */
   overview: OverviewNow,
-  /** Events as they happen: new ones, and those that grew, which keep their id. The first has the 50 newest. */
+  /** New and updated events; an updated event keeps its id. The first batch has the 50 newest events. */
   events: z.object({ items: z.array(ApiEvent) }),
   /**
-   * Four times a second at most: rows that are new or have changed, 250 at a time. At first these are all rows of the
-   * open branches: 1,000 of each, and 2,000 together.
+   * New or changed rows, at most four times a second and 250 at a time. The initial rows are those of the open
+   * branches, up to 1,000 per branch and 2,000 in total.
    */
   topics: z.object({
     items: z.array(TopicRow).describe('Each takes the place of the row with this `path`.'),
@@ -58,22 +57,22 @@ export const LiveEvents = {
       .describe('By branch, how many rows it has beyond those sent. `""`: the first level.'),
     seen: Seen,
   }),
-  /** Four times a second at most, when the topic has changed. */
+  /** Sent when the topic changes, at most four times a second. */
   topic: Topic,
-  /** Each message of the topic, 100 a second of each node at most. The first event says that the nodes listen. */
+  /** The topic's messages, up to 100 per second and node. The first event confirms that the nodes are listening. */
   messages: z.object({
     items: z.array(TopicMessage).describe('The oldest first.'),
     more: z.number().describe('Messages that came between these and were not sent.'),
   }),
   /** Sent once a second. */
   flow: Flow,
-  /** Four times a second at most: entries that are new. The first has those that are there. */
+  /** New entries, at most four times a second. The first event has the existing entries. */
   trace: z.object({ items: z.array(TraceEntry).describe('The oldest first.') }),
-  /** A part could not be told now, and is tried again; or it is not told at all, see `of`. */
+  /** A part failed and will be retried, or was rejected (see `of`). */
   trouble: ApiError,
-  /** Sent while a limit on streams is reached: answer with `POST /live/pong`, or the stream is closed after 15 s. */
+  /** Sent while a stream limit is reached. Reply with `POST /live/pong`, or the stream is closed after 15 s. */
   ping: LivePong,
-  /** The server ends the stream for good, for example after a logout: do not open it again before a login. */
+  /** The server has ended the stream, for example after a logout. Do not reopen it before the next login. */
   end: z.object({ say: z.string() }),
 };
 export type LiveEvents = { readonly [Name in keyof typeof LiveEvents]: z.infer<(typeof LiveEvents)[Name]> };

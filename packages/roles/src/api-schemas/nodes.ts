@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 
-/** `POST /broker`: which of the nodes takes clients. */
+/** `POST /broker`: drains a node or returns it to service. */
 export const BrokerOrder = z.strictObject({
   node: z.number().int().describe('The id of the node.'),
   does: z
@@ -18,14 +18,14 @@ export const Setting = z.object({
 });
 export type Setting = z.infer<typeof Setting>;
 
-/** The settings of the node that was asked. */
+/** The settings of the node that received the request. */
 export const Settings = z.object({
   node: z.number(),
   items: z.array(Setting).describe('What was given. All other settings have their defaults.'),
 });
 export type Settings = z.infer<typeof Settings>;
 
-/** `POST /reload`: the node that was asked reads its configuration again. */
+/** `POST /reload`: the node that receives the request reloads its configuration. */
 export const Reloaded = z.object({
   applied: z.array(z.string()).describe('Settings that have changed and are in force.'),
   waiting: z.array(z.string()).describe('Settings that have changed and wait for a restart.'),

@@ -16,7 +16,7 @@ export const Problem = z.object({
 });
 export type Problem = z.infer<typeof Problem>;
 
-/** Sums over all nodes that answered. `null`: the number is not known. */
+/** Totals over all responding nodes. `null` means unknown. */
 export const Figures = z.object({
   clients: z.number().nullable().describe('Clients that are connected.'),
   in: z.number().nullable().describe('Messages that clients publish, a second.'),
@@ -41,7 +41,7 @@ export const NodeRow = z.object({
 });
 export type NodeRow = z.infer<typeof NodeRow>;
 
-/** The numbers that change: the live stream sends them once a second. */
+/** The current values. The live stream sends them once a second. */
 export const OverviewNow = z.object({
   atMs: atMs.describe('When these numbers were true.'),
   problems: z.array(Problem).describe('The gravest first. Empty when all is well.'),

@@ -1,9 +1,9 @@
-// POST /publish, for the role operate.
+// POST /publish. Requires the operate role.
 
 import * as z from 'zod';
 import { missing, qos } from './fields.js';
 
-/** Either alphabet, with or without padding, and wrapped in lines as the `base64` command does. */
+/** Accepts both alphabets, optional padding, and the line breaks that the `base64` command writes. */
 function isBase64(text: string): boolean {
   const [, digits] = /^([\w+/-]*)={0,2}$/.exec(text.replace(/[\r\n]/g, '')) ?? [];
   return digits !== undefined && digits.length % 4 !== 1;
@@ -32,7 +32,7 @@ export const PublishRequest = z.strictObject({
 });
 export type PublishRequest = z.input<typeof PublishRequest>;
 
-/** `got`: it was sent to the client. `will`: it waits for the client. `not`: the client does not get it. */
+/** `got`: sent to the client. `will`: queued for the client. `not`: not delivered. */
 export const Outcome = z.enum(['got', 'will', 'not']);
 export type Outcome = z.infer<typeof Outcome>;
 

@@ -8,7 +8,6 @@ const filter = topicFilter.default('#').describe('A topic, or a filter with + or
 export const RetainedQuery = z.strictObject({ filter, ...PAGE });
 export type RetainedQuery = z.input<typeof RetainedQuery>;
 
-/** A retained message, which the broker keeps for later subscribers. */
 export const RetainedRow = z.object({
   topic: z.string(),
   atMs: atMs.describe('When it was published.'),
@@ -30,7 +29,7 @@ export const RetainedList = z.object({
 });
 export type RetainedList = z.infer<typeof RetainedList>;
 
-/** `DELETE /retained`: removes all that match. */
+/** `DELETE /retained`: deletes all matching messages. */
 export const RemoveRetainedQuery = z.strictObject({
   filter: filter.unwrap(),
   confirm: z.coerce.number().int().min(0).describe('`total` of the list that was shown: only then they are removed.'),

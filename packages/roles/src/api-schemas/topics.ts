@@ -1,7 +1,7 @@
 // GET /topics, GET /topic, GET /flow, and the events `topics`, `topic`, `messages` and `flow` of the live stream.
 //
-// The nodes begin to count when somebody asks for one of these, and end a minute after the last one has gone. So the
-// first answer has retained messages only, and topics come with their next message.
+// The nodes start counting at the first such request, and stop a minute after the last. So the first response has only
+// retained messages, and other topics appear with their next message.
 
 import * as z from 'zod';
 import { ClientState } from './clients.js';
@@ -22,7 +22,7 @@ export const TopicsQuery = z.strictObject({
 });
 export type TopicsQuery = z.input<typeof TopicsQuery>;
 
-/** A topic, or a branch of the tree; it can be both. */
+/** A node of the topic tree: a topic, a branch, or both. */
 export const TopicRow = z.object({
   path: z.string().describe('The whole name, such as `garden/north/temperature`.'),
   rate: z.number().describe('Messages a second, of all topics at and below this name.'),
@@ -40,7 +40,7 @@ export const TopicRow = z.object({
 });
 export type TopicRow = z.infer<typeof TopicRow>;
 
-/** How much of all that is published the nodes look at. */
+/** How much of the published traffic the nodes sample. */
 export const Seen = z.object({
   rate: z.number().describe('Messages a second that clients publish.'),
   oneOf: z.number().describe('1: each message is looked at. 8: one of eight.'),
@@ -67,7 +67,7 @@ export const TopicMessage = z.object({
 });
 export type TopicMessage = z.infer<typeof TopicMessage>;
 
-/** For the role read. A topic without messages since the nodes count has neither `last` nor `retained`. */
+/** Requires the read role. A topic without messages since counting started has neither `last` nor `retained`. */
 export const Topic = z.object({
   name: z.string(),
   rate: z.number().describe('Messages a second.'),
@@ -84,8 +84,8 @@ export const FlowQuery = z.strictObject({
 export type FlowQuery = z.input<typeof FlowQuery>;
 
 /**
- * The flow picture: publishers on the left, topics in the middle, receivers on the right. For `#` the topics are the
- * busiest first levels, otherwise there is one: the branch or topic that was asked for.
+ * The flow diagram: publishers on the left, topics in the middle, receivers on the right. For `#` the topics are the
+ * busiest first levels. Otherwise the only topic is the requested branch or topic.
  */
 export const Flow = z.object({
   filter: z.string(),

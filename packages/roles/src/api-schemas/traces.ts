@@ -1,4 +1,4 @@
-// GET, POST and DELETE of /traces, GET /trace. For the role operate.
+// GET, POST and DELETE /traces, and GET /trace. They require the operate role.
 
 import * as z from 'zod';
 import { atMs, missing, next, Payload, topicFilter } from './fields.js';
@@ -6,7 +6,7 @@ import { atMs, missing, next, Payload, topicFilter } from './fields.js';
 export const TraceOf = z.enum(['client', 'user', 'address', 'topic']);
 export type TraceOf = z.infer<typeof TraceOf>;
 
-/** `POST /traces`: from now on each packet is written down. It may begin before its client connects. */
+/** `POST /traces`: starts recording packets. A trace may start before its client connects. */
 export const BeginTrace = z
   .strictObject({
     of: TraceOf,
@@ -56,6 +56,6 @@ export const TraceEntry = z.object({
 });
 export type TraceEntry = z.infer<typeof TraceEntry>;
 
-/** `GET /trace`. Each node keeps 10,000 entries of all traces together, also a while after a trace has ended. */
+/** `GET /trace`. Each node retains 10,000 entries across all traces, including recently ended traces. */
 export const TraceEntries = z.object({ items: z.array(TraceEntry).describe('The oldest first.'), next, missing });
 export type TraceEntries = z.infer<typeof TraceEntries>;

@@ -1,4 +1,4 @@
-// POST /why: why a client does not get a message, cannot publish it, or cannot connect.
+// POST /why: explains why a client does not receive a message, cannot publish it, or cannot connect.
 
 import * as z from 'zod';
 import { ApiEvent, completeSinceMs } from './events.js';

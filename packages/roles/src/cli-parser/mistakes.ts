@@ -1,10 +1,10 @@
-// Says what is wrong with a command line: the nearest command or flag, the argument that is missing by its name, and
-// where to read on. Pure.
+// Builds usage error messages that suggest the closest command or flag, name a missing argument, and point to the help.
+// Pure.
 
 import { editDistance, nearestKey } from '@robustmq/stdx/nearest-key';
 import { type FlagTable, knownFlag, readTyped, type Typed } from './typed-words.js';
 
-/** What must be known of a program for it. */
+/** The parts of a program definition that error messages need. */
 export interface KnownCommands {
   readonly name: string;
   readonly groups: Readonly<Record<string, string>>;
@@ -17,7 +17,7 @@ interface KnownCommand {
   readonly flags: FlagTable;
 }
 
-/** `found` is what the parser says: it is right, but knows neither what was meant nor what is missing by name. */
+/** `found` is the parser's own message, which has no suggestions and does not name missing arguments. */
 export function explainMistake(program: KnownCommands, argv: readonly string[], found = ''): string {
   const typed = readTyped(argv, Object.assign({}, ...program.commands.map(({ flags }) => flags)));
   const [first, second] = typed.words;
@@ -43,13 +43,13 @@ export function explainMistake(program: KnownCommands, argv: readonly string[], 
 
 const wordOf = ({ typed }: KnownCommand, at: number): string => typed.split(' ')[at] ?? '';
 
-/** Ends a sentence, which may be a question, and says where to read on. */
+/** Terminates a sentence, unless it is a question, and appends a pointer to the help. */
 function readOn({ name }: KnownCommands, sentence: string, command = ''): string {
   const help = [name, command, '--help'].filter((word) => word !== '').join(' ');
   return `${sentence}${sentence.endsWith('?') ? '' : '.'} See ${help}`;
 }
 
-/** The known word that was probably meant: one that begins with what was typed, or differs in one letter. */
+/** Returns the known word that was probably meant: one that starts with the input or differs by one letter. */
 function nearestWord(typed: string, known: readonly string[]): string | undefined {
   const isNear = (word: string) => word.startsWith(typed) || (typed.length > 1 && editDistance(typed, word) === 1);
   return nearestKey(typed, known) ?? known.find(isNear);
@@ -82,7 +82,7 @@ function unknownFlag({ typed: whole, flags }: KnownCommand, { flags: given }: Ty
   return `"${whole.replace(/ <.*/, '')}" has no flag ${unknown.length === 1 ? '-' : '--'}${unknown}${hint}`;
 }
 
-/** `--set key value`, as many programs take it. */
+/** Detects `--set key value`, a form that many other tools accept. */
 function missingEquals(argv: readonly string[]): string | undefined {
   const at = argv.findIndex((word, i) => word === '--set' && argv[i + 1]?.includes('=') === false);
   const [key, value] = argv.slice(at + 1, at + 3);
@@ -90,7 +90,7 @@ function missingEquals(argv: readonly string[]): string | undefined {
   return isSeparate ? `there is no = behind --set ${key}: write --set ${key}=${value}` : undefined;
 }
 
-/** Too few arguments, or too many. */
+/** Detects too few or too many arguments. */
 function wrongNumber({ typed: whole }: KnownCommand, given: readonly string[]): string | undefined {
   const needed = whole.match(/<[^>]+>/g) ?? [];
   const optional = whole.match(/\[[^\]]+\]/g) ?? [];
@@ -100,7 +100,7 @@ function wrongNumber({ typed: whole }: KnownCommand, given: readonly string[]): 
   return extra === undefined || whole.includes('..>') ? undefined : `"${extra}" is too much: ${whole}`;
 }
 
-/** The messages of the parser that remain, about values. */
+/** Rewords the remaining parser messages, which concern values. */
 function inWords({ args, flags }: KnownCommand, found: string): string {
   const withoutValue = /^Not enough arguments following: (.+)$/.exec(found)?.[1];
   if (withoutValue !== undefined) return `--${withoutValue} needs a value${aboutOf(flags, withoutValue)}`;

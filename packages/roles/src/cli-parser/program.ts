@@ -1,5 +1,4 @@
-// A program as a table of its commands. Its help, the reading of what was typed and the words about mistakes follow
-// from the table.
+// Defines a CLI as a table of commands, from which the help, the parser and the usage errors are derived.
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import yargs, {
@@ -13,17 +12,17 @@ import { explainMistake } from './mistakes.js';
 import { readTyped } from './typed-words.js';
 
 export interface Example {
-  /** What follows the name of the program. */
+  /** The arguments after the program name. */
   readonly typed: string;
   readonly does: string;
 }
 
-/** A command whose types of arguments and flags are forgotten. */
+/** A command with its argument and flag types erased. */
 export interface Command<Result> {
-  /** As it is typed, with its arguments: `users add <name>`. */
+  /** The command syntax, such as `users add <name>`. */
   readonly typed: string;
   readonly about: string;
-  /** Each argument under the name it has in `typed`. */
+  /** The positional arguments, by their names in `typed`. */
   readonly args: Readonly<Record<string, PositionalOptions>>;
   readonly flags: Readonly<Record<string, Options>>;
   readonly examples: readonly Example[];
@@ -35,15 +34,15 @@ export interface Program<Result> {
   readonly name: string;
   readonly about: string;
   readonly version: string;
-  /** What the first word of commands with two words is about. */
+  /** The descriptions of command groups, by the first word of their commands. */
   readonly groups: Readonly<Record<string, string>>;
-  /** The commands, in the order in which the help shows them. */
+  /** The commands, in help order. */
   readonly commands: readonly Command<Result>[];
   readonly examples: readonly Example[];
   readonly epilogue?: string;
 }
 
-/** What the flags of a table are once they are read. */
+/** The parsed types of a flag table. */
 export type FlagTypes<F extends Flags> = InferredOptionTypes<F>;
 
 type Args = Readonly<Record<string, PositionalOptions>>;
@@ -57,23 +56,22 @@ export interface CommandOf<Result, A extends Args, F extends Flags>
   readonly run: (given: Given<A, F>) => Result;
 }
 
-/** A row of the table, with its types checked against each other. */
+/** Defines a command, type-checking `run` against its arguments and flags. */
 export function command<Result, A extends Args, F extends Flags>(row: CommandOf<Result, A, F>): Command<Result> {
-  return { ...row, run: row.run as (given: object) => Result }; // yargs reads what `args` and `flags` declare
+  return { ...row, run: row.run as (given: object) => Result }; // yargs parses what `args` and `flags` declare
 }
 
 /** Longer lines are hard to read. */
 const COLUMNS_MAX = 110;
 const COLUMNS_OF_A_PIPE = 80;
-/** Blank on both sides of an example. */
+/** The total padding around an example. */
 const MARGINS = 4;
 
 const columns = (): number => Math.min(process.stdout.columns || COLUMNS_OF_A_PIPE, COLUMNS_MAX);
 
 /**
- * Returns the typed command, ready to run; undefined when the answer is printed already (--help, --version). Throws
- * RuntimeError USAGE. What the command itself throws is not taken for a mistake in typing, since it runs only after
- * this.
+ * Parses the arguments and returns the command, ready to run, or undefined after --help or --version. Throws
+ * RuntimeError USAGE. The command runs later, so its errors are not mistaken for usage errors.
  */
 export async function readCommand<Result>(
   program: Program<Result>,
@@ -117,7 +115,7 @@ export async function readCommand<Result>(
   return chosen;
 }
 
-/** A group alone runs its command `list`, where it has one: `users` is `users list`. */
+/** A bare group name runs the group's `list` command, if it has one: `users` means `users list`. */
 function withDefaultCommand({ commands }: Program<unknown>, argv: readonly string[]): readonly string[] {
   const flags = Object.assign({}, ...commands.map((one) => one.flags));
   const { words, flags: given } = readTyped(argv, flags);
@@ -137,10 +135,10 @@ function byFirstWord<Result>({ commands }: Program<Result>): ReadonlyMap<string,
 }
 
 interface AddOptions<Result> {
-  /** What the program is called where it is typed. */
+  /** The program name. */
   readonly name: string;
   readonly whole: WholeLines;
-  /** Without the word of its group. */
+  /** The command syntax without the group name. */
   readonly typed: string;
   readonly choose: (one: Command<Result>, given: object) => void;
 }
@@ -156,8 +154,8 @@ function addCommand<Result>(parser: Argv, one: Command<Result>, options: AddOpti
 }
 
 /**
- * Each with what it does as a comment, so that it can be copied whole: behind it, or above it where the line is too
- * long.
+ * Adds examples, each with its description as a shell comment so that it can be pasted. The comments go above the
+ * commands if the lines would be too long.
  */
 function withExamples(
   parser: Argv,
@@ -172,11 +170,11 @@ function withExamples(
   return parser.epilogue(epilogue);
 }
 
-/** Of the private use area: no text of ours has it. */
+/** A private-use character, which occurs in no help text. */
 const KEPT = String.fromCodePoint(0xe000);
 
 /**
- * The parser breaks lines at the width of the terminal, and a broken command cannot be pasted: it gets a word for each.
+ * Substitutes placeholders for example lines while yargs wraps the help, because a wrapped command cannot be pasted.
  */
 class WholeLines {
   readonly #lines: string[] = [];
@@ -190,12 +188,14 @@ class WholeLines {
   }
 }
 
-/** A flag that is no switch has something behind it. */
+/** Makes every non-boolean flag require a value. */
 function withValue(options: Options): Options {
   return options.type === 'boolean' || options.nargs !== undefined ? options : { ...options, requiresArg: true };
 }
 
-/** The parser makes NaN of a text where a number belongs, and a list of a flag that is given twice. */
+/**
+ * Rejects input that yargs silently converts: a non-numeric number becomes NaN, and a repeated flag becomes an array.
+ */
 function refuseUnreadable({ args, flags }: Command<unknown>, given: object): void {
   for (const [name, value] of Object.entries(given)) {
     const options = args[name] ?? flags[name];

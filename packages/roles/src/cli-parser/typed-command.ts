@@ -1,15 +1,15 @@
-// A command of this program as it is typed on this machine, to be copied from the screen or the log.
+// Formats a command of this program so that it can be pasted from the screen or the log into a shell on this machine.
 
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, isAbsolute, join, relative } from 'node:path';
 import { type LoadedConfig, readEnvironment } from '@robustmq/node-runtime';
 
 /**
- * Settings without which a command cannot speak to the metadata. Its address is found by the data directory, on nodes
- * that have it.
+ * Settings that a command needs to connect to the metadata. On metadata nodes, the address comes from the data
+ * directory.
  */
 const NEEDED = /^(grpc\.(secret|tls\.)|meta\.(backend|etcd\.))/;
-/** Settings that must fit the needed ones. */
+/** Settings that must be consistent with the NEEDED settings. */
 const RELATED = /^(cluster_name$|node_id$|roles$|grpc\.|meta\.)/;
 
 interface ThisProgram {
@@ -17,47 +17,44 @@ interface ThisProgram {
   readonly loaded: LoadedConfig;
 }
 
-/**
- * The command with the flags by which it finds the server of this configuration. The reader fills in a secret: only its
- * name is there.
- */
+/** Returns the command with the flags that locate this server. Secrets are replaced with a placeholder. */
 export function typedCommand({ app, loaded }: ThisProgram, command: string, bundle = process.argv[1] ?? ''): string {
   return [programAt(app.name, bundle), command, ...flagsOf(loaded)].join(' ');
 }
 
-/** A command that opens the directory of a stopped server, with the settings that say whose directory that is. */
+/** Returns a command for a stopped server, with the data directory and the settings that identify its node. */
 export function typedForStopped({ app, loaded }: ThisProgram, command: string, bundle = process.argv[1] ?? ''): string {
   const flags = [`--data-path ${quoted(loaded.config.data_path)}`, ...settingsOf(loaded, /^journal\.data_dirs$/)];
   return [programAt(app.name, bundle), command, ...flags].join(' ');
 }
 
-/** Returns a line of an answer for the terminal: its commands name the program that prints them, not robust-server. */
+/** Replaces `robust-server` at the start of an output line with the name of the running program. */
 export function commandOf(program: string, line: string): string {
   return line.replace(/^( *)robust-server (?=[a-z])/, `$1${program} `);
 }
 
 /**
- * The launcher lies in a clone's `bin`, beside the bundle that runs, or beside its folder. Its name is enough when the
- * shell finds it by that, and the path from here where it lies below.
+ * Returns how to invoke the launcher: by name if it is on the PATH, otherwise by path. The launcher is in a clone's
+ * `bin`, or in a `bin` next to the running bundle or its directory.
  */
 function programAt(name: string, bundle: string): string {
   const folder = dirname(bundle);
   const ofClone = folder.endsWith(join('apps', name, 'dist')) ? [join(folder, '../../../bin', name)] : [];
   const places = [...ofClone, join(folder, 'bin', name), join(folder, '..', 'bin', name)];
   const launcher = places.find((path) => existsSync(path));
-  if (launcher === undefined) return name; // whoever runs from the sources knows how
+  if (launcher === undefined) return name; // running from source
   const found = programOnPath(name);
   return found !== undefined && realpathSync(found) === realpathSync(launcher) ? name : quoted(fromHere(launcher));
 }
 
-/** The shell takes a word for a path when a slash is in it. */
+/** Returns a relative path if possible. It must contain a slash, or the shell would search the PATH. */
 function fromHere(path: string): string {
   const short = relative('', path);
   if (short.startsWith('..') || isAbsolute(short)) return path;
   return short.includes('/') ? short : `./${short}`;
 }
 
-/** Where the shell finds a program. */
+/** Searches the PATH for a program. */
 export function programOnPath(name: string): string | undefined {
   const { path = '' } = readEnvironment();
   return path
@@ -74,7 +71,10 @@ function flagsOf({ config, given, origins, file }: LoadedConfig): string[] {
   return settingsOf({ given, origins, file });
 }
 
-/** The file of the configuration, and the related settings that were given beside it; `more` are others to name. */
+/**
+ * Returns flags for the configuration file and for related settings given outside it. `more` selects additional
+ * settings.
+ */
 function settingsOf({ given, origins, file }: Pick<LoadedConfig, 'given' | 'origins' | 'file'>, more = /^$/): string[] {
   const originOf = (key: string) => [...origins].find(([at]) => at === key || at.startsWith(`${key}.`))?.[1] ?? '';
   const isMeant = (key: string) => RELATED.test(key) || more.test(key);

@@ -1,4 +1,4 @@
-// The words and the flags of a command line, told apart as the parser does it.
+// Splits a command line into positional words and flags in the same way as yargs.
 
 export interface FlagKind {
   readonly type?: string | undefined;
@@ -10,13 +10,13 @@ export type FlagTable = Readonly<Record<string, FlagKind>>;
 
 export interface Typed {
   readonly words: readonly string[];
-  /** Names without dashes. */
+  /** The flag names, without leading dashes. */
   readonly flags: readonly string[];
 }
 
 const ALWAYS: FlagTable = { help: { type: 'boolean' }, version: { type: 'boolean' } };
 
-/** A flag by the name it was typed with: its own, an alias, in camel case, or turned off by `no-`. */
+/** Finds a flag by its name, its alias, its camel-case form or its `no-` form. */
 export function knownFlag(flags: FlagTable, typed: string): FlagKind | undefined {
   const kebab = typed.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   for (const [name, kind] of Object.entries({ ...ALWAYS, ...flags })) {
@@ -26,7 +26,7 @@ export function knownFlag(flags: FlagTable, typed: string): FlagKind | undefined
   return undefined;
 }
 
-/** What follows a flag is its value, unless the flag takes none. */
+/** Treats the word after a flag as its value, unless the flag is boolean. */
 export function readTyped(argv: readonly string[], flags: FlagTable): Typed {
   const words: string[] = [];
   const found: string[] = [];

@@ -1,4 +1,4 @@
-// users, acl, bans and losses on the command line.
+// Defines the `users`, `acl`, `bans` and `losses` commands.
 
 import { BAN_KINDS, USER_ROLES } from '@robustmq/mqtt-broker/access';
 import type { ExitCode } from '@robustmq/node-runtime';

@@ -1,4 +1,4 @@
-// Users and access rules of a running cluster, from the command line: written to its metadata, in force at once.
+// Implements the `users` and `acl` commands. Changes are written to the metadata and take effect immediately.
 
 import { createInterface } from 'node:readline';
 import { type Readable, Writable } from 'node:stream';
@@ -11,20 +11,17 @@ import { configuredUserWarning, nameWarning } from '../node/name-warning.js';
 import { askMetadata, changeMetadata } from './ask-metadata.js';
 import { printList } from './print-list.js';
 
-/** The terminal, or the pipe, at which a command is typed. */
+/** The input and output of a command: a terminal or a pipe. */
 export interface AccessTerminal {
-  /** Prints one line of the answer. */
+  /** Prints one line of the result. */
   readonly print: (line: string) => unknown;
-  /**
-   * Prints a line that is no part of the answer: a program that reads the names of users must not find another one in
-   * "no users".
-   */
+  /** Prints a note separately from the result, so that a script does not mistake "no users" for a user name. */
   readonly remark: (line: string) => unknown;
-  /** The input with passwords; a terminal does not show it. */
+  /** The source of passwords. A terminal does not echo them. */
   readonly input: Readable & { readonly isTTY?: boolean };
 }
 
-/** The user, the rules or the ban that the command line names. */
+/** The arguments and flags of the user, rule and ban commands. */
 export interface AccessFlags {
   readonly name?: string | undefined;
   readonly rules?: readonly string[] | undefined;
@@ -38,7 +35,7 @@ export interface AccessFlags {
   readonly json?: boolean | undefined;
 }
 
-/** A command for users, rules or bans; its output is for people. */
+/** The handler of a user, rule or ban command. */
 export type AccessWork = (config: Config, flags: AccessFlags, terminal: AccessTerminal) => Promise<ExitCode>;
 
 export async function addUser(
@@ -154,7 +151,7 @@ function changeAccess<Result>(
   return changeMetadata(config, what, (meta) => work(new AccessStore(meta)));
 }
 
-/** Reads the password from the standard input. In a flag it would be seen by everybody on the machine. */
+/** Reads the password from standard input, because a flag would be visible to every user of the machine. */
 async function readPassword(input: AccessTerminal['input']): Promise<string> {
   if (input.isTTY === true) return await typedTwice(input);
   const chunks: Buffer[] = [];
@@ -170,7 +167,7 @@ async function readPassword(input: AccessTerminal['input']): Promise<string> {
   }
 }
 
-/** Asks for a password twice: what is typed is not shown, so a slip would go unseen. */
+/** Prompts twice, because a typo is invisible without echo. */
 async function typedTwice(input: AccessTerminal['input']): Promise<string> {
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input, output, terminal: true });

@@ -1,4 +1,5 @@
-// Commands ask the HTTP API as a browser does: with a code that logs in once, which who reaches the metadata may make.
+// The HTTP API client of the CLI. It logs in like a browser, with a one-time code that any client of the metadata can
+// create.
 
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -11,24 +12,26 @@ import { askMetadata } from './ask-metadata.js';
 
 interface Asked {
   readonly method: 'GET' | 'POST' | 'DELETE';
-  /** The path below /api/v1. */
+  /** The path under /api/v1. */
   readonly path: string;
   readonly body?: object;
 }
 
-/** Errors: USAGE, for what the API refuses, in its words; NO_ANSWER; MetaError. */
+/**
+ * Logs in and sends one request. Errors: USAGE with the API's message if the request is rejected; NO_ANSWER; MetaError.
+ */
 export async function askApi<Answer>(loaded: LoadedConfig, asked: Asked): Promise<Answer> {
   return (await logInToApi(loaded)).ask(asked);
 }
 
 export interface Api {
-  /** Errors: USAGE, for what the API refuses, in its words; NO_ANSWER. */
+  /** Errors: USAGE with the API's message if the request is rejected; NO_ANSWER. */
   ask<Answer>(asked: Asked): Promise<Answer>;
-  /** Yields the events of a live stream, until the signal aborts. Errors: as of ask(). */
+  /** Yields the events of a live stream until the signal aborts. Errors: as for ask(). */
   live(query: URLSearchParams, signal: AbortSignal): AsyncGenerator<readonly [name: string, data: unknown]>;
 }
 
-/** Logs in for a command that asks more than once. Errors: as askApi(). */
+/** Logs in for a command that sends several requests. Errors: as for askApi(). */
 export async function logInToApi(loaded: LoadedConfig): Promise<Api> {
   if (loaded.config.http.login === 'off')
     throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard, and nobody who could answer');
@@ -37,7 +40,8 @@ export async function logInToApi(loaded: LoadedConfig): Promise<Api> {
   const code = await askMetadata(await asRunning(loaded), newCode);
   const login = await send(address, { method: 'POST', path: '/login', body: { code } });
   return {
-    ask: async <Answer>(asked: Asked) => (await send(address, asked, login.cookie)).answer as Answer, // its API only grows
+    // the API only grows
+    ask: async <Answer>(asked: Asked) => (await send(address, asked, login.cookie)).answer as Answer,
     live: (query, signal) => listen(address, { path: `/api/v1/live?${query}`, cookie: login.cookie }, signal),
   };
 }
@@ -91,7 +95,7 @@ async function send(address: Address, { method, path, body }: Asked, cookie?: st
       },
     );
     const answer: unknown = JSON.parse(content);
-    if (status >= 400) throw refusal(answer as ApiError); // as every route answers
+    if (status >= 400) throw refusal(answer as ApiError); // the error format of all routes
     return { answer, cookie: setCookie };
   } catch (error) {
     if (error instanceof RuntimeError) throw error;

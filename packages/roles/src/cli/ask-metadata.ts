@@ -8,7 +8,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { ChangeLog } from '../node/change-log.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 
-/** Speaks with the metadata of the cluster that a configuration describes, as its nodes do. */
+/** Runs `work` with a metadata client for the configured cluster. */
 export async function askMetadata<Result>(
   config: Config,
   work: (meta: MetaClient) => Promise<Result>,
@@ -32,8 +32,8 @@ export async function askMetadata<Result>(
 }
 
 /**
- * Like `askMetadata()`, for a command that changes something: the list of changes then says who typed it. `what` is a
- * sentence without a subject, such as "removed the user ann", and undefined where nothing has changed.
+ * Like `askMetadata()`, but records the change and the system user in the audit log. `what` returns a sentence without
+ * a subject, such as "removed the user ann", or undefined if nothing changed.
  */
 export async function changeMetadata<Result>(
   config: Config,
@@ -49,7 +49,7 @@ export async function changeMetadata<Result>(
   });
 }
 
-/** A container may run with a number that no user has. */
+/** A container may run with a uid that has no user name. */
 function systemUser(): string {
   try {
     return userInfo().username;

@@ -1,4 +1,4 @@
-// Commands for bans of clients: written to the metadata of a running cluster, in force at once.
+// Implements the `bans` commands. Changes are written to the metadata and take effect immediately.
 
 import { type Ban, type BanKind, BanStore } from '@robustmq/mqtt-broker/access';
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
@@ -47,7 +47,7 @@ export async function listBans(
   return EXIT_CODES.ok;
 }
 
-/** `nowMs`: by the clock of this machine, which may differ from those of the nodes. */
+/** `nowMs` is local time, which may differ from the nodes' clocks. */
 export function banInWords(ban: Ban, nowMs: number): string {
   const isOver = ban.untilMs !== undefined && ban.untilMs <= nowMs;
   return `${describe(ban)}${isOver ? ', which is over by the clock of this machine' : ''}: ${ban.reason}`;

@@ -1,4 +1,4 @@
-// Bridges on the command line.
+// Defines the `bridges` commands.
 
 import type { Config, ExitCode, LoadedConfig } from '@robustmq/node-runtime';
 import { type Command, command } from '../cli-parser/program.js';
@@ -11,7 +11,7 @@ const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the name th
 
 interface BridgeCommandDeps {
   readonly load: (flags: ConfigFlags) => LoadedConfig;
-  /** The configuration as the server runs. */
+  /** Returns the configuration with the addresses of the running server. */
   readonly running: (flags: ConfigFlags) => Promise<Config>;
   readonly terminal: Pick<AccessTerminal, 'print' | 'remark'>;
 }

@@ -1,4 +1,4 @@
-// The brokers of a cluster, from the command line: how each is, and which of them takes clients.
+// The `brokers` commands: list, drain, serve, balance, remove and forget.
 
 import {
   type Config,
@@ -158,19 +158,19 @@ function describe({ node, state, clients, sessions, unheard }: NodeSummary): str
 const counted = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
 
 export interface AllBrokers extends OfAllNodes<BrokerSummary> {
-  /** Earlier versions do not know of them. */
+  /** Absent in responses from earlier versions. */
   readonly silentNodes?: readonly SilentNode[];
-  /** By node; missing where the node that was asked is no broker. */
+  /** The bridges by node. Absent if the responding node is not a broker. */
   readonly bridges?: readonly BridgesOfNode[];
 }
 
 export async function askAll(loaded: LoadedConfig): Promise<AllBrokers> {
   const address = await httpAddress(loaded);
-  await askStatus(address); // it is one of ours
+  await askStatus(address); // verify that it is a RobustMQ server
   const answer = await fetchJson(`http://${formatAddress(address)}/brokers`, {
     ...{ token: address.token, atMostMs: ANSWER_OF_ALL_MS_MAX },
   });
-  const found = answer as AllBrokers | undefined; // earlier versions answer otherwise, checked below
+  const found = answer as AllBrokers | undefined; // earlier versions differ; checked below
   if (found?.answers !== undefined) return found;
   throw new RuntimeError(
     'NO_ANSWER',
@@ -178,7 +178,7 @@ export async function askAll(loaded: LoadedConfig): Promise<AllBrokers> {
   );
 }
 
-/** Errors: USAGE, for what the node refuses. */
+/** Errors: USAGE if the node rejects the command. */
 const orderOne = (config: Config, { node, does }: { readonly node: number; readonly does: 'drain' | 'serve' }) =>
   changeMetadata(
     config,
@@ -186,7 +186,7 @@ const orderOne = (config: Config, { node, does }: { readonly node: number; reado
     () => order(config, new Map([[node, { kind: does }]])),
   );
 
-/** Errors: USAGE, for what a node refuses. */
+/** Errors: USAGE if a node rejects the command. */
 async function order(config: Config, orders: ReadonlyMap<number, BrokerOrder>): Promise<void> {
   if (orders.size === 0) return;
   const nodes = await askMetadata(config, listNodes);

@@ -1,4 +1,4 @@
-// Commands that list changes and their authors, and that have the configuration read again.
+// The `audit` and `reload` commands.
 
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';

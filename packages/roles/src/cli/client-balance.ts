@@ -1,7 +1,8 @@
-// Gives each broker of a cluster its part of the clients.
+// Distributes clients evenly across the brokers of a cluster.
 //
-// A server cannot choose where a client connects next: most take the next address of their list, so that one node gets
-// all who were sent away. What a node has then above its part is sent on, until each has its part or no round helps.
+// A server cannot choose where a client reconnects. Most clients take the next address on their list, so one node may
+// receive all disconnected clients. Its excess is then disconnected in another round, until the distribution is even or
+// stops improving.
 
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { assert } from '@robustmq/stdx/assert';
@@ -12,28 +13,28 @@ export type BrokerClients = Pick<BrokerSummary, 'state' | 'clients'> & { readonl
 
 export interface ClientBalanceDeps {
   readonly clock: Clock;
-  /** Milliseconds over which a broker sends many clients away; few go sooner (drain.ts). */
+  /** The period over which a broker disconnects many clients. A few clients take less time (drain.ts). */
   readonly overMs: number;
   readonly ask: () => Promise<readonly BrokerClients[]>;
-  /** Has nodes send away clients: the number by node. */
+  /** Requests each node to disconnect the given number of clients. */
   readonly send: (counts: ReadonlyMap<number, number>) => Promise<void>;
   readonly print: (line: string) => void;
 }
 
-/** Milliseconds for each client that is sent away. */
+/** The time allowed per disconnected client. */
 const SENT_MS = 10;
-/** Time after which clients that were sent away are back: most need a second. */
+/** How long to wait for disconnected clients to reconnect. Most need one second. */
 const RETURN_MS_MAX = 3_000;
 const LOOK_MS = 250;
 
-/** How many clients each node has above its part. */
+/** Returns each node's number of clients above the average. */
 export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, number> {
   const serving = brokers.filter(({ state }) => state === 'serves');
   const part = Math.ceil(sumOf(serving) / serving.length);
   return new Map(serving.flatMap(({ node, clients }) => (clients > part ? [[node, clients - part]] : [])));
 }
 
-/** Prints what is done, and how it came out. */
+/** Prints each round and the final distribution. */
 export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
   const { ask, send, print } = deps;
   let brokers = await ask();
@@ -51,13 +52,13 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
     brokers = await comeBack(deps, { clients: sumOf(brokers), sent: countOf(sent) });
     above = aboveAverage(brokers);
     if (above.size === 0) outcome = 'even';
-    else if ([...sent].every(([node, count]) => (above.get(node) ?? 0) >= count)) break; // all came back
+    else if ([...sent].every(([node, count]) => (above.get(node) ?? 0) >= count)) break; // all clients returned
   }
   print(`clients now: ${brokers.map(({ node, clients }) => `node ${node} ${clients}`).join(', ')}`);
   if (outcome === 'uneven') print('clients choose the node themselves. Do they all know the addresses of all nodes?');
 }
 
-/** Resolves when as many clients are connected as before, or no more come. */
+/** Resolves when as many clients are connected as before, or the count stops rising. */
 async function comeBack(
   { clock, overMs, ask }: ClientBalanceDeps,
   { clients, sent }: { readonly clients: number; readonly sent: number },

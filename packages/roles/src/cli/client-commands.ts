@@ -1,4 +1,4 @@
-// Commands that list the connected clients, and disconnect them.
+// The `clients list` and `clients kick` commands.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { BanStore } from '@robustmq/mqtt-broker/access';
@@ -30,7 +30,7 @@ export interface ClientFlags {
   readonly json?: boolean | undefined;
 }
 
-/** How often to look whether a client is gone, in milliseconds. */
+/** The poll interval while waiting for a client to be disconnected. */
 const LOOK_EVERY_MS = 100;
 
 export interface ClientWork {
@@ -82,13 +82,14 @@ export async function listClients(
   return EXIT_CODES.ok;
 }
 
-/** Earlier versions know of themselves only. Errors: RuntimeError, when the server of this configuration cannot say. */
+/** Earlier versions report only their own clients. Errors: RuntimeError if the server does not respond. */
 async function findClients(loaded: LoadedConfig, matching: string): Promise<ClientsOfAll> {
   const address = await httpAddress(loaded);
-  await askStatus(address); // it is one of ours
+  await askStatus(address); // verify that it is a RobustMQ server
   const query = new URLSearchParams({ matching });
   const url = `http://${formatAddress(address)}/clients?${query}`;
-  const answer = (await fetchJson(url, { token: address.token, atMostMs: ANSWER_OF_ALL_MS_MAX })) as ClientsOfAll; // one of ours answers so
+  // the server was verified above
+  const answer = (await fetchJson(url, { token: address.token, atMostMs: ANSWER_OF_ALL_MS_MAX })) as ClientsOfAll;
   return { ...answer, missing: answer.missing ?? [] };
 }
 
@@ -96,7 +97,7 @@ export function sayMissing(missing: readonly MissingNode[], remark: AccessTermin
   for (const { node, reason } of missing) remark(`node ${node} did not say: ${reason}`);
 }
 
-/** `config` reaches the metadata of the running cluster. */
+/** `config` has the address of the running cluster's metadata. */
 export async function kickClient(
   { loaded, config }: { readonly loaded: LoadedConfig; readonly config: Config },
   { client = '' }: ClientFlags,
@@ -117,16 +118,17 @@ interface KickDeps {
 }
 
 /**
- * Returns what came of it. A ban needs the metadata only: `find` may fail. Errors: STILL_CONNECTED, when the client is
- * there after the time of the ban, or its node does not say that it is gone; MetaError.
+ * Disconnects a client with a short ban, and describes the outcome. The ban needs only the metadata, so `find` may
+ * fail. Errors: STILL_CONNECTED if the disconnect is not confirmed before the ban expires; MetaError.
  */
 export async function kick(client: string, { meta, clock, find }: KickDeps): Promise<string> {
   const store = new BanStore(meta, clock);
   const ban = (await store.listKept()).find(({ kind, value }) => kind === 'client' && value === client);
   const isBanned = ban !== undefined && (ban.untilMs ?? Number.POSITIVE_INFINITY) > clock.wallTime();
-  // Now that the metadata has answered, a node learns from it which others to ask.
+  // The metadata is available at this point, so the node can look up its peers.
   const found = await find().catch(() => undefined);
-  // A ban that is over by this clock may still hold on the nodes: it is not cut short while it keeps the client away.
+  // A ban that has expired by the local clock may still apply on the nodes. Do not shorten it while the client is
+  // offline.
   const mayHold = isBanned || (ban !== undefined && isAway(client, found));
   if (!mayHold) await store.add(shortBan(client, clock));
   const connection = connectionOf(client, found);
@@ -160,7 +162,7 @@ function inWords({ clientId, address, node }: Connection): string {
   return `${clientId} from ${address}${node === undefined ? '' : ` on node ${node}`}`;
 }
 
-/** Looks for as long as the ban holds. Errors: STILL_CONNECTED. */
+/** Polls for the duration of the ban. Errors: STILL_CONNECTED. */
 async function untilGone(connection: Connection, { clock, find }: Pick<KickDeps, 'clock' | 'find'>): Promise<void> {
   const untilMs = clock.now() + KICK_MS;
   for (;;) {
@@ -179,7 +181,7 @@ async function lookFor(
   try {
     const found = await find();
     const now = connectionOf(clientId, found);
-    if (now !== undefined) return now.address === address ? 'there' : 'gone'; // it came back
+    if (now !== undefined) return now.address === address ? 'there' : 'gone'; // it reconnected
     const missing = found.missing.find((one) => one.node === node);
     return missing === undefined ? 'gone' : { unknown: silence(missing) };
   } catch (error) {
@@ -187,14 +189,14 @@ async function lookFor(
   }
 }
 
-/** `found`: the clients with this text in their id, as far as it is known. */
+/** `found` has the clients whose id contains `client`, if the lookup succeeded. */
 export function kickedInWords(client: string, found: ClientsOfAll | undefined): string {
   const it = connectionOf(client, found);
   if (it !== undefined) return `${inWords(it)} is disconnected`;
   return isAway(client, found) ? `${client} was not connected` : `${client} is disconnected, if it was connected`;
 }
 
-/** Whether the client is certainly away: all nodes have answered, and with all clients that they were asked for. */
+/** Whether the client is certainly offline, which requires complete responses from all nodes. */
 function isAway(client: string, found: ClientsOfAll | undefined): boolean {
   if (found === undefined || found.missing.length > 0 || found.total > found.clients.length) return false;
   return connectionOf(client, found) === undefined;

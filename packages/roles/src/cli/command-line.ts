@@ -1,7 +1,7 @@
-// The command line that all apps share, as a table.
+// The command table that all apps share.
 //
-// Every command loads this file and what it imports. What only some commands need, import() loads when one of them is
-// typed: a command that asks a running server is to answer at once.
+// Every command loads this file and its static imports. Code that only some commands need is imported dynamically, so
+// that commands that query a running server start quickly.
 
 import { fstatSync } from 'node:fs';
 import {
@@ -37,7 +37,7 @@ import { watchCommands } from './watch-commands.js';
 
 type Outcome = Promise<ExitCode | undefined>;
 
-/** Runs the command of this process, and ends it with the documented exit code. */
+/** Runs the given command, and exits with the documented exit code. */
 export async function runApp(app: App, argv: readonly string[]): Promise<void> {
   await runMain(async (context) => (await readCommand(programOf(app, context), argv))?.(), { program: app.name });
 }
@@ -55,7 +55,7 @@ const GROUPS = {
 
 export function programOf(app: App, context: Required<RunContext>): Program<Outcome> {
   const load = (flags: ConfigFlags) => loadFor(app, context, flags);
-  /** Loads the configuration for commands that speak with a running cluster. */
+  /** Loads the configuration for commands that connect to a running cluster. */
   const running = (flags: ConfigFlags) => asRunning(load(flags));
   /** Loads the configuration for commands that work on the existing data directory of a node. */
   const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
@@ -221,7 +221,10 @@ function loadFor(app: App, context: Required<RunContext>, flags: ConfigFlags): L
   });
 }
 
-/** Settings that a start of this program needs may be left out: the data directory alone leads to a running server. */
+/**
+ * Tolerates missing settings that only startup requires, because the data directory is enough to locate a running
+ * server.
+ */
 function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
   try {
     return loadFor(app, context, flags);
@@ -234,7 +237,7 @@ function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags)
   }
 }
 
-/** Names that clients and operators chose are among it, and must not read as others. */
+/** Escapes bidirectional marks, so that a client-chosen name cannot be displayed as a different name. */
 function print(text: string): undefined {
   process.stdout.write(`${withVisibleMarks(text)}\n`);
 }

@@ -1,6 +1,6 @@
-// `config check`: finds everything in a configuration that a start would refuse, without starting. Files are read, none
-// is written, and only a server that runs on the same data directory is asked, for its stored access rules. Its ports
-// are no fault.
+// `config check`: finds every configuration error that would fail startup, without starting or writing files. It
+// contacts only a server running on the same data directory, to read its stored access rules. That server's ports do
+// not count as conflicts.
 
 import { checkBroker } from '@robustmq/mqtt-broker';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
@@ -31,7 +31,7 @@ import { checkPlugins } from '../start/plugins.js';
 import { withSetting } from '../start/storage-role.js';
 import { askMetadata } from './ask-metadata.js';
 
-/** Prints warnings. Rejects with CONFIG_INVALID, and all that is wrong. */
+/** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(
   { app, loaded }: { readonly app: AppIdentity; readonly loaded: LoadedConfig },
   print: (line: string) => unknown,
@@ -97,7 +97,7 @@ async function storedRuleWarnings(loaded: LoadedConfig): Promise<readonly string
   }
 }
 
-/** Prints the warnings of a start as lines for people. */
+/** Returns a logger that prints warnings and errors as plain lines. */
 function warningsTo(print: (line: string) => unknown): Logger {
   const say = (fields: object | string, message?: string): void => {
     const details = typeof fields === 'string' ? fields : Object.values(fields).join(', ');

@@ -1,4 +1,4 @@
-/** Flags that choose the configuration, or change it. */
+/** Flags that select or override the configuration. */
 export interface ConfigFlags {
   readonly config?: string | undefined;
   readonly dataPath?: string | undefined;
@@ -7,7 +7,7 @@ export interface ConfigFlags {
   readonly local?: string | undefined;
 }
 
-/** The flags of every command that has to do with a server. */
+/** The flags of every command that concerns a server. */
 export const CONFIG_FLAGS = {
   config: { type: 'string', alias: 'c', describe: 'a TOML file with settings' },
   'data-path': { type: 'string', describe: 'the directory of everything this node keeps (data_path)' },
@@ -23,5 +23,5 @@ export const START_FLAGS = {
   local: { type: 'string', describe: 'a node of a cluster on this machine, to try it: 1/3 is node 1 of 3' },
 } as const;
 
-/** For commands that answer with a list or with facts. */
+/** The flag of commands that can print JSON. */
 export const JSON_FLAG = { json: { type: 'boolean', describe: 'as JSON, for programs' } } as const;

@@ -16,7 +16,7 @@ export function dashboardCommand(run: (flags: ConfigFlags) => Promise<ExitCode>)
   });
 }
 
-/** Errors: USAGE, where the server has no dashboard; NO_ANSWER; MetaError. */
+/** Errors: USAGE if the server has no dashboard; NO_ANSWER; MetaError. */
 export async function printLink(loaded: LoadedConfig, { print }: Pick<AccessTerminal, 'print'>): Promise<ExitCode> {
   if (loaded.config.http.login === 'off')
     throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard');

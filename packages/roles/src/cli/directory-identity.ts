@@ -12,7 +12,7 @@ interface Identity {
 
 /**
  * Loads the configuration, with the directory's node_id and cluster_name in place of the defaults. A configuration file
- * describes one node completely, and is taken as it is. Errors: USAGE, and those of `load`.
+ * is assumed to be complete and is not amended. Errors: USAGE, and those of `load`.
  */
 export function loadWithIdentity(load: (flags: ConfigFlags) => LoadedConfig, flags: ConfigFlags): LoadedConfig {
   const loaded = load(flags);
@@ -29,7 +29,10 @@ export function loadWithIdentity(load: (flags: ConfigFlags) => LoadedConfig, fla
   return load({ ...flags, set: [...keys.map((key) => `${key}=${identity[key]}`), ...(flags.set ?? [])] });
 }
 
-/** Two files name the node, and either may be damaged. Undefined if they disagree: then the settings decide. */
+/**
+ * Reads the identity from two files, either of which may be damaged. Returns undefined if they disagree, so that the
+ * settings apply.
+ */
 function identityOf(path: string): Identity | undefined {
   const [one, other] = [
     readIdentity(join(path, 'identity.json'), 'node_id', 'cluster_name'),

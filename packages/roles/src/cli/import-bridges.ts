@@ -8,7 +8,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTextFile } from '@robustmq/stdx/text-file';
 import type { AccessTerminal } from './access-commands.js';
 
-/** Errors: USAGE, for a file that cannot be read. */
+/** Errors: USAGE if a file cannot be read. */
 export async function importBridges(
   path: string,
   { print, remark }: Pick<AccessTerminal, 'print' | 'remark'>,
@@ -27,7 +27,7 @@ export async function importBridges(
   return EXIT_CODES.ok;
 }
 
-/** Mosquitto reads the files of a directory in the order of their bytes. */
+/** Mosquitto reads the files of a directory in bytewise name order. */
 async function readWithIncluded(path: string): Promise<MosquittoFile[]> {
   const { includedBy } = await import('@robustmq/bridges');
   const text = await readTextFile(path);

@@ -1,4 +1,4 @@
-// Commands that show what is published and which clients get it, in the sentences of the dashboard.
+// The `why`, `publish` and `events` commands. They print the same explanations as the dashboard.
 
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import type { Events, Published, PublishRequest, Why, WhyRequest } from '../api-schemas/index.js';
@@ -141,5 +141,5 @@ async function listEvents(
   return EXIT_CODES.ok;
 }
 
-/** The time by the clock of the reader. */
+/** Formats a time in the local time zone. */
 export const timeOf = (atMs: number): string => new Date(atMs).toLocaleTimeString('en-GB');

@@ -1,4 +1,4 @@
-// Nodes of the journal that are to be emptied, from the command line: written to the metadata of a running cluster.
+// The `journal` commands, which list, drain and remove journal nodes through the metadata of a running cluster.
 
 import {
   forgetJournalNode,
@@ -21,7 +21,7 @@ export interface JournalFlags {
   readonly json?: boolean | undefined;
 }
 
-/** A command for the journal; its output is for people. */
+/** The handler of a `journal` command. */
 export type JournalWork = (config: Config, flags: JournalFlags, print: (line: string) => unknown) => Promise<ExitCode>;
 
 export const JOURNAL_GROUP = { journal: 'the nodes that keep records, in a running cluster' };
@@ -78,7 +78,7 @@ const drain: JournalWork = async (config, { node = 0 }, print) => {
   return EXIT_CODES.ok;
 };
 
-/** Tells the operator after `journal drain` what the cluster does, and what to do after that. */
+/** Describes the effect of `journal drain` and the operator's next step. */
 export function drainedInWords(node: number, nodes: readonly JournalNodeHoldings[]): string {
   const isGone = nodes.some((one) => one.node === node && one.standing === 'gone');
   if (!nodes.some(({ mode, standing }) => mode === 'serves' && standing === 'live'))
@@ -91,7 +91,7 @@ export function drainedInWords(node: number, nodes: readonly JournalNodeHoldings
     : `node ${node} gives away what it has. Stop it ${until}`;
 }
 
-/** Why a node cannot be taken away, and the way out. */
+/** Explains that a node has the only replica of some shards, and how to fix that. */
 function onlyThere(node: number, shards: number): string {
   const what = shards === 1 ? '1 shard has its only copy' : `${shards} shards have their only copies`;
   return `${what} on node ${node}. Set journal.replication_factor = 2 on all nodes and restart them, one after the other: then the others get copies`;
@@ -142,13 +142,13 @@ async function setMode(config: Config, node: number, mode: JournalNodeHoldings['
   if (outcome === 'unknown') throw unknownNode(node);
 }
 
-/** A line for one node. */
+/** Formats a journal node as one line. */
 export function describeNode(holdings: JournalNodeHoldings): string {
   const { node, mode, standing, segments, shards, isSpare, filesToRemove, deadDisks } = holdings;
   const has = `${segments} segments, writes ${shards} shards`;
   if (mode === 'drains' && segments + shards === 0) {
     if (standing === 'gone' || filesToRemove === 0) return `node ${node} is drained: nothing is left`;
-    // What it removes is counted until all of its disks have been asked.
+    // Files count as pending until they are deleted from all of the node's disks.
     if (deadDisks.length > 0)
       return `node ${node} is drained: the others have all of it. Files stay in ${deadDisks.join(', ')}, where the disk does not work`;
     return `node ${node} drains: the others have all of it, and it still removes ${filesToRemove} files`;

@@ -1,5 +1,5 @@
-// `start --local 1/3`: a node of a cluster on one machine, to try it. Node 1 has the ports of a server that is alone,
-// and each further one ports that are ten above those of the node before.
+// `start --local 1/3`: configures one node of a trial cluster on a single machine. Node 1 has the default ports, and
+// each further node adds 10.
 
 import { RuntimeError } from '@robustmq/node-runtime';
 
@@ -15,7 +15,7 @@ const NODES_MAX = 9;
 
 export interface LocalNode {
   readonly dataPath: string;
-  /** `key=value` each. */
+  /** Settings as `key=value`. */
   readonly set: readonly string[];
 }
 

@@ -25,7 +25,7 @@ interface ToldBridge {
   readonly say: string;
 }
 
-/** Each bridge that a node has, each that is `configured`, and each queue without a bridge, by name. */
+/** Returns all running bridges, `configured` bridges and orphaned queues, sorted by name. */
 export function allBridges(
   { answers, bridges = [] }: Pick<AllBrokers, 'answers' | 'bridges'>,
   configured: readonly string[],
@@ -49,7 +49,7 @@ export function allBridges(
   return told.sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** Errors: USAGE, for an unknown name. */
+/** Errors: USAGE for an unknown name. */
 export async function tryBridge(
   { bridges }: Config,
   name: string,

@@ -1,5 +1,5 @@
-// Commands for losses: data that the broker found damaged, and data of nodes that were given up. Health shows losses
-// until somebody confirms them here.
+// The `losses` commands. A loss is data that the broker found damaged, or that was only on nodes declared lost. The
+// health check reports it until an operator confirms it.
 
 import { forgetLostRanges, lostRanges } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -31,7 +31,7 @@ export async function confirmLosses(config: Config, _flags: AccessFlags, { print
   return EXIT_CODES.ok;
 }
 
-/** What a command prints of a loss; JSON has the facts as well. */
+/** The printed description of a loss. JSON output also has its fields. */
 interface ToldLoss {
   readonly say: string;
 }

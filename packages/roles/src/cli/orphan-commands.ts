@@ -1,4 +1,4 @@
-// `bridges deliver` and `bridges discard`: what becomes of the queue of a bridge that was renamed or removed.
+// `bridges deliver` and `bridges discard`, which resolve the queue of a renamed or removed bridge.
 
 import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { BridgeRecords } from '../node/bridge-records.js';
@@ -10,11 +10,11 @@ import { askAll } from './broker-commands.js';
 
 interface Server {
   readonly loaded: LoadedConfig;
-  /** As the server runs. */
+  /** The configuration with the addresses of the running server. */
   readonly config: Config;
 }
 
-/** Errors: USAGE, for an unknown name. */
+/** Errors: USAGE for an unknown name. */
 export async function deliverQueue(
   { loaded, config }: Server,
   { name, to }: { readonly name: string; readonly to: string },
@@ -34,14 +34,14 @@ export async function deliverQueue(
   return EXIT_CODES.ok;
 }
 
-/** Errors: USAGE, for an unknown name. */
+/** Errors: USAGE for an unknown name. */
 export async function discardQueue(
   { loaded, config }: Server,
   name: string,
   { print }: Pick<AccessTerminal, 'print'>,
 ): Promise<ExitCode> {
   await withOrphan(loaded, name);
-  // first, or a bridge that delivers it would connect to it again
+  // Delete the record first, or a bridge that delivers the queue would reconnect to it.
   await askMetadata(config, (meta) => new BridgeRecords(meta).delete(name));
   const query = new URLSearchParams({ id: `$bridge/${name}`, session: 'true' });
   await askApi(loaded, { method: 'DELETE', path: `/client?${query}` });
@@ -49,7 +49,7 @@ export async function discardQueue(
   return EXIT_CODES.ok;
 }
 
-/** The bridges of all nodes. Errors: USAGE, unless the name is that of a queue without a bridge. */
+/** Returns the bridges of all nodes. Errors: USAGE unless `name` is an orphaned queue. */
 async function withOrphan(loaded: LoadedConfig, name: string): Promise<readonly BridgesOfNode[]> {
   const { bridges = [] } = await askAll(loaded);
   const orphans = orphansOfAll(bridges).map((one) => one.name);

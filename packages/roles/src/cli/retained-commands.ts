@@ -1,4 +1,4 @@
-// Retained messages, from the command line.
+// The `retained` commands.
 
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import type { Done, RetainedList } from '../api-schemas/index.js';

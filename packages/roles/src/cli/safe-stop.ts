@@ -1,5 +1,5 @@
-// `stop --when-safe`: a node is stopped when the others have all copies, so that one node after the other can be
-// restarted without looking at numbers in between.
+// `stop --when-safe`: waits until all shards are fully replicated before stopping a node, for unattended rolling
+// restarts.
 
 import { type LoadedConfig, limitedSignal, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -12,7 +12,7 @@ const WAIT_MS_MAX = 600_000;
 const LOOK_EVERY_MS = 2_000;
 const ANSWER_MS_MAX = 5_000;
 
-/** Returns at once where one node has the journal alone, or another storage has the messages. Errors: NOT_SAFE. */
+/** Returns immediately for a single-node journal or another storage type. Errors: NOT_SAFE. */
 export async function untilSafe(loaded: LoadedConfig, print: (line: string) => unknown): Promise<void> {
   const config = await asRunning(loaded);
   if (config.storage.type !== 'journal') return;
@@ -36,5 +36,5 @@ export async function untilSafe(loaded: LoadedConfig, print: (line: string) => u
   });
 }
 
-/** Whether all copies are there. Without this node at least one copy is missing for a while. */
+/** Whether all replicas exist. Stopping this node removes at least one of them temporarily. */
 export const isSafe = ({ least, planned }: CountedCopies): boolean => least >= planned;

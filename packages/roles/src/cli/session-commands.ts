@@ -1,4 +1,4 @@
-// Commands that show everything about one client, and end its session.
+// The `clients show` and `clients forget` commands.
 
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import type { Client, EndedClient } from '../api-schemas/index.js';

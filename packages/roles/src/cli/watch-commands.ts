@@ -1,4 +1,4 @@
-// Commands that watch what is published, and what goes on between a client and the broker.
+// The `subscribe`, `topics` and `trace` commands, which show live traffic.
 
 import { EXIT_CODES, type ExitCode, type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -12,7 +12,7 @@ import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { timeOf } from './insight-commands.js';
 
 export interface WatchTerminal extends AccessTerminal {
-  /** Aborts when the command is to end. */
+  /** Aborts when the command must stop. */
   readonly stop: AbortSignal;
 }
 
@@ -20,7 +20,7 @@ type Run = <Flags extends ConfigFlags>(
   work: (loaded: LoadedConfig, flags: Flags, terminal: WatchTerminal) => Promise<ExitCode>,
 ) => (flags: Flags) => Promise<ExitCode>;
 
-/** Time in which the nodes count before the busiest topics are known. */
+/** How long the nodes count messages before the busiest topics are listed. */
 const COUNT_MS = 3_000;
 
 export function watchCommands(run: Run): Command<Promise<ExitCode>>[] {
@@ -85,7 +85,7 @@ async function subscribe(
     if (name !== 'messages') continue;
     if (!isListening) remark(`waiting for messages to ${filter}; Ctrl-C ends it`);
     isListening = true;
-    const { items, more } = data as LiveEvents['messages']; // by its name
+    const { items, more } = data as LiveEvents['messages']; // the event name implies the type
     for (const { topic = filter, ...message } of items.slice(0, left))
       print(json ? JSON.stringify({ topic, ...message }) : `${topic} ${textOf(message.payload)}`);
     if (more > 0) remark(`and ${more} more, which came too fast`);
@@ -105,7 +105,7 @@ async function listTopics(
   const api = await logInToApi(loaded);
   const query = new URLSearchParams({ matching: filter, sort: 'rate', limit: String(limit) });
   const look = () => api.ask<Topics>({ method: 'GET', path: `/topics?${query}` });
-  await look(); // the nodes begin to count
+  await look(); // starts the counting
   await pause(systemClock, COUNT_MS, stop);
   const { items, missing } = await look();
   if (json) print(JSON.stringify(items, undefined, 2));
@@ -138,7 +138,7 @@ async function trace(
   const limit = limitedSignal({ afterMs: untilMs - systemClock.wallTime(), clock: systemClock });
   const query = new URLSearchParams({ of: 'trace', id });
   for await (const [name, data] of api.live(query, AbortSignal.any([stop, limit.signal]))) {
-    const { items } = name === 'trace' ? (data as LiveEvents['trace']) : { items: [] }; // by its name
+    const { items } = name === 'trace' ? (data as LiveEvents['trace']) : { items: [] }; // implied by the name
     for (const entry of items) print(json ? JSON.stringify(entry) : entryInWords(entry));
   }
   limit.end();

@@ -1,5 +1,5 @@
-// admin.token in the data directory: with it the commands of this machine read routes that need a login (http.open),
-// also while the metadata does not answer. Only the user of the server may read the file.
+// admin.token in the data directory lets local commands read routes that require a login (see http.open), even while
+// the metadata is unavailable. Only the server's user can read the file.
 
 import { randomBytes } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
@@ -7,7 +7,7 @@ import { join } from 'node:path';
 
 const FILE = 'admin.token';
 
-/** Makes a new token, in the place of that of the process before. */
+/** Generates a token, replacing that of the previous process. */
 export async function writeAdminToken(dataPath: string): Promise<string> {
   const token = randomBytes(32).toString('base64url');
   const file = join(dataPath, FILE);
@@ -16,7 +16,7 @@ export async function writeAdminToken(dataPath: string): Promise<string> {
   return token;
 }
 
-/** Undefined where there is none, and for who may not read it. */
+/** Returns undefined if the file is missing or unreadable. */
 export const readAdminToken = (dataPath: string): Promise<string | undefined> =>
   readFile(join(dataPath, FILE), 'utf8').then(
     (text) => text.trim(),

@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import type { Disk } from '@robustmq/wal';
 
 /**
- * Writes one JSON object in UTF-8, with a newline at its end, aside and renames it: after a crash the file is the new
- * one or the one before, whole.
+ * Atomically writes one JSON object in UTF-8 with a trailing newline. After a crash the file has either the old or the
+ * new content.
  */
 export async function writeJsonFile(disk: Disk, directory: string, name: string, value: object): Promise<void> {
   const final = join(directory, name);

@@ -1,11 +1,11 @@
-// metadata-members.json in the data directory: where the metadata nodes were when this node last heard of them. With it
-// a node finds the cluster again when all nodes of its configuration have been replaced.
+// metadata-members.json in the data directory caches the last known addresses of the metadata nodes. It lets a node
+// find the cluster after all nodes in its configuration have been replaced.
 //
-// One JSON object in UTF-8 with a newline at its end:
-//   clusterId   of the metadata cluster, in decimal
-//   addresses   host:port of each member
-// It is written to metadata-members.json.tmp and renamed. Whoever cannot read it does without: the configuration counts
-// as well.
+// The file is one JSON object in UTF-8 with a trailing newline:
+//   clusterId   the id of the metadata cluster, in decimal
+//   addresses   the host:port of each member
+// It is written to metadata-members.json.tmp and renamed. An unreadable file is ignored, because the configured peers
+// are used as well.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

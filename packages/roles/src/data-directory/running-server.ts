@@ -1,11 +1,11 @@
-// server.json in the data directory: where the process that holds the directory listens. Commands read it, so that the
-// directory alone names a server, whatever ports it has.
+// server.json in the data directory records the addresses of the process that has locked the directory. Commands read
+// it, so that the directory alone identifies a server, regardless of its ports.
 //
-// One JSON object:
-//   pid        of the process. The file counts only while that process holds the directory
-//   addresses  host:port, or [host]:port, by what listens there: http, grpc, mqtt, tls, ws, wss, quic
-//   stopMsMax  its shutdown.deadline_ms; earlier versions do not write it
-//   isStopping true once it was asked to stop; earlier versions do not write it
+// The file is one JSON object:
+//   pid        the process id; the file is valid only while that process holds the lock
+//   addresses  host:port or [host]:port by service: http, grpc, mqtt, tls, ws, wss, quic
+//   stopMsMax  the server's shutdown.deadline_ms; absent in earlier versions
+//   isStopping true once shutdown was requested; absent in earlier versions
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,9 +20,9 @@ const FILE = 'server.json';
 export interface RunningServer {
   readonly pid: number;
   readonly addresses: Readonly<Record<string, string>>;
-  /** An orderly stop may take so long. */
+  /** The deadline of a graceful shutdown. */
   readonly stopMsMax?: number;
-  /** True after the server was asked to stop. Another signal would end it at once. */
+  /** True once shutdown was requested. A second signal would terminate the server immediately. */
   readonly isStopping?: boolean;
 }
 
@@ -36,15 +36,15 @@ interface ListeningNode {
 }
 
 /**
- * Removes the note of the process before, for the process that has just taken the directory: in a container both may
- * have one pid.
+ * Removes the previous process's file after the directory is locked. In a container, both processes may have the same
+ * pid.
  */
 export async function forgetServerBefore(disk: Disk, dataPath: string): Promise<void> {
   const file = join(dataPath, FILE);
   if (await disk.exists(file)) await disk.remove(file);
 }
 
-/** A server whose disk is full runs without the file: its commands then need its addresses. */
+/** Writes server.json. If the disk is full, the server runs without the file, and commands need explicit addresses. */
 export async function noteServer({ disk, config, log, addresses, context }: ListeningNode): Promise<void> {
   const server: RunningServer = {
     pid: process.pid,
@@ -57,9 +57,9 @@ export async function noteServer({ disk, config, log, addresses, context }: List
   );
 }
 
-/** The server that holds the directory; without addresses when it has just been started. */
+/** Returns the server that has locked the directory. It has no addresses if it has only just started. */
 export async function serverOn(dataPath: string): Promise<RunningServer | undefined> {
-  const pid = await directoryHolder(dataPath).catch(() => undefined); // a directory that may not be read tells nothing
+  const pid = await directoryHolder(dataPath).catch(() => undefined); // the directory is unreadable
   if (pid === undefined) return undefined;
   const noted = await readFile(join(dataPath, FILE), 'utf8')
     .then(JSON.parse)
@@ -75,14 +75,14 @@ export async function serverOn(dataPath: string): Promise<RunningServer | undefi
 
 type BindSetting = 'http.bind' | 'grpc.bind';
 
-/** Whether the directory names the server. An address does where it was given and the directory was not. */
+/** Whether the server is identified by its directory. An address identifies it only if given without a directory. */
 export function isNamedByDirectory({ given }: LoadedConfig, setting: BindSetting): boolean {
   return given.has('data_path') || !given.has(setting);
 }
 
 /**
- * Whether only the server of the directory is meant: at the configured address another server may listen. An address
- * that was given beside the directory counts, but not one in a file where the directory was typed.
+ * Whether the configured address must be ignored, because another server may listen there. An explicitly given address
+ * still applies, unless the directory comes from a flag and the address does not.
  */
 export function isOnlyThatOfDirectory({ given, origins }: LoadedConfig, setting: BindSetting): boolean {
   const isTyped = (key: string) => origins.get(key)?.startsWith('flag ') === true;

@@ -1,13 +1,14 @@
-// Load balancers ask often and wait for half a second or less. A look at another machine takes longer just when
-// that one stands still. So a frequent caller gets the last result, and its call begins the next look.
+// Caches a health probe. Load balancers poll often and time out after 500 ms or less. Probing another machine takes
+// longer exactly when that machine is stalled. So a frequent caller gets the cached result, and its call starts the
+// next probe.
 
 import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** A result is given to callers for this long, in milliseconds; later callers wait for a new look. */
+/** How long a result is cached. Later callers wait for a new probe. */
 const SEEN_MS_MAX = 2000;
 
-/** `look` never rejects, and takes less than SEEN_MS_MAX. */
+/** `look` must not reject, and must take less than SEEN_MS_MAX. */
 export function lastLook(look: () => Promise<CheckResult>, clock: Clock): () => CheckResult | Promise<CheckResult> {
   let seen: { readonly result: CheckResult; readonly atMs: number } | undefined;
   let looking: Promise<CheckResult> | undefined;

@@ -1,6 +1,6 @@
 import type { CheckResult } from '@robustmq/node-runtime';
 
-/** A wrong clock leaves the node ready: it cannot tell which of the two is wrong. */
+/** Clock skew leaves the node ready, because the node cannot tell which clock is wrong. */
 export function checkClocks(skewed: readonly { readonly node: number; readonly aheadMs: number }[]): CheckResult {
   if (skewed.length === 0) return { ok: true };
   const clocks = skewed.map(({ node, aheadMs }) => {

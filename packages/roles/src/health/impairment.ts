@@ -1,15 +1,17 @@
-// Whether others serve clients better than this node: its disk is full or has failed, or it has messages to store and
-// nobody takes them. The other brokers are told, so that each knows whether a client would gain by going elsewhere.
+// Detects that peers would serve clients better than this node, because its disk is full or has failed, or its writes
+// are not accepted. Brokers exchange this state to decide whether a client would gain by moving.
 
 import type { Health } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** The checks of health that may fail on all nodes. Who only reads, or publishes at QoS 0, is served all the same. */
+/** Health checks that may fail on all nodes at once. Subscribers and QoS 0 publishers are still served. */
 export const IMPAIRING_CHECKS = ['storage', 'shards'] as const;
 
 const FRESH_MS = 1_000;
 
-/** Returns a function for frequent calls: its answer is up to a second old, or as old as the call before. */
+/**
+ * Returns a function that is cheap to call often. Its result is up to one second old, or as old as the previous call.
+ */
 export function impairmentOf({
   health,
   clock,
@@ -25,7 +27,7 @@ export function impairmentOf({
   return () => {
     if (clock.now() - lookedMs >= FRESH_MS) {
       lookedMs = clock.now();
-      void look(); // never rejects: a check that throws has failed
+      void look(); // never rejects; a check that throws counts as failed
     }
     return isImpaired;
   };

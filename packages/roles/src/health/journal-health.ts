@@ -4,7 +4,9 @@ import { unreachable } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { withAdvice } from './write-monitor.js';
 
-/** Ready as long as every shard that is written here takes messages. A failed disk without shards is only named. */
+/**
+ * The journal is ready while all locally written shards accept appends. A failed disk without shards is only reported.
+ */
 export function checkJournal({
   disks,
   lostRanges,
@@ -23,7 +25,7 @@ export function checkJournal({
     return { ok: false, reason: withAdvice(text, advice), ...(passes ? { serves: 'reads' } : {}) };
   }
   if (text !== '') return { ok: true, detail: `${text}; its shards went on elsewhere` };
-  // Lost messages do not make the node unready: it serves everything else.
+  // Lost messages do not make the node unready, because it still serves everything else.
   if (lostRanges > 0)
     return {
       ok: true,

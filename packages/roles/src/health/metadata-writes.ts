@@ -1,5 +1,5 @@
-// Whether the metadata accepts writes, for its health check. If it responds but accepts none, the node stays ready, and
-// degraded: all nodes share the metadata, and messages do not pass through it.
+// Checks whether the metadata accepts writes. If it responds but rejects writes, the node is degraded but stays ready,
+// because all nodes share the metadata and messages do not pass through it.
 
 import type { MetaClient, Transaction } from '@robustmq/meta-raft/client';
 import type { CheckResult, Config } from '@robustmq/node-runtime';
@@ -14,7 +14,7 @@ const PROBE_WAIT_MS = 500;
 const PROBE_KEY = 'health/probe';
 /**
  * The condition never holds, so this changes nothing and creates no revision. It still goes through Raft, and etcd
- * refuses it during an alarm, because it contains a put.
+ * rejects it during an alarm because it contains a put.
  */
 export const WRITE_PROBE: Transaction = {
   when: [{ key: PROBE_KEY, target: 'version', is: 'less', than: 0 }],
@@ -42,7 +42,7 @@ export class MetadataWrites {
     this.client = this.monitored(client);
   }
 
-  /** Returns a client whose writes count for this check. Deletions do not: a full store accepts them. */
+  /** Returns a client whose writes are monitored. Deletions are excluded, because a full store accepts them. */
   monitored(client: MetaClient): MetaClient {
     const tracked = <Result>(write: Promise<Result>): Promise<Result> => {
       this.#monitor.track('', write);
@@ -63,7 +63,7 @@ export class MetadataWrites {
   }
 
   /**
-   * Never rejects. A probe costs a sync of the Raft log, so metadata in this process, which reports its own disks, is
+   * Never rejects. A probe costs an fsync of the Raft log. In-process metadata reports its own disk state, so it is
    * probed only after a failure.
    */
   async check(probe: 'always' | 'after a failure'): Promise<CheckResult> {
@@ -88,7 +88,7 @@ export class MetadataWrites {
   }
 }
 
-/** By the code of the MetaError with which etcd refuses requests during the alarm. */
+/** Alarm descriptions, by the MetaError code with which etcd rejects requests during the alarm. */
 export const ETCD_ALARMS: Readonly<Record<string, string>> = {
   NO_SPACE:
     'etcd is full (alarm NOSPACE), so persistent sessions and subscriptions are refused. Compact and defragment etcd, or raise --quota-backend-bytes, then run `etcdctl alarm disarm`',

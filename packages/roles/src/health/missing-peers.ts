@@ -1,16 +1,16 @@
-// Which metadata nodes do not answer while a start waits for them, said in the log and to those who ask for the status.
+// Reports unreachable metadata nodes in the log and the status while startup waits for them.
 
 import { formatAddress } from '@robustmq/node-runtime';
 import type { Node } from '../node/node.js';
 import { answeringNodes } from '../rpc-clients/node-probe.js';
 
-/** Nodes that are started together are there by then, in milliseconds. */
+/** The delay of the first probe. Nodes that are started together are up by then. */
 const FIRST_LOOK_MS = 2_000;
 const LOOK_EVERY_MS = 1_000;
-/** Removed nodes hold up no start, because a majority of the members is enough. The setting may still name them. */
+/** The setting may still name removed nodes. They do not block startup, because a quorum is enough. */
 const WHAT_TO_DO = 'Start the nodes that are to be there, and take removed ones out of meta.peers';
 
-/** Looks who answers until it is disposed of. */
+/** Probes the peers until the result is disposed of. */
 export function watchMissingPeers({
   config,
   clock,

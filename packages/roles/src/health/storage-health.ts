@@ -1,7 +1,7 @@
 // The health check of a message storage: whether it responds, and whether it accepts writes.
 //
-// A database or bucket that responds but accepts no writes leaves the node ready, and degraded: all nodes share it, so
-// a client gains nothing elsewhere, and subscribers must be able to connect to drain it.
+// If a database or bucket responds but rejects writes, the node is degraded but stays ready. All nodes share the
+// storage, so a client gains nothing elsewhere, and subscribers must be able to connect to drain it.
 
 import { RemoteShardStorage } from '@robustmq/journal-engine/client';
 import type { CheckResult, Config } from '@robustmq/node-runtime';
@@ -14,7 +14,7 @@ import { describeFailure, type WriteFailure, WriteMonitor, withAdvice } from './
 type StorageType = Config['storage']['type'];
 
 const PROBE_MS_MAX = 800;
-/** A node that is not ready may get no further write that would clear a refusal, so only a recent one counts. */
+/** Only a recent rejection counts, because an unready node may get no further write that would clear it. */
 const RECENT_REFUSAL_MS = 30_000;
 
 const ADVICE: Readonly<Record<StorageType, { readonly failing: string; readonly full: string }>> = {
@@ -50,7 +50,7 @@ export class StorageHealth {
     storage.observeAppends(this.#monitor.track);
   }
 
-  /** Probes the storage, then judges its writes. Never rejects. */
+  /** Probes the storage, then checks its writes. Never rejects. */
   async check(): Promise<CheckResult> {
     const storage = this.#storage;
     if (storage.state !== 'open') return { ok: false, reason: `the storage ${this.#type} is ${storage.state}` };
@@ -67,7 +67,7 @@ export class StorageHealth {
     return { ok: false, reason };
   }
 
-  /** Judges the writes of this node, without a request to the storage. */
+  /** Checks the outcomes of this node's writes, without a request to the storage. */
   checkWrites(): CheckResult {
     const advice = ADVICE[this.#type];
     // Another node may reach the journal, so clients are better off there.

@@ -1,12 +1,15 @@
-// Detects stalled and refused writes from their outcomes. It knows no backend, so it covers all of them, including
-// failures that no probe can see, such as a full disk below a database.
+// Detects stalled and rejected writes from their outcomes. This works for every backend, and catches failures that no
+// probe can see, such as a database with a full disk.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 
 /** Longer than an election or a slow sync. */
 const STALL_MS = 5_000;
-/** A success on another key ends a refusal only after this time: a full backend may still accept some writes. */
+/**
+ * A success on another key clears a rejection only after this time, because a full backend may still accept some
+ * writes.
+ */
 const REFUSAL_HOLD_MS = 5_000;
 
 /** Codes of StorageError and MetaError that describe the backend, not the individual request. */
@@ -21,7 +24,7 @@ export type WriteFailure =
 
 export class WriteMonitor {
   readonly #clock: Clock;
-  /** By key: the number of writes in flight, and since when none of them has completed. */
+  /** By key, the number of writes in flight and the time of the last progress. */
   readonly #inFlight = new Map<string, { count: number; sinceMs: number }>();
   #refusal: { readonly key: string; readonly atMs: number; readonly error: CodedError } | undefined;
 
@@ -51,7 +54,7 @@ export class WriteMonitor {
     );
   };
 
-  /** Undefined while writes succeed. A refusal is reported until a later write succeeds. */
+  /** Undefined while writes succeed. A rejection is reported until a later write succeeds. */
   get failure(): WriteFailure | undefined {
     const nowMs = this.#clock.now();
     let forMs = 0;
@@ -67,7 +70,7 @@ export function describeFailure(backend: string, failure: WriteFailure, advice: 
   return withAdvice(`a write to ${backend} failed ${seconds(failure.agoMs)} ago: ${failure.error.message}`, advice);
 }
 
-/** Errors put what to do into a sentence of its own. */
+/** Appends `advice`, unless the text already has a second sentence, which by convention is advice. */
 export function withAdvice(text: string, advice: string): string {
   const bare = text.replace(/\.$/, '');
   return /\. [A-Z]/.test(bare) ? bare : `${bare}. ${advice}`;

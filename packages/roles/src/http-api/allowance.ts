@@ -1,9 +1,9 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** Names that are remembered; the oldest are forgotten. */
+/** The maximum number of tracked names. The oldest are evicted. */
 const NAMES_MAX = 10_000;
 
-/** Allows a number of uses in a period for each name: of an address, of a user. */
+/** A fixed-window rate limiter, keyed by a name such as an address or a user. */
 export class Allowance {
   readonly #clock: Clock;
   readonly #times: number;
@@ -16,7 +16,7 @@ export class Allowance {
     this.#periodMs = periodMs;
   }
 
-  /** Undefined when a use is left; otherwise the seconds until there is one. */
+  /** Returns the seconds until the next use is allowed, or undefined if it is allowed now. */
   secondsLeft(name: string): number | undefined {
     const used = this.#current(name);
     if (used === undefined || used.count < this.#times) return undefined;
@@ -29,13 +29,13 @@ export class Allowance {
       used.count++;
       return;
     }
-    this.#used.delete(name); // it is the newest now
+    this.#used.delete(name); // move it to the end of the eviction order
     this.#used.set(name, { count: 1, untilMs: this.#clock.now() + this.#periodMs });
     const [oldest] = this.#used.keys();
     if (this.#used.size > NAMES_MAX && oldest !== undefined) this.#used.delete(oldest);
   }
 
-  /** Takes back a use that turned out not to count. */
+  /** Reverts a use that should not count. */
   refund(name: string): void {
     const used = this.#current(name);
     if (used !== undefined && --used.count === 0) this.#used.delete(name);

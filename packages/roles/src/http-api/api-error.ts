@@ -1,4 +1,4 @@
-// Errors of requests to the API: each becomes an answer of the type application/problem+json.
+// API errors. Each is sent as an application/problem+json response.
 
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { shortText } from '@robustmq/stdx/limited-log';
@@ -28,7 +28,7 @@ const KINDS = {
 export type ApiFailureCode = keyof typeof KINDS;
 
 interface Details {
-  /** Advice in a sentence. */
+  /** One sentence of advice. */
   readonly todo?: string;
   readonly fields?: ApiError['fields'];
   /** Seconds after which another attempt may succeed. */
@@ -46,7 +46,7 @@ export class ApiFailure extends Error {
     this.details = details;
   }
 
-  /** The error with advice for this program: robust-server is not everywhere. */
+  /** Returns the error with `program` in place of robust-server in its advice. */
   in(program: string): ApiFailure {
     const { todo } = this.details;
     if (todo === undefined) return this;
@@ -73,7 +73,7 @@ export class ApiFailure extends Error {
 
 const FIELDS_NAMED_MAX = 20;
 
-/** Names the first fields that are wrong, and counts the others. */
+/** Lists the first invalid fields, and counts the rest. */
 export function wrongInput(error: z.ZodError): ApiFailure {
   const all = error.issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys'
@@ -86,7 +86,7 @@ export function wrongInput(error: z.ZodError): ApiFailure {
   return new ApiFailure('WRONG_INPUT', named.join('; '), { fields });
 }
 
-/** Whatever was thrown, as an answer. What the caller could not have caused is the server's failure. */
+/** Converts any error to an ApiFailure: NOT_READY if it is retryable, otherwise FAILED. */
 export function asFailure(error: unknown): ApiFailure {
   if (error instanceof ApiFailure) return error;
   const isPassing = error instanceof CodedError && error.next !== 'never';

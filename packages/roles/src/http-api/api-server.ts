@@ -1,7 +1,7 @@
-// The HTTP API: from a request to the route that answers it, and back.
+// Routes HTTP API requests and writes their responses.
 //
-// Text that people choose stands in the query and never in a path, because proxies decode `%2F`. So each path is exact,
-// and a map is the router.
+// User-chosen text goes in the query, never in the path, because proxies decode `%2F`. So all paths are exact, and the
+// router is a map.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpHandler } from '@robustmq/node-runtime';
@@ -19,7 +19,7 @@ import { checkHost, checkOrigin, jsonBody, queryOf } from './request-checks.js';
 export const API = '/api/v1';
 
 export interface Caller extends Identity {
-  /** The address that the request comes from. */
+  /** The remote address. */
   readonly address: string;
 }
 
@@ -30,23 +30,23 @@ interface Exchange {
 
 export interface ApiRoute {
   readonly method: 'GET' | 'POST' | 'DELETE';
-  /** The path below `/api/v1`. */
+  /** The path under `/api/v1`. */
   readonly path: string;
-  /** The lowest role that may call this; undefined: no login is needed. */
+  /** The minimum role; undefined if no login is required. */
   readonly role: Role | undefined;
-  /** What the route does, in a few words. */
+  /** A short description of the route. */
   readonly about: string;
-  /** Checks the query, and the body of a POST. */
+  /** The schema of the query, or of the body of a POST. */
   readonly input: z.ZodType;
   readonly output: z.ZodType;
-  /** Resolves when everything is written where it `streams`, and otherwise to the answer. */
+  /** Resolves with the response body. A streaming route resolves when it has written everything. */
   readonly answer: (input: never, caller: Caller, exchange: Exchange) => Promise<object>;
-  /** The change in words for the list of changes, as a sentence without a subject. */
+  /** Describes the change for the audit log, as a sentence without a subject. */
   readonly changes?: (input: never) => string;
   readonly kind?: 'streams';
 }
 
-/** Gives the answer function the types of its input and its answer from the schemas. */
+/** Defines a route, inferring the handler's types from the schemas. */
 export function route<Input extends z.ZodType, Output extends z.ZodType<object>>(
   definition: Omit<ApiRoute, 'input' | 'output' | 'answer' | 'changes'> & {
     readonly input: Input;
@@ -55,19 +55,19 @@ export function route<Input extends z.ZodType, Output extends z.ZodType<object>>
     readonly changes?: (input: z.output<Input>) => string;
   },
 ): ApiRoute {
-  return definition as ApiRoute; // it is called with what its own schema has parsed
+  return definition as ApiRoute; // the handler gets input parsed by its own schema
 }
 
 export interface ApiDeps {
-  /** The name of the program that runs, for commands to be typed. */
+  /** The name of the running program, for suggested commands. */
   readonly program: string;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Names by which this server may be called, besides its addresses. */
+  /** The host names that this server accepts, in addition to IP addresses. */
   readonly hosts: readonly string[];
-  /** The user who sends the request; undefined when nobody is logged in. */
+  /** Returns the authenticated user, or undefined if the request has no login. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
-  /** Adds a change and its author to the list of changes. */
+  /** Appends a change to the audit log. */
   readonly noteChange: (change: {
     readonly who: string;
     readonly from: string;
@@ -75,7 +75,7 @@ export interface ApiDeps {
   }) => Promise<void>;
 }
 
-/** Requests of one user: a page asks for some five things when it opens. */
+/** The rate limit per user. A page sends about five requests when it loads. */
 const REQUESTS = { times: 50, periodMs: 1000 } as const;
 const NOBODY: Identity = { name: '', role: 'view' };
 
@@ -100,10 +100,10 @@ export function serveApi(routes: readonly ApiRoute[], deps: ApiDeps): HttpHandle
     const input = found.input.safeParse(given);
     if (!input.success) throw wrongInput(input.error);
     const caller = { ...(identity ?? NOBODY), address };
-    await nextTurn(deps.clock); // a page asks for several things at a time, and clients wait for none of them
-    const body = await found.answer(input.data as never, caller, { request, response }); // as route() says
+    await nextTurn(deps.clock); // yield, so that a burst of requests does not delay MQTT clients
+    const body = await found.answer(input.data as never, caller, { request, response }); // see route()
     if (found.kind === 'streams') return;
-    const what = found.changes?.(input.data as never); // as route() says
+    const what = found.changes?.(input.data as never); // see route()
     if (what !== undefined) await deps.noteChange({ who: caller.name, from: address, what });
     await send(response, { status: 200, type: 'application/json', body, headers: {} });
   };
@@ -129,7 +129,7 @@ function findRoute(byPath: ReadonlyMap<string, readonly ApiRoute[]>, { url = '',
     throw new ApiFailure('NO_ROUTE', `There is no ${path}.`, {
       todo: `The API has: ${[...byPath.keys()].join(', ')}.`,
     });
-  const route = found.find((one) => one.method === (method === 'HEAD' ? 'GET' : method)); // Node leaves out the body
+  const route = found.find((one) => one.method === (method === 'HEAD' ? 'GET' : method)); // Node.js omits the body
   if (route !== undefined) return route;
   const allow = found.map((one) => (one.method === 'GET' ? 'GET, HEAD' : one.method)).join(', ');
   throw new ApiFailure('NO_METHOD', `${path} knows ${allow}, and not ${method}.`, { headers: { allow } });
@@ -149,14 +149,14 @@ export function checkRole(role: Role, identity: Identity | undefined): void {
     );
 }
 
-/** Answers with an error as all routes have them. */
+/** Sends an error response in the API's format. */
 export async function refuse(request: IncomingMessage, response: ServerResponse, failure: ApiFailure): Promise<void> {
   if (response.headersSent) {
-    response.destroy(); // a part of an answer must not look whole
+    response.destroy(); // a partial response must not look complete
     return;
   }
   const { retryAfterS, headers = {} } = failure.details;
-  request.resume(); // what is left of a body is let through and dropped
+  request.resume(); // discard the rest of the body
   await send(response, {
     status: failure.status,
     type: 'application/problem+json',
@@ -170,9 +170,9 @@ export async function refuse(request: IncomingMessage, response: ServerResponse,
 }
 
 /**
- * A 401 needs a challenge (RFC 9110, 15.5.2), and many programs send a password only after one for Basic. A browser
- * would answer that with a dialog over the login form, so it gets a scheme that it ignores. Browsers send
- * Sec-Fetch-Site over HTTPS and to localhost only, which is why the pages also send X-Requested-With.
+ * A 401 needs a challenge (RFC 9110, 15.5.2), and many clients send a password only after a Basic challenge. A browser
+ * would show a dialog over the login form, so it gets a scheme that it ignores. Browsers send Sec-Fetch-Site only over
+ * HTTPS and to localhost, so the dashboard also sends X-Requested-With.
  */
 function challengeFor({ headers }: IncomingMessage): string {
   const isBrowser = 'sec-fetch-site' in headers || 'x-requested-with' in headers;
@@ -187,7 +187,7 @@ interface Sent {
 }
 
 async function send(response: ServerResponse, { status, type, body, headers }: Sent): Promise<void> {
-  if (response.socket === null || response.socket.destroyed) return; // nobody is there to hear it
+  if (response.socket === null || response.socket.destroyed) return; // the client has disconnected
   const text = Buffer.from(`${jsonText(body)}\n`);
   response.writeHead(status, {
     'content-type': `${type}; charset=utf-8`,

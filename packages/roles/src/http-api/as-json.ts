@@ -1,11 +1,11 @@
-// Messages as the API has them.
+// Converts messages and payloads to their JSON form in the API.
 
 import { isUtf8 } from 'node:buffer';
 import type { MessageProperties } from '@robustmq/mqtt-broker';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Payload, TopicMessage } from '../api-schemas/index.js';
 
-/** `bytes`: how long the whole payload is, of which this may be the beginning. */
+/** `bytes` is the full payload size; `payload` may be a prefix. */
 export function payloadOf(payload: Buffer, bytes: number, bytesMax = Number.POSITIVE_INFINITY): Payload {
   const shown = payload.length > bytesMax ? payload.subarray(0, bytesMax) : payload;
   const isCut = shown.length < bytes;
@@ -14,18 +14,18 @@ export function payloadOf(payload: Buffer, bytes: number, bytesMax = Number.POSI
   return { bytes, hex: shown.toString('hex'), isCut };
 }
 
-/** Drops the first bytes of a character whose last ones are cut off. */
+/** Drops a truncated UTF-8 character at the end. */
 function wholeCharacters(bytes: Buffer): Buffer {
   for (let end = bytes.length, back = 0; back < 4 && end > 0; back++) {
     const byte = bytes[--end] ?? 0;
-    if ((byte & 0xc0) === 0x80) continue; // within a character
+    if ((byte & 0xc0) === 0x80) continue; // a continuation byte
     const length = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : byte >= 0xc0 ? 2 : 1;
     return end + length > bytes.length ? bytes.subarray(0, end) : bytes;
   }
   return bytes;
 }
 
-/** Of a larger payload only the beginning is shown. */
+/** Larger payloads are truncated. */
 const MESSAGE_BYTES_MAX = MiB;
 
 interface PublishedMessage {
@@ -47,7 +47,7 @@ export function messageOf(message: PublishedMessage, atMs: number): TopicMessage
   };
 }
 
-/** The properties as text, by name; those that a client has made up come behind the others. */
+/** Returns the properties as strings by name, with user properties last. */
 function propertiesOf(properties: MessageProperties = {}): Record<string, string> {
   const { userProperties = [], correlationData, ...others } = properties;
   const named = Object.entries(others).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));

@@ -1,10 +1,9 @@
-// The nodes of the cluster, as the dashboard asks them.
+// Sends dashboard queries to all nodes, temporarily skipping unresponsive nodes.
 //
-// A page wants new numbers several times a second, also while a node is silent: a node that has not answered is waited
-// for again only after a while, and named until then. A node that does not say how it is, is passed over for all
-// questions. So is a node that misses any other question, so that a request of several questions waits for it once. But
-// a list of many clients may take long on a busy node that is well: it is asked at once how it is, and if it answers,
-// it is passed over for the slow question only.
+// The dashboard polls several times a second, even while a node is down. So a node that times out is reported as
+// missing and is skipped for a while. A timeout on any query skips the node for all queries, so that a request with
+// several queries waits only once. However, a healthy but busy node may time out on a large query such as a client
+// list. The node therefore gets a status query immediately, and if it responds, only the slow query is skipped.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
@@ -12,9 +11,9 @@ import type { SilentNode } from '../claim/silent-nodes.js';
 import type { AllNodes, MissingNode, OfAllNodes } from '../node/all-nodes.js';
 import { type Answer, type Input, QUESTIONS, type QuestionName } from './questions.js';
 
-/** A node that did not answer is not waited for during this time. */
+/** How long an unresponsive node is skipped. */
 const SILENT_MS = 5_000;
-/** A node that says within this time that it cannot answer, as one of an earlier version does, holds up nobody. */
+/** A node that fails faster than this, such as one of an earlier version, delays nothing and is not skipped. */
 const SOON_MS = 500;
 
 type SilentNodes = Map<number, { readonly missing: MissingNode; readonly untilMs: number }>;
@@ -22,7 +21,7 @@ type SilentNodes = Map<number, { readonly missing: MissingNode; readonly untilMs
 export class Cluster {
   readonly #clock: Clock;
   readonly #nodes: () => AllNodes;
-  /** `any`: nodes that have missed a question, and have not said since how they are. */
+  /** Skipped nodes by query. `any` has the nodes that missed a query and have not responded to a status query since. */
   readonly #silent = new Map<QuestionName | 'any', SilentNodes>();
   readonly #offline: () => Promise<readonly SilentNode[]>;
 
@@ -32,7 +31,7 @@ export class Cluster {
     this.#nodes = nodes;
   }
 
-  /** `input` may differ from node to node. */
+  /** `input` may differ per node. */
   async ask<Name extends QuestionName>(
     name: Name,
     input: Input<Name> | ((node: number) => Input<Name>),
@@ -47,13 +46,13 @@ export class Cluster {
     const { here } = nodes;
     const { answers, missing } = await nodes.ask(name, given, { whom, without: passed });
     const isSoon = this.#clock.now() - nowMs < SOON_MS;
-    await nextTurn(this.#clock); // this node may have answered in the present turn, which then was long enough
+    await nextTurn(this.#clock); // yield, because the local query may have run in this event-loop iteration
     if (name === 'node') for (const { node } of answers) this.#silentFor('any', nowMs).delete(node);
     if (!isSoon && missing.length > 0) this.#passOver(name, missing);
     const { answer } = QUESTIONS[name];
     return {
       answers: answers.map(({ node, ...fields }) => {
-        // of the same question; the answer of this node was made in this process
+        // The response belongs to the same query. A local response needs no validation.
         const checked = (node === here ? fields : answer.parse(fields)) as Answer<Name>;
         return { ...checked, node };
       }),
@@ -63,7 +62,7 @@ export class Cluster {
     };
   }
 
-  /** The brokers that have died or are cut off. Once their registration has expired, ask() does not name them. */
+  /** Returns dead or partitioned brokers. ask() stops reporting them once their registration has expired. */
   async offlineBrokers(): Promise<readonly SilentNode[]> {
     return (await this.#offline()).filter(({ roles }) => roles.includes('broker'));
   }
@@ -73,7 +72,7 @@ export class Cluster {
     for (const one of missing)
       for (const question of [name, 'any'] as const)
         this.#silentFor(question, nowMs).set(one.node, { missing: one, untilMs: nowMs + SILENT_MS });
-    if (name !== 'node') this.ask('node', {}, 'everybody').catch(() => {}); // without an answer they stay passed over
+    if (name !== 'node') this.ask('node', {}, 'everybody').catch(() => {}); // on failure they stay skipped
   }
 
   #silentFor(name: QuestionName | 'any', nowMs: number): SilentNodes {

@@ -1,4 +1,4 @@
-// The dashboard of a node: its pages, and the API that they and the commands speak with.
+// Serves the dashboard's static files, and the HTTP API that the dashboard and the CLI use.
 
 import type { IncomingMessage } from 'node:http';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
@@ -32,15 +32,15 @@ import { historyRoute } from './topic-history.js';
 import { whyRoute } from './why.js';
 
 export interface Dashboard {
-  /** Answers on the paths of the dashboard and of the API. */
+  /** Handles the dashboard and API paths. */
   readonly handler: HttpHandler;
-  /** The user who sends a request; undefined when nobody is logged in. Errors: ApiFailure; MetaError. */
+  /** Returns the authenticated user, or undefined if the request has no login. Errors: ApiFailure; MetaError. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }
 
 const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async () => undefined };
 
-/** `allNodes` is asked at each request: there is another one when the metadata has answered. */
+/** `allNodes` is called on each request, because its result changes once the metadata is available. */
 export function serveDashboard(node: Node, allNodes: () => AllNodes): Dashboard {
   const { app, config, clock, facts, context, recalled, addresses, log } = node;
   if (config.http.login === 'off') return NO_DASHBOARD;

@@ -70,13 +70,13 @@ export async function flowNow(
   };
 }
 
-/** The number of clients on all nodes, where the name stands for a fleet. */
+/** Returns the cluster-wide client count if the name is a client id prefix. */
 function fleetOf(name: string, publishers: Answer<'publishers'>['publishers']): { readonly count?: number } {
   const count = publishers.reduce((sum, one) => sum + (one.client === name ? (one.count ?? 0) : 0), 0);
   return count === 0 ? {} : { count };
 }
 
-/** Adds up the rates of topics that are published at several nodes. */
+/** Sums the rates of topics that are published on several nodes. */
 function mergeTopics(answers: readonly Answer<'publishers'>[]): Answer<'publishers'>['topics'] {
   const byPath = new Map<string, Answer<'publishers'>['topics'][number]>();
   for (const topic of answers.flatMap(({ topics }) => topics)) {
@@ -86,7 +86,7 @@ function mergeTopics(answers: readonly Answer<'publishers'>[]): Answer<'publishe
   return [...byPath.values()];
 }
 
-/** The first level, which stands for all topics below it. */
+/** Returns the first level of a topic. */
 export function firstLevel(path: string): string {
   const end = path.indexOf('/');
   return end < 0 ? path : path.slice(0, end);
@@ -98,7 +98,7 @@ function sums<Item extends { readonly rate: number }, Key>(items: readonly Item[
   return rates;
 }
 
-/** Nearly equal rates stand in the order of names: a picture that is drawn again each second must not jump. */
+/** Sorts nearly equal rates by name, so that the diagram stays stable when it is redrawn every second. */
 function busiest(rates: ReadonlyMap<string, number>, most: number) {
   const sorted = [...rates].sort(([, one], [, other]) => other - one);
   const rest = sorted.slice(most);
@@ -142,5 +142,5 @@ function stateOf(
   return { state: 'now', ...waits };
 }
 
-/** Rounds to three digits: a page shows no more. */
+/** Rounds to three significant digits, as shown by the dashboard. */
 const round = (rate: number): number => Number(rate.toPrecision(3));

@@ -1,4 +1,4 @@
-// The numbers of this node over the last day, and those of topics that people look at.
+// Records one day of this node's metrics, and of the topic values that users have viewed.
 
 import type { EngineStats } from '@robustmq/mqtt-broker';
 import { RecordTime } from '@robustmq/stdx/record-time';
@@ -7,7 +7,7 @@ import { NumberOverTime, SPANS, wholeSteps } from './number-over-time.js';
 import type { Answer, Input } from './questions.js';
 import { TopicNumbers } from './topic-numbers.js';
 
-/** All nodes note their numbers at multiples of this time, so that they can be added up. */
+/** All nodes sample at multiples of this interval, so that their samples can be summed. */
 const EVERY_MS = SPANS['15min'].everyMs;
 
 const FIGURES = ['clients', 'in', 'out', 'ackMs'] as const;
@@ -21,7 +21,7 @@ interface Reading {
   readonly counts: Counts;
 }
 
-/** The numbers of one run of a node over time. */
+/** The metrics history of one run of a node. */
 export class History {
   readonly topics: TopicNumbers;
   readonly #node: NodeWithNumbers;
@@ -33,7 +33,7 @@ export class History {
     out: new NumberOverTime(),
     ackMs: new NumberOverTime(),
   };
-  /** The readings at the last two points. */
+  /** The last two counter readings. */
   #readings: readonly (Reading | undefined)[] = [];
 
   constructor(node: NodeWithNumbers) {
@@ -44,7 +44,7 @@ export class History {
     this.#next();
   }
 
-  /** The numbers of the node at each step of a span. */
+  /** Returns the node's metrics at each step of a span. */
   of(span: Input<'history'>['span']): Answer<'history'> {
     const nowMs = this.#time.now();
     const behindMs = this.#time.behindMs();
@@ -59,7 +59,7 @@ export class History {
     return { sinceMs: this.#sinceMs - behindMs, nowMs: nowMs - behindMs, points };
   }
 
-  /** The rates over the last five to ten seconds. */
+  /** Returns the rates over the last five to ten seconds. */
   now(): Rates {
     return ratesBetween(this.#readings[0] ?? this.#readings[1], this.#read());
   }
@@ -67,7 +67,7 @@ export class History {
   #next(): void {
     const { clock, recalled } = this.#node;
     const passedMs = clock.wallTime() % EVERY_MS;
-    const leftMs = (passedMs > EVERY_MS / 2 ? 2 : 1) * EVERY_MS - passedMs; // a timer may be a moment early
+    const leftMs = (passedMs > EVERY_MS / 2 ? 2 : 1) * EVERY_MS - passedMs; // a timer may fire slightly early
     clock.setTimer(leftMs, () => {
       if (recalled.aborted) return;
       this.#note();
@@ -94,7 +94,7 @@ export class History {
   }
 }
 
-/** A broker that began anew counts from 0. */
+/** The counters of a restarted broker start at 0. */
 function ratesBetween(before: Reading | undefined, now: Reading | undefined): Rates {
   const seconds = ((now?.atMs ?? 0) - (before?.atMs ?? 0)) / 1000;
   const perSecond = (name: 'messagesFromClients' | 'messagesDelivered'): number =>
@@ -108,7 +108,10 @@ function ratesBetween(before: Reading | undefined, now: Reading | undefined): Ra
   };
 }
 
-/** The mean of all: what is answered in the turn of its packet waits for nothing. Null when nothing was answered. */
+/**
+ * Returns the mean acknowledgement latency, or null if nothing was acknowledged. An acknowledgement sent in the same
+ * event-loop iteration as its packet counts as 0.
+ */
 function ackMs(before: EngineStats['acks'] | undefined, now: EngineStats['acks'] | undefined): number | null {
   if (before === undefined || now === undefined) return null;
   const since = (name: keyof EngineStats['acks']) => now[name] - before[name];

@@ -1,13 +1,14 @@
-// Answers as JSON. Names in them are as clients chose them, but for those in sentences: a name must not turn the words
-// behind it around, nor fill the page. So marks of direction are written out there, and long words are cut.
+// Serializes responses as JSON. Client-chosen names are unchanged, except in human-readable sentences, where a name
+// must not reverse the following text or fill the page. There, bidirectional marks are escaped and long words are
+// truncated.
 
 import { withVisibleMarks } from '@robustmq/node-runtime';
 
-/** Fields that hold sentences for people. */
+/** Fields that contain human-readable sentences. */
 const SENTENCES: ReadonlySet<string> = new Set(['say', 'detail']);
 const LONG_WORDS = /[^\s"]{200,}/g;
 const SHOWN = { begin: 100, end: 20 } as const;
-/** Most answers have no sentences, or neither marks of direction nor long words, and are written once. */
+/** A fast check. Most responses have no sentences, bidirectional marks or long words, and are serialized only once. */
 const FIELDS = Array.from(SENTENCES, (name) => `"${name}":`);
 const RARE = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]|[^\s"]{200}/;
 

@@ -1,4 +1,4 @@
-// The parts of a live stream (live.ts), and how each finds out what has changed.
+// The parts of a live stream (live.ts), and how each part detects changes.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LiveEvents, Role, TopicRow } from '../api-schemas/index.js';
@@ -11,16 +11,16 @@ import { findEvents } from './routes/client-routes.js';
 import { mergeRows, rowFor, seenOf, topicNow } from './routes/topic-routes.js';
 import { readTrace } from './routes/trace-routes.js';
 
-/** Rows of one open branch, and of all together; the page says how many more there are. */
+/** The row limits per open branch and in total. The dashboard shows how many rows are omitted. */
 const BRANCH_ROWS_MAX = 1_000;
 const ROWS_MAX = 2_000;
-/** Rows in one event: those that have changed meanwhile wait for the next one. */
+/** The maximum rows per event. Further changed rows go in the next event. */
 const ROWS_AT_ONCE = 250;
-/** Rates fall although nothing is published, and topics may go: all rows are asked for again so often. */
+/** The interval of full refreshes, which are needed because rates decay and topics disappear without any publish. */
 const ALL_ROWS_MS = 5_000;
 const LOOK_MS = 250;
 const EVENTS_MAX = 50;
-/** Events of a node whose clock is so far behind are not passed over. */
+/** The tolerated clock skew. Events from a node whose clock is slow by up to this much are not skipped. */
 const CLOCKS_DIFFER_MS = 5_000;
 
 export interface LivePartsDeps {
@@ -42,7 +42,7 @@ export function liveParts({ clock, cluster, overview }: LivePartsDeps): LivePart
   };
 }
 
-/** Gives one answer to all streams that ask within a moment. */
+/** Shares one result among all streams that poll within 500 ms. */
 function shared<Data>(clock: Clock, ask: () => Promise<Data>): () => Promise<Data> {
   let last: { readonly data: Promise<Data>; readonly atMs: number } | undefined;
   return () => {
@@ -62,7 +62,7 @@ function ifChanged<Data extends object>(ask: () => Promise<Data>): () => Promise
   };
 }
 
-/** The first answer has the newest events, and each later one those that are new or have grown. */
+/** Returns the newest events first, and afterwards only new or updated events. */
 function tellEvents(cluster: Cluster, clock: Clock): Teller<'events'> {
   let sinceMs = 0;
   let beforeMs = 0;
@@ -71,14 +71,14 @@ function tellEvents(cluster: Cluster, clock: Clock): Teller<'events'> {
   return async () => {
     const nowMs = clock.wallTime();
     if (nowMs < beforeMs - CLOCKS_DIFFER_MS) {
-      sinceMs = 0; // the clock was set back, and all events have other times now
+      sinceMs = 0; // the clock was set back, which shifts all event times
       told.clear();
     }
     beforeMs = nowMs;
     const { items } = await findEvents(cluster, { limit: EVENTS_MAX, sinceMs });
     const changed = items.filter(({ id, count }) => told.get(id) !== count);
     for (const { id, count } of changed) told.set(id, count);
-    for (const id of told.keys()) if (told.size > 4 * EVENTS_MAX) told.delete(id); // the oldest
+    for (const id of told.keys()) if (told.size > 4 * EVENTS_MAX) told.delete(id); // evict the oldest
     sinceMs = Math.max(sinceMs, ...items.map(({ lastMs }) => Math.min(lastMs, nowMs) - CLOCKS_DIFFER_MS));
     if (changed.length === 0 && !isFirst) return undefined;
     isFirst = false;
@@ -86,10 +86,7 @@ function tellEvents(cluster: Cluster, clock: Clock): Teller<'events'> {
   };
 }
 
-/**
- * Tells the messages that come from now on, at whichever node they are published. The first answer says that the nodes
- * listen.
- */
+/** Returns new messages from all nodes. The first result confirms that the nodes are listening. */
 function tellMessages(cluster: Cluster, name: string): Teller<'messages'> {
   const numbers = new Map<number, number>();
   return async () => {
@@ -105,7 +102,7 @@ function tellMessages(cluster: Cluster, name: string): Teller<'messages'> {
   };
 }
 
-/** The first answer says that the trace is followed. */
+/** The first result confirms that the trace is being followed. */
 function tellTrace(cluster: Cluster, id: string): Teller<'trace'> {
   const places = new Map<number, number>();
   return async () => {
@@ -126,19 +123,19 @@ function tellTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Tel
   const limits = { limit: BRANCH_ROWS_MAX, limitAll: ROWS_MAX };
   const query = { open: [null, ...input.open], sort, ...limits, ...(matching ? { matching } : {}) };
   const byNode = new Map<number, { rows: Map<string, Row>; round: number }>();
-  /** Rows as they were told last. */
+  /** The rows as last sent. */
   const told = new Map<string, string>();
-  /** Paths of rows that may have changed since they were told; the first has waited longest. */
+  /** The paths of rows that may have changed since they were sent, oldest first. */
   const due = new Set<string>();
   let allMs = Number.NEGATIVE_INFINITY;
   let about: Pick<LiveEvents['topics'], 'more' | 'seen'> | undefined;
   let isFirst = true;
 
-  /** Asks the nodes for rows that have changed, and now and then for all. Returns the paths that are there no more. */
+  /** Fetches changed rows, and periodically all rows. Returns the paths that have disappeared. */
   const look = async (): Promise<string[]> => {
     const isAll = clock.now() - allMs >= ALL_ROWS_MS;
     if (isAll) allMs = clock.now();
-    const isSampled = byNode.size !== 1; // a node that is alone need not be compared
+    const isSampled = byNode.size !== 1; // a single node needs no topic samples
     const { answers } = await cluster.ask('topics', (node) => {
       const since = isAll ? undefined : byNode.get(node)?.round;
       return { ...query, isSampled, ...(since === undefined ? {} : { since }) };
@@ -186,5 +183,5 @@ function moreOf(answers: readonly Answer<'topics'>[]): LiveEvents['topics']['mor
   return counts;
 }
 
-/** Rounds to three digits: a page shows no more, and a rate that hardly moves is no change. */
+/** Rounds to three significant digits, as shown by the dashboard, so that jitter does not count as a change. */
 const roundedRate = (rate: number): number => Number(rate.toPrecision(3));

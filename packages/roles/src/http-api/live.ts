@@ -1,7 +1,7 @@
-// GET /live: server-sent events for one tab.
+// GET /live: server-sent events for one browser tab.
 //
-// Each part is told at its own pace, and only when something has changed. A browser that does not read gets the newest
-// state when it reads again, and nothing of what came between: nothing waits for it here.
+// Each part is polled at its own interval and is sent only if it has changed. Nothing is queued for a browser that
+// stops reading; it gets the latest state when it resumes.
 
 import { randomUUID } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
@@ -12,28 +12,28 @@ import { ApiFailure, asFailure } from './api-error.js';
 import { type Caller, checkRole } from './api-server.js';
 import { jsonText } from './json-text.js';
 
-/** The largest number of streams that this node serves, for all tabs together. */
+/** The maximum number of streams on this node. */
 const STREAMS_MAX = 32;
-/** The rest is reserved for other users. */
+/** The limit per user. The remaining streams are reserved for other users. */
 const USER_STREAMS_MAX = 24;
 /**
- * A reader that has stopped goes unnoticed until the socket buffers are full, which takes hours at the rate of a
- * stream. So while a limit is reached, readers have to answer a ping.
+ * A stalled reader goes unnoticed until the socket buffers fill, which takes hours at a stream's data rate. So while a
+ * limit is reached, readers must reply to pings.
  */
 const PING = { everyMs: 15_000, answerMs: 15_000 } as const;
 /** How often a stream checks that its login is still valid. */
 const LOGIN_CHECK_MS = 3_000;
 const TICK_MS = 250;
 /**
- * A part that takes long, because there is much to look at or the node is busy, is asked less often: it is under way
- * for a twentieth of the time, but comes at least at a fourth of its pace.
+ * Backoff for slow parts. A part is polled so that it is in flight at most 1/20 of the time, but its interval grows at
+ * most fourfold.
  */
 const SLOWER = { timesTook: 20, timesEvery: 4 } as const;
-/** A connection without a byte for longer is closed by the server, and by proxies. */
+/** The keepalive interval. The server and proxies close connections that are idle for longer. */
 const SILENCE_MS = 15_000;
 
 export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'group'> & {
-  /** Names of parts, some perhaps of a later version. */
+  /** Part names, possibly including those of a later version. */
   readonly of: readonly string[];
   readonly open: readonly string[];
   readonly sort: 'name' | 'rate';
@@ -41,30 +41,30 @@ export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'gro
   readonly group: boolean;
 };
 
-/** Returns the news of one part of a stream; undefined: there are none. */
+/** Returns the next update of a part, or undefined if nothing has changed. */
 export type Teller<Part extends LivePart> = () => Promise<LiveEvents[Part] | undefined>;
 
 export interface LivePartDeps<Part extends LivePart> {
-  /** How often it is asked. */
+  /** The poll interval. */
   readonly everyMs: number;
-  /** The role that a user needs to see this part, where not everybody who is logged in may see it. */
+  /** The role required for this part. By default any logged-in user may see it. */
   readonly role?: Role;
-  /** Begins the part for one stream. */
+  /** Starts the part for one stream. */
   readonly begin: (input: LiveInput, caller: Caller) => Teller<Part>;
 }
 
 interface Listener {
   readonly response: ServerResponse;
-  /** The role that the user has by now; undefined after a logout. */
+  /** Returns the user's current role, or undefined after a logout. */
   readonly roleNow: () => Promise<Role | undefined>;
 }
 
 interface Stream {
   readonly id: string;
   readonly caller: Caller;
-  /** When it was opened, or its reader answered a ping. */
+  /** When the stream was opened, or last received a pong. */
   confirmedMs: number;
-  /** When the ping was sent that is not answered yet. */
+  /** When the outstanding ping was sent. */
   pingedMs: number | undefined;
 }
 
@@ -74,7 +74,7 @@ export type LiveParts = { readonly [Part in LivePart]?: LivePartDeps<Part> };
 export class LiveStreams {
   readonly #clock: Clock;
   readonly #parts: LiveParts;
-  /** Aborts when the node stops: a stream must not hold it up. */
+  /** Aborts when the node stops, so that streams do not delay shutdown. */
   readonly #stopping: AbortSignal;
   readonly #streams = new Map<string, Stream>();
 
@@ -84,7 +84,7 @@ export class LiveStreams {
     this.#stopping = stopping;
   }
 
-  /** Resolves when the stream has ended. `roleNow` is asked now and then. Errors: TOO_MANY. */
+  /** Resolves when the stream has ended. Calls `roleNow` periodically. Errors: TOO_MANY. */
   async serve(input: LiveInput, caller: Caller, { response, roleNow }: Listener): Promise<void> {
     const limit = this.#limitFor(caller.name);
     if (limit !== undefined)
@@ -96,13 +96,13 @@ export class LiveStreams {
     this.#streams.set(stream.id, stream);
     const closed = new AbortController();
     response.once('close', () => closed.abort());
-    if (response.destroyed) closed.abort(); // its client left while the login was checked
+    if (response.destroyed) closed.abort(); // the client disconnected during the login check
     const end = AbortSignal.any([closed.signal, this.#stopping]);
     try {
       response.writeHead(200, {
         'content-type': 'text/event-stream; charset=utf-8',
         'cache-control': 'no-store',
-        'x-accel-buffering': 'no', // nginx would gather the events
+        'x-accel-buffering': 'no', // otherwise nginx buffers the events
       });
       response.write('retry: 2000\n\n');
       for (const { body } of refused) response.write(eventOf('trouble', body));
@@ -113,7 +113,7 @@ export class LiveStreams {
     if (!response.destroyed) await new Promise<void>((resolve) => response.once('close', resolve).end());
   }
 
-  /** The reader of a stream has answered a ping. The id of a stream that has ended is ignored. */
+  /** Records a reply to a ping. Ignores the id of a closed stream. */
   pong(id: string): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
@@ -121,7 +121,7 @@ export class LiveStreams {
     stream.pingedMs = undefined;
   }
 
-  /** The limit that keeps this user from opening another stream, as a sentence. */
+  /** Describes the limit that prevents this user from opening another stream, if any. */
   #limitFor(user: string): string | undefined {
     if (this.#streams.size >= STREAMS_MAX) return `${STREAMS_MAX} pages are live on this node, which is its limit.`;
     const own = [...this.#streams.values()].filter(({ caller }) => caller.name === user);
@@ -129,7 +129,7 @@ export class LiveStreams {
     return `${user} has ${USER_STREAMS_MAX} live pages on this node, which is the limit for one user.`;
   }
 
-  /** Sends a ping when one is due. Returns whether the reader is taken to be there. */
+  /** Sends a ping if one is due. Returns whether the reader is considered alive. */
   #checkReader(stream: Stream, write: (text: string) => void): boolean {
     const nowMs = this.#clock.now();
     if (stream.pingedMs !== undefined) return nowMs - stream.pingedMs < PING.answerMs;
@@ -140,10 +140,7 @@ export class LiveStreams {
     return true;
   }
 
-  /**
-   * Begins all known parts of a stream. A page may be of a later version than this server, and ask for parts that it
-   * does not know.
-   */
+  /** Starts all known parts of a stream. A newer dashboard may request parts that this server does not have. */
   #begin(input: LiveInput, caller: Caller) {
     const tellers: RunningPart[] = [];
     const refused: ApiFailure[] = [];
@@ -176,7 +173,7 @@ export class LiveStreams {
     let writtenMs = this.#clock.now();
     const roleOf = watchRole(this.#clock, stream.caller.role, roleNow);
     const write = (text: string) => {
-      if (end.aborted || response.writableEnded) return; // a part may answer when the stream is over
+      if (end.aborted || response.writableEnded) return; // a poll may complete after the stream has ended
       response.write(text);
       writtenMs = this.#clock.now();
     };
@@ -185,7 +182,7 @@ export class LiveStreams {
       for (const one of parts) {
         if (one.isBusy || one.dueMs > nowMs || response.writableNeedDrain) continue;
         one.dueMs = nowMs + one.everyMs;
-        one.isBusy = true; // a silent node holds up its own part only
+        one.isBusy = true; // an unresponsive node blocks only this part
         void one
           .tell()
           .then((data) => {
@@ -200,19 +197,21 @@ export class LiveStreams {
             one.dueMs = Math.max(one.dueMs, nowMs + pauseMs);
             one.isBusy = false;
           });
-        await nextTurn(this.#clock); // the first answer of each part takes milliseconds: its code is compiled
+        await nextTurn(this.#clock); // yield; a part's first poll takes milliseconds to compile
       }
       if (nowMs - writtenMs >= SILENCE_MS && !response.writableNeedDrain) write(':\n\n');
       const role = roleOf();
       if (role === undefined) write(eventOf('end', { say: 'You are logged out.' }));
-      if (role !== stream.caller.role) return; // a browser opens the stream again, with what its user may see now
+      if (role !== stream.caller.role) return; // the browser reconnects with its new permissions
       if (!this.#checkReader(stream, write)) response.destroy();
       await pause(this.#clock, TICK_MS, end);
     }
   }
 }
 
-/** Returns the role as last known, and checks it in the background: metadata that stalls must not stall the stream. */
+/**
+ * Returns the last known role and refreshes it in the background, so that stalled metadata does not stall the stream.
+ */
 function watchRole(clock: Clock, first: Role, roleNow: Listener['roleNow']): () => Role | undefined {
   let role: Role | undefined = first;
   let dueMs = clock.now() + LOGIN_CHECK_MS;
@@ -235,5 +234,5 @@ interface RunningPart {
   isBusy: boolean;
 }
 
-/** JSON has no line ends, so one line is enough. */
+/** Serialized JSON has no line breaks, so one `data` line is enough. */
 const eventOf = (name: string, data: object): string => `event: ${name}\ndata: ${jsonText(data)}\n\n`;

@@ -1,5 +1,5 @@
-// Limits how fast passwords and link codes can be guessed, without locking out others at the same address: behind a
-// proxy everybody has the same one.
+// Limits the rate at which passwords and login codes can be guessed, without locking out other users at the same
+// address. Behind a proxy, all users share one address.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
@@ -8,12 +8,12 @@ import { Allowance } from './allowance.js';
 import { ApiFailure } from './api-error.js';
 import type { Identity } from './logins.js';
 
-/** Failed logins from one address: for each user name, and for links. */
+/** The limit of failed logins from one address, per user name and for login codes. */
 const PER_ACCOUNT = { times: 10, periodMs: 60_000 } as const;
-/** Wrong passwords from one address, for all user names together. */
+/** The limit of wrong passwords from one address, across all user names. */
 const PER_ADDRESS = { times: 100, periodMs: 60_000 } as const;
 const FAMILIAR_MAX = 1000;
-/** No user has a longer name, and a header may bring a much longer one. */
+/** The maximum length of a user name. A header may contain a much longer one. */
 const NAME_CHARACTERS_MAX = 1024;
 
 type Check = () => Promise<Identity | undefined>;
@@ -21,16 +21,16 @@ type Check = () => Promise<Identity | undefined>;
 interface Limit {
   readonly allowance: Allowance;
   readonly key: string;
-  /** The reason of a refusal. */
+  /** The error message when the limit is exceeded. */
   readonly detail: string;
 }
 
 export class LoginThrottle {
   readonly #accounts: Allowance;
   readonly #addresses: Allowance;
-  /** Accounts that have logged in from their address, the oldest first. PER_ADDRESS does not apply to them. */
+  /** Accounts that have logged in from their address, oldest first. PER_ADDRESS does not apply to them. */
   readonly #familiar = new Set<string>();
-  /** Checks in flight. A program sends its password with many requests at once, and that is one attempt. */
+  /** Checks in flight. Concurrent requests with the same password count as one attempt. */
   readonly #inFlight = new Map<string, ReturnType<Check>>();
 
   constructor(clock: Clock) {
@@ -68,7 +68,7 @@ export class LoginThrottle {
   }
 }
 
-/** An attempt counts from its start, or any number of them could be made at once. */
+/** An attempt counts as soon as it starts; otherwise concurrent attempts would be unlimited. */
 async function counted(limits: readonly Limit[], check: Check): ReturnType<Check> {
   for (const { allowance, key, detail } of limits) {
     const retryAfterS = allowance.secondsLeft(key);
@@ -84,7 +84,7 @@ async function counted(limits: readonly Limit[], check: Check): ReturnType<Check
     if (identity !== undefined) refund();
     return identity;
   } catch (error) {
-    // A full hash queue counts: it tells that the password is not the one that was right before.
+    // A full hash queue counts as a failure, because it reveals that the password differs from the last correct one.
     if (!(error instanceof CodedError && error.code === 'QUOTA_EXCEEDED')) refund();
     throw error;
   }

@@ -1,7 +1,7 @@
-// Logins of the dashboard. Their data lies in the metadata, so that any node of the cluster takes a login:
+// Dashboard logins. Their state is stored in the metadata, so that every node accepts them:
 //
-//   dashboard/key             32 bytes that sign the cookies
-//   dashboard/codes/<hash>    the code of a link, until it was used once or its lease of an hour has run out
+//   dashboard/key             the 32-byte key that signs cookies
+//   dashboard/codes/<hash>    a one-time login code, until it is used or its one-hour lease expires
 
 import { createHash, createHmac, randomBytes, randomInt, timingSafeEqual } from 'node:crypto';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -24,7 +24,7 @@ export interface Identity {
 }
 
 /**
- * A user who came by a link has the role in the cookie. The role of a user with a password is read from the metadata at
+ * The cookie contains the role after a login by code. After a password login, the role is read from the metadata on
  * each request.
  */
 export type Signed = Identity | Pick<Identity, 'name'>;
@@ -36,7 +36,7 @@ const keyOfCode = (code: string): string => {
   return CODES + createHash('sha256').update(typed).digest('hex');
 };
 
-/** A code that logs in once, at any node, within an hour. Errors: MetaError. */
+/** Creates a one-time login code that is valid on any node for an hour. Errors: MetaError. */
 export async function newCode(meta: MetaClient): Promise<string> {
   const letters = Array.from({ length: 8 }, () => LETTERS[randomInt(LETTERS.length)]).join('');
   const code = `${letters.slice(0, 4)}-${letters.slice(4)}`;
@@ -45,10 +45,10 @@ export async function newCode(meta: MetaClient): Promise<string> {
   return code;
 }
 
-/** No proxy logs what stands behind `#`, because browsers do not send it. */
+/** The code is in the URL fragment, which browsers do not send, so no proxy logs it. */
 export const linkTo = (address: string, code: string): string => `http://${address}/#in=${code}`;
 
-/** Checks logins at one node. */
+/** Verifies login codes, passwords and cookies. */
 export class Logins {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
@@ -61,10 +61,7 @@ export class Logins {
     this.#users = new AccessStore(meta);
   }
 
-  /**
-   * Uses up a code, which is good for one login. Undefined where the code is wrong, too old, or was used. Errors:
-   * MetaError.
-   */
+  /** Consumes a login code. Returns undefined if it is wrong, expired or already used. Errors: MetaError. */
   async takeCode(code: string): Promise<Identity | undefined> {
     const key = keyOfCode(code);
     const { succeeded } = await this.#meta.transact({
@@ -74,7 +71,7 @@ export class Logins {
     return succeeded ? { name: 'admin', role: 'admin' } : undefined;
   }
 
-  /** The user with this name and password. Undefined where one of them is wrong. Errors: NO_ROLE; MetaError. */
+  /** Returns the user, or undefined if the name or password is wrong. Errors: NO_ROLE; MetaError. */
   async userWith({
     name,
     password,
@@ -90,7 +87,7 @@ export class Logins {
     });
   }
 
-  /** The value of a cookie, and how long it holds. Errors: MetaError. */
+  /** Returns a signed cookie value and its lifetime. Errors: MetaError. */
   async sign(identity: Signed): Promise<{ readonly value: string; readonly seconds: number }> {
     const signed = { ...identity, untilMs: this.#clock.wallTime() + COOKIE_MS };
     const text = Buffer.from(JSON.stringify(signed)).toString('base64url');
@@ -98,8 +95,8 @@ export class Logins {
   }
 
   /**
-   * The user in a cookie. Undefined for a cookie that this cluster has not signed, or whose time is over, and for a
-   * user without a role. Errors: MetaError.
+   * Returns the user of a cookie, or undefined if the signature is invalid, the cookie has expired or the user has no
+   * role. Errors: MetaError.
    */
   async identityIn(value: string): Promise<Identity | undefined> {
     const [text = '', signature = ''] = value.split('.');
@@ -113,7 +110,7 @@ export class Logins {
 
   async #signatureOf(text: string): Promise<string> {
     this.#key ??= this.#readKey().catch((error: unknown) => {
-      this.#key = undefined; // the next one asks again
+      this.#key = undefined; // the next call retries
       throw error;
     });
     return createHmac('sha256', await this.#key)
@@ -121,9 +118,9 @@ export class Logins {
       .digest('base64url');
   }
 
-  /** Reads the key that signs cookies. The first node that needs the key makes it. */
+  /** Reads the cookie signing key, creating it on first use. */
   async #readKey(): Promise<Buffer> {
-    const existing = await this.#meta.get(KEY); // full metadata refuses any transaction that contains a put
+    const existing = await this.#meta.get(KEY); // full metadata rejects any transaction with a put
     if (existing !== undefined) return existing.value;
     const { results } = await this.#meta.transact({
       when: [{ key: KEY, target: 'version', is: 'equal', than: 0 }],

@@ -1,18 +1,18 @@
 // Reports that many clients disconnected at once, for as long as most of them are missing.
 //
-// It looks at the number of clients in the whole cluster and not at single disconnects, so that short-lived clients
-// and those that move to another node raise no alarm.
+// It uses the cluster-wide client count rather than individual disconnects, so that short-lived clients and clients
+// that move to another node raise no alarm.
 
 import type { Problem } from '../api-schemas/index.js';
 import type { Cluster } from './cluster.js';
 import { int, sentence } from './words.js';
 
 const WITHIN_MS = 30_000;
-/** A drop is a fifth of all clients, but at least ten; a thousand are one in any fleet. */
+/** A drop is a loss of a fifth of all clients, and of at least 10. A loss of 1,000 always counts. */
 const DROP = { share: 0.2, min: 10, always: 1_000 } as const;
-/** Events of each kind and node that are searched for a common address and reason. */
+/** The number of events per kind and node that are searched for a common address and reason. */
 const EVENTS_MAX = 5_000;
-/** The times of the numbers are rounded. */
+/** Compensates for the rounding of sample times. */
 const MARGIN_MS = 2_500;
 
 interface ClientCount {
@@ -26,7 +26,10 @@ interface Drop {
   readonly count: number;
 }
 
-/** The largest drop of which at least half is still missing. `counts`: the oldest first, and the present one last. */
+/**
+ * Returns the largest drop of which at least half is still missing. `counts` is oldest first and ends with the current
+ * count.
+ */
 export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
   const present = counts.at(-1)?.clients ?? 0;
   let found: Drop | undefined;
@@ -44,14 +47,14 @@ export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
 
 export class MassDisconnects {
   readonly #cluster: Cluster;
-  /** The events of a drop are read once. */
+  /** The cached cause, so that the events of a drop are read only once. */
   #explained: { readonly key: string; readonly cause: string } | undefined;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
-  /** `counts`: as for findDrop(). */
+  /** `counts` is as for findDrop(). */
   async problems(counts: readonly ClientCount[]): Promise<Problem[]> {
     const drop = findDrop(counts);
     if (drop === undefined) return [];
@@ -72,7 +75,7 @@ export class MassDisconnects {
     ];
   }
 
-  /** The address and the reason that most of the clients have in common, as sentences. */
+  /** Describes the address and the reason that most of the clients have in common. */
   async #causeOf({ from, to, count }: Drop): Promise<string> {
     const query = { limit: EVENTS_MAX, sinceMs: from.atMs - MARGIN_MS, beforeMs: to.atMs + MARGIN_MS };
     const asked = (['left', 'closed'] as const).map((kind) => this.#cluster.ask('events', { ...query, kind }));
@@ -90,7 +93,7 @@ export class MassDisconnects {
   }
 }
 
-/** The text that more than half of the items have. */
+/** Returns the value that more than half of the items have. */
 function majority(
   texts: readonly (string | undefined)[],
 ): { readonly text: string; readonly count: number } | undefined {

@@ -1,17 +1,17 @@
 import { editDistance } from '@robustmq/stdx/nearest-key';
 
-/** A guess may differ in this part of its letters; beyond that it is not what was meant. */
+/** The maximum edit distance of a suggestion, as a fraction of the length. */
 const DIFFERENCE_MAX = 0.25;
-/** Longer names are not compared: that takes a time which grows with the square of their length. */
+/** Longer names are not compared, because the cost is quadratic in the length. */
 const LENGTH_MAX = 200;
 
 export interface NearText {
   readonly text: string;
-  /** The part of the letters that differ. */
+  /** The edit distance as a fraction of the length. */
   readonly difference: number;
 }
 
-/** The text that was most likely meant; undefined when none is near, and for one that is there. */
+/** Returns the closest known text. Returns undefined if none is close, or if there is an exact match. */
 export function nearestText(meant: string, known: Iterable<string>): NearText | undefined {
   let nearest: NearText | undefined;
   if (meant.length > LENGTH_MAX) return undefined;

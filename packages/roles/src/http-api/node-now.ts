@@ -1,4 +1,4 @@
-// How this node is, for the overview: its numbers, its disks, and which clients lose messages.
+// Reports this node's state for the overview: its metrics, its disk usage, and the clients that are losing messages.
 
 import { statfs } from 'node:fs/promises';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
@@ -33,7 +33,7 @@ export async function nodeNow(node: NodeWithHistory): Promise<Answer<'node'>> {
   };
 }
 
-/** The part that is taken of the disk with the least room, from 0 to 1; undefined where no disk says it. */
+/** Returns the usage of the fullest disk from 0 to 1, or undefined if no disk reports it. */
 async function fullestDisk(directories: readonly string[]): Promise<number | undefined> {
   const used = await Promise.all(
     directories.map(async (directory) => {
@@ -44,7 +44,10 @@ async function fullestDisk(directories: readonly string[]): Promise<number | und
   return used.flat().sort((one, other) => other - one)[0];
 }
 
-/** A client loses these because it cannot take them. Messages that expired, or were kept from it, are no trouble. */
+/**
+ * Drop reasons which mean that a client cannot keep up or accept a message. Expired or withheld messages are not
+ * problems.
+ */
 const TROUBLES: ReadonlySet<string> = new Set(['congested', 'queueFull', 'tooLarge']);
 const TROUBLE_MS = 30_000;
 const LOSING_MAX = 5;

@@ -1,4 +1,4 @@
-/** A payload that is a number, or the number at a place in its JSON. */
+/** Extracts a number from a payload: the payload itself, or the JSON value at `path`. */
 export function numberIn(payload: Buffer, path: readonly string[]): number | undefined {
   const text = payload.toString('utf8');
   if (path.length === 0) {
@@ -13,7 +13,7 @@ export function numberIn(payload: Buffer, path: readonly string[]): number | und
   }
   for (const name of path) {
     if (typeof value !== 'object' || value === null || !Object.hasOwn(value, name)) return undefined;
-    value = (value as Readonly<Record<string, unknown>>)[name]; // an object has any names
+    value = (value as Readonly<Record<string, unknown>>)[name]; // any key may be read
   }
   return typeof value === 'number' ? value : undefined;
 }

@@ -1,5 +1,5 @@
-// One number over time: the last 15 minutes in steps of 5 seconds, the last hour in steps of 30 seconds, and the last
-// day in steps of 5 minutes. Takes 24 KB.
+// A time series in ring buffers: 15 minutes in 5-second steps, one hour in 30-second steps, and one day in 5-minute
+// steps. It uses 24 KB.
 
 export const SPANS = {
   '15min': { everyMs: 5_000, steps: 180 },
@@ -8,19 +8,19 @@ export const SPANS = {
 } as const;
 export type Span = keyof typeof SPANS;
 
-/** The part of a difference between two clocks by which steps can be moved: they stay at multiples of their length. */
+/** Truncates a clock difference to whole steps, so that shifted steps stay aligned. */
 export const wholeSteps = (differenceMs: number, span: Span): number =>
   Math.trunc(differenceMs / SPANS[span].everyMs) * SPANS[span].everyMs;
 
-/** What a number was during one step. */
+/** The aggregate of one step. */
 export interface NumberStep {
-  /** The beginning of the step: a multiple of its length, so that the steps of several nodes fit together. */
+  /** The start of the step. It is a multiple of the step length, so that the steps of different nodes align. */
   readonly atMs: number;
   /** The mean. */
   readonly value: number;
   readonly least: number;
   readonly most: number;
-  /** How many readings it is made of. */
+  /** The number of samples. */
   readonly count: number;
 }
 
@@ -33,14 +33,14 @@ export class NumberOverTime {
     this.#rings.day.add(value, atMs);
   }
 
-  /** Steps with a reading, the oldest first. */
+  /** Returns the steps that have samples, oldest first. */
   steps(span: Span, nowMs: number): NumberStep[] {
     return [...this.#rings[span].steps(nowMs)];
   }
 
-  /** A day, each part of it in the shortest steps that there are. */
+  /** Returns one day, each period at the finest available resolution. */
   allSteps(nowMs: number): NumberStep[] {
-    /** The first step of the longer span from which the shorter one has everything. */
+    /** Returns the first step of the longer span that the shorter span covers completely. */
     const fromMs = (shorter: Span, longer: Span): number => {
       const { everyMs, steps } = SPANS[shorter];
       return Math.ceil((nowMs - everyMs * (steps - 1)) / SPANS[longer].everyMs) * SPANS[longer].everyMs;
@@ -54,7 +54,7 @@ export class NumberOverTime {
   }
 }
 
-/** Numbers for each step: its place in time, sum, least, most, count. */
+/** The values per step: step number, sum, minimum, maximum and count. */
 const WIDTH = 5;
 
 class Ring {

@@ -1,4 +1,4 @@
-// GET /openapi.json: the API for programs, made from the schemas that check its requests and answers.
+// GET /openapi.json: the OpenAPI document, generated from the request and response schemas.
 
 import * as z from 'zod';
 import * as api from '../api-schemas/index.js';
@@ -77,7 +77,7 @@ function describe(routes: readonly ApiRoute[], version: string) {
   };
 }
 
-/** Schemas have the names that `api-schemas/index.ts` gives them. */
+/** Names the schemas after their exports in `api-schemas/index.ts`. */
 function namedSchemas() {
   const names = z.registry<{ id: string }>();
   for (const [id, schema] of Object.entries(api)) if (schema instanceof z.ZodType) names.add(schema, { id });

@@ -1,4 +1,4 @@
-// GET /overview, for the whole cluster, from whichever node was asked.
+// GET /overview: the state of the whole cluster, available from any node.
 
 import type { Config } from '@robustmq/node-runtime';
 import type { Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
@@ -15,14 +15,14 @@ import type { Answer, Input } from './questions.js';
 import { typedIn } from './words.js';
 
 export interface OverviewDeps {
-  /** The name of the program that runs, for commands to be typed. */
+  /** The name of the running program, for suggested commands. */
   readonly program: string;
   readonly config: Config;
   readonly addresses: Map<string, string>;
   readonly cluster: Cluster;
   readonly disconnects: MassDisconnects;
   readonly wallTime: () => number;
-  /** Nodes that served clients and cannot be reached, though nobody has stopped them. */
+  /** Returns the brokers that became unreachable without a graceful shutdown. */
   readonly silentNodes: () => Promise<readonly SilentNode[]>;
 }
 
@@ -65,11 +65,11 @@ export async function overview(deps: OverviewDeps, span: Input<'history'>['span'
 
 async function look({ cluster, silentNodes }: OverviewDeps): Promise<Look> {
   const [{ answers, missing }, silent] = await Promise.all([cluster.ask('node', {}, 'everybody'), silentNodes()]);
-  const answered = new Set(answers.map(({ node }) => node)); // it is cut off from the metadata only
+  const answered = new Set(answers.map(({ node }) => node)); // such a node has only lost the metadata
   return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)) };
 }
 
-/** Compares only nodes that report both their present and their earlier number of clients. */
+/** Compares only nodes that report both their current and their past client counts. */
 async function massDisconnects(
   now: readonly NodeAnswer[],
   { cluster, disconnects, wallTime }: OverviewDeps,
@@ -121,7 +121,7 @@ function nodeRows({ answers, missing, silent }: Look): NodeRow[] {
   return [...answering, ...others].sort((one, other) => one.node - other.node);
 }
 
-/** The clock of a node may be wrong: its newest numbers are as new as those of all others. */
+/** Shifts a node's history to the local clock, because that node's clock may be wrong. */
 function byClockOfHere<Of extends Answer<'history'>>(answer: Of, aheadMs: number): Of {
   const points = answer.points.map((point) => ({ ...point, atMs: point.atMs + aheadMs }));
   return { ...answer, sinceMs: answer.sinceMs + aheadMs, points };
@@ -129,13 +129,13 @@ function byClockOfHere<Of extends Answer<'history'>>(answer: Of, aheadMs: number
 
 type Moment = Figures & { readonly atMs: number };
 
-/** Sums of the nodes, for each moment that all have noted which were there then. */
+/** Sums the samples of all nodes, up to the latest time that every node has recorded. */
 function addUp(answers: readonly Answer<'history'>[]): Moment[] {
   const sums = new Map<number, Moment>();
   const newest = Math.min(...answers.map(({ points }) => points.at(-1)?.atMs ?? Number.POSITIVE_INFINITY));
   for (const { points } of answers)
     for (const { atMs, ...point } of points) {
-      if (atMs > newest) continue; // the others have not noted it yet
+      if (atMs > newest) continue; // not yet recorded by all nodes
       const sum = sums.get(atMs);
       sums.set(atMs, {
         atMs,
@@ -150,7 +150,7 @@ function addUp(answers: readonly Answer<'history'>[]): Moment[] {
 
 const UNKNOWN: Figures = { clients: null, in: null, out: null, ackMs: null };
 
-/** One point for each step: those that no node has noted, because none ran, are not known. */
+/** Returns one point per step. Steps during which no node was running are unknown. */
 function evenly(moments: readonly Moment[], everyMs: number): Figures[] {
   const points: Figures[] = [];
   let beforeMs = moments[0]?.atMs ?? 0;

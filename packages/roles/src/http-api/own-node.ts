@@ -1,4 +1,4 @@
-// Answers the questions of the dashboard for this node, whichever node the browser has asked.
+// Handles dashboard queries about this node, whichever node received the browser's request.
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
@@ -10,19 +10,19 @@ import { nearestText } from './nearest-text.js';
 import { type NodeWithHistory, nodeNow } from './node-now.js';
 import { type Answer, type Input, QUESTIONS, type QuestionName } from './questions.js';
 
-/** Bytes of a value in the tree of topics. */
+/** The maximum size of a payload in the topic tree. */
 const ROW_VALUE_BYTES_MAX = 1024;
-/** Topics that are looked at for the flow: the busiest ones show who gets most. */
+/** The number of busiest topics from which the flow diagram is computed. */
 const FLOW_TOPICS_MAX = 200;
 const FLOW_RECEIVERS_MAX = 1_000;
-/** Topics that are compared with a name that may be misspelt. */
+/** The number of topics that are compared with a possibly misspelled name. */
 const TOPICS_COMPARED_MAX = 1_000;
 
 type ClientReport = Awaited<ReturnType<RunningBroker['insight']['clients']>>['clients'][number];
 
 type Answerers = { readonly [Name in QuestionName]: (input: Input<Name>) => Answer<Name> | Promise<Answer<Name>> };
 
-/** Errors: RuntimeError USAGE, for a question of a later version, and for one to a broker where none runs. */
+/** Errors: RuntimeError USAGE for a query from a later version, or for a broker query while no broker runs. */
 export function ownNode(node: NodeWithHistory): (question: string, input: unknown) => Promise<object> {
   const answerers: Answerers = {
     node: () => nodeNow(node),
@@ -42,16 +42,16 @@ export function ownNode(node: NodeWithHistory): (question: string, input: unknow
   let turnBefore = Promise.resolve();
   return async (question, input) => {
     if (!(question in QUESTIONS)) throw new RuntimeError('USAGE', 'its version cannot say it');
-    const name = question as QuestionName; // it is one of them
-    // A page asks several questions at a time: each begins in a turn of its own, so that clients do not wait for all.
+    const name = question as QuestionName; // checked above
+    // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
     const turn = turnBefore.then(() => nextTurn(node.clock));
     turnBefore = turn;
     await turn;
-    return await answerers[name](QUESTIONS[name].input.parse(input) as never); // of the same question
+    return await answerers[name](QUESTIONS[name].input.parse(input) as never); // the same query's schema
   };
 }
 
-/** Answers about topics and their messages. */
+/** Queries about topics and their messages. */
 const aboutTopics = (node: NodeWithHistory): Pick<Answerers, 'topics' | 'topic' | 'messages' | 'receivers'> => ({
   topics: (input) => topics(brokerOf(node), input),
   topic: ({ name }) => {
@@ -77,7 +77,7 @@ const aboutTopics = (node: NodeWithHistory): Pick<Answerers, 'topics' | 'topic' 
   },
 });
 
-/** Answers about clients, and ends them. */
+/** Queries that list and disconnect clients. */
 const aboutClients = (node: NodeWithHistory): Pick<Answerers, 'clients' | 'client' | 'end client'> => ({
   clients: async ({ top, ...query }) => {
     const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
@@ -100,7 +100,7 @@ const aboutClients = (node: NodeWithHistory): Pick<Answerers, 'clients' | 'clien
   }),
 });
 
-/** Answers about events and traces. */
+/** Queries about events and traces. */
 const aboutEvents = (
   node: NodeWithHistory,
 ): Pick<Answerers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
@@ -126,7 +126,7 @@ const aboutEvents = (
   },
 });
 
-/** Answers why a request would be refused, or a message reach nobody. */
+/** Queries that explain why a request would be denied, or why a message would reach no subscriber. */
 const aboutRights = (node: NodeWithHistory): Pick<Answerers, 'judge' | 'try rules' | 'nearest'> => ({
   judge: async ({ client: clientId, user: username, action, topic }) => {
     const broker = brokerOf(node);
@@ -154,7 +154,7 @@ const aboutRights = (node: NodeWithHistory): Pick<Answerers, 'judge' | 'try rule
   },
 });
 
-/** Answers for the picture of the flow of messages. */
+/** Queries for the flow diagram. */
 const aboutFlow = (node: NodeWithHistory): Pick<Answerers, 'publishers' | 'flow'> => ({
   publishers: async ({ filter, by, isGrouped }) => {
     const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));

@@ -1,10 +1,10 @@
-// The files of the dashboard.
+// Serves the static files of the dashboard.
 
 import { gunzipSync } from 'node:zlib';
 import type { HttpHandler } from '@robustmq/node-runtime';
 import type { Page } from '../node/node.js';
 
-/** Nothing comes from another host, and no other site shows the dashboard inside a page of its own. */
+/** Forbids resources from other hosts, and framing by other sites. */
 const POLICY = "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'self'";
 
 export function servePages(pages: readonly Page[]): HttpHandler {
@@ -20,7 +20,7 @@ export function servePages(pages: readonly Page[]): HttpHandler {
       'content-length': body.length,
       ...(takesGzip ? { 'content-encoding': 'gzip' } : {}),
       vary: 'accept-encoding',
-      // `/` names the files of this very version: a browser asks for it each time, and keeps the others.
+      // `/` references the files of this exact version, so browsers must revalidate it. The other files are immutable.
       'cache-control': path === '/' ? 'no-cache' : 'public, max-age=31536000, immutable',
       'content-security-policy': POLICY,
       'referrer-policy': 'no-referrer',

@@ -1,17 +1,17 @@
-// Says what is wrong, what follows from it, and what to do: the first thing on the first page.
+// Builds the problem list at the top of the overview. Each problem has a cause, a consequence and a remedy.
 
 import type { NodeRow, Problem } from '../api-schemas/index.js';
 import type { Answer } from './questions.js';
 import { DROPS, DROPS_TODO, sentence } from './words.js';
 
-/** The report of a node, besides its health. */
+/** The fields of a node's report that problems are derived from. */
 type Told = Pick<Answer<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };
 
-/** A disk with less room will soon be full. */
+/** The disk usage above which a problem is reported. */
 const FULL = 0.9;
 const LOSING_MAX = 5;
 
-/** The gravest first. */
+/** Returns the problems, most serious first. */
 export function problemsOf(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
   const full = nodes.filter(({ diskUsed = 0 }) => diskUsed > FULL);
   const losing = told.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
@@ -34,7 +34,7 @@ const diskFull = ({ node, diskUsed = 0 }: NodeRow): Problem => ({
   todo: [{ say: 'Make room on it, or keep messages for a shorter time: see "A full disk" in the manual.' }],
 });
 
-/** Checks of health name the command that helps behind what they found. */
+/** A health check detail may end with a suggested command. */
 function remarked(node: number, text: string): Problem {
   const [, found = text, command] = /^(.*): ((?:robust-server|broker-only) .*)$/.exec(text) ?? [];
   const { say, todo } = splitAdvice(found);
@@ -46,7 +46,7 @@ function remarked(node: number, text: string): Problem {
   };
 }
 
-/** Health checks say why in their first sentence, and what to do in the others. */
+/** A health check message gives the cause in its first sentence and the remedy in the rest. */
 function splitAdvice(text: string): Pick<Problem, 'say' | 'todo'> {
   const [, say = text, advice] = /^(.*?)\. ([A-Z/].*)$/s.exec(text) ?? [];
   return { say, todo: advice === undefined ? [] : [{ say: /[.?]$/.test(advice) ? advice : `${advice}.` }] };
@@ -92,7 +92,7 @@ function badNodes(nodes: readonly NodeRow[], told: readonly Told[]): Problem[] {
 
 const NAMED_MAX = 4;
 
-/** One problem for all: when one node hears nobody, that is one trouble and not many. */
+/** Reports all unreachable nodes as one problem, because the cause may be that this node is partitioned. */
 function silentNodes(silent: readonly NodeRow[], all: readonly NodeRow[]): Problem {
   const sinceMs = silent.flatMap((node) => node.sinceMs ?? []);
   const isOne = silent.length === 1;
@@ -128,10 +128,7 @@ function notReady({ node, state }: NodeRow, told: readonly Told[]): Problem {
   };
 }
 
-/**
- * The nodes with metadata decide whether the cluster goes on. The roles of a node that fell silent just now are not
- * known.
- */
+/** Describes the effect on the metadata quorum. The roles of a node that has just become unreachable are unknown. */
 function whatFollows(silent: readonly NodeRow[], all: readonly NodeRow[]): string {
   const voters = all.filter(({ roles }) => roles.length === 0 || roles.includes('meta'));
   const left = voters.filter((node) => !isBad(node)).length;

@@ -1,6 +1,6 @@
-// The questions of nodes to each other for the dashboard: by name, with JSON in and out, over the call Ask of
-// proto/robustmq/node. Both sides check with the same schema. Fields are added, never given another meaning: the other
-// node may run the version before or after this one.
+// The dashboard queries between nodes. Each has a name and a JSON request and response, and is sent with the Ask call
+// of proto/robustmq/node. Both sides validate with the same schema. Fields may be added but never redefined, because
+// the peer may run the previous or next version.
 
 import * as z from 'zod';
 import { OrphanedQueue, Payload, qos, TopicMessage, Trace, TraceEntry, TraceOf } from '../api-schemas/index.js';
@@ -9,9 +9,9 @@ const topicRow = z.object({
   path: z.string(),
   rate: z.number(),
   topics: z.number(),
-  /** Nodes of earlier versions ask for it: topics that were retained before anybody looked. */
+  /** The number of topics retained before counting started. Nodes of earlier versions require it. */
   retained: z.number(),
-  /** Some of the topics, where the question asks for them. */
+  /** A sample of topic hashes, if requested. */
   sample: z.array(z.number()).optional(),
   isBranch: z.boolean(),
   value: Payload.optional(),
@@ -19,7 +19,7 @@ const topicRow = z.object({
   isRetained: z.boolean(),
 });
 
-/** Messages a second, and milliseconds to an acknowledgement. */
+/** Messages per second, and the acknowledgement latency. */
 const rates = z.object({ in: z.number(), out: z.number(), ackMs: z.number().nullable() });
 
 const fate = z.enum([
@@ -53,7 +53,7 @@ const eventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused'
 
 const brokerEvent = z.object({
   number: z.number(),
-  /** Later versions may know more kinds. */
+  /** Later versions may add kinds. */
   kind: eventKind,
   atMs: z.number(),
   lastMs: z.number(),
@@ -79,7 +79,7 @@ const rightChange = z.object({
 });
 
 export const QUESTIONS = {
-  /** How the node is. */
+  /** The status of the node. */
   node: {
     input: z.object({}),
     answer: z.object({
@@ -92,42 +92,42 @@ export const QUESTIONS = {
       now: rates,
       diskUsed: z.number().optional(),
       isDrained: z.boolean().optional(),
-      /** Remarks of health checks that are worth knowing though the node is ready. */
+      /** Details from health checks that pass. */
       remarks: z.array(z.string()).optional(),
-      /** Why the node is not ready, or why its writes fail, each with what to do; the most serious first. */
+      /** Why the node is not ready or its writes fail, each with a remedy, most serious first. */
       problems: z.array(z.string()).optional(),
-      /** Clients that lost messages in the last half minute, those with most first. */
+      /** Clients that lost messages in the last 30 seconds, worst first. */
       losing: z
         .array(z.object({ client: z.string(), reason: z.string(), count: z.number(), sinceMs: z.number() }))
         .optional(),
     }),
   },
-  /** The numbers of the node at each step of a span, the oldest first. */
+  /** The node's metrics at each step of a span, oldest first. */
   history: {
     input: z.object({ span: z.enum(['15min', 'day']) }),
     answer: z.object({
-      /** When the node began to count. */
+      /** When the node started recording. */
       sinceMs: z.number(),
-      /** The clock of the node: it may be another one than here. */
+      /** The node's current time, which may differ from the caller's. */
       nowMs: z.number(),
       points: z.array(rates.extend({ atMs: z.number(), clients: z.number() })),
     }),
   },
-  /** A number in the messages that are published at the node. It remembers the number from the first question on. */
+  /** The history of a numeric value in the messages published on the node. Recording starts with the first query. */
   numbers: {
     input: z.object({ topic: z.string(), field: z.array(z.string()) }),
     answer: z.object({
       sinceMs: z.number(),
-      /** The clock of the node. */
+      /** The node's current time. */
       nowMs: z.number(),
-      /** When a message was last not read, because too many came. */
+      /** When a message was last skipped because of the sampling limits. */
       skippedMs: z.number().optional(),
       steps: z.array(
         z.object({ atMs: z.number(), value: z.number(), least: z.number(), most: z.number(), count: z.number() }),
       ),
     }),
   },
-  /** The bridges that the node has now. */
+  /** The bridges that the node currently runs. */
   bridges: {
     input: z.object({}),
     answer: z.object({
@@ -145,7 +145,7 @@ export const QUESTIONS = {
       orphaned: z.array(OrphanedQueue.omit({ node: true, say: true })).optional(),
     }),
   },
-  /** Has the node that runs the bridge retry at once, and perhaps resend its dead letters. */
+  /** Makes the bridge retry immediately, and optionally resend its dead letters. */
   'retry bridge': {
     input: z.object({ name: z.string(), resend: z.boolean() }),
     answer: z.object({
@@ -155,15 +155,15 @@ export const QUESTIONS = {
       hasMore: z.boolean().optional(),
     }),
   },
-  /** Rows of the tree of topics. */
+  /** Rows of the topic tree. */
   topics: {
     input: z.object({
-      /** Null is the first level. */
+      /** The open branches. Null stands for the first level. */
       open: z.array(z.string().nullable()),
       matching: z.string().optional(),
       sort: z.enum(['name', 'rate']),
       limit: z.number(),
-      /** Rows of all branches together. */
+      /** The row limit across all branches. */
       limitAll: z.number().optional(),
       after: z.string().optional(),
       since: z.number().optional(),
@@ -183,18 +183,18 @@ export const QUESTIONS = {
     input: z.object({ name: z.string() }),
     answer: z.object({
       rate: z.number(),
-      /** For how long the node has counted messages. */
+      /** How long the node has been counting messages. */
       countedMs: z.number().default(0),
       last: TopicMessage.optional(),
       retained: TopicMessage.optional(),
     }),
   },
-  /** Messages of a topic behind a number, and without one from now on. */
+  /** The messages of a topic after a sequence number, or from now on if none is given. */
   messages: {
     input: z.object({ name: z.string(), behind: z.number().optional() }),
     answer: z.object({ messages: z.array(TopicMessage), number: z.number(), more: z.number() }),
   },
-  /** The sessions of the node that would get a message. */
+  /** The node's sessions that would receive a message. */
   receivers: {
     input: z.object({ topic: z.string(), qos, bytes: z.number(), publisher: z.string() }),
     answer: z.object({
@@ -234,7 +234,7 @@ export const QUESTIONS = {
         .optional(),
     }),
   },
-  /** Disconnects the client, and ends its session. */
+  /** Disconnects the client, and optionally ends its session. */
   'end client': {
     input: z.object({ id: z.string(), session: z.boolean() }),
     answer: z.object({ was: z.enum(['connected', 'away', 'unknown']) }),
@@ -250,7 +250,7 @@ export const QUESTIONS = {
     }),
     answer: z.object({
       events: z.array(brokerEvent),
-      /** When the broker of the node started. */
+      /** When the node's broker started. */
       sinceMs: z.number().optional(),
       /** The start of the broker, or the time of the last event that it discarded. */
       completeSinceMs: z.number().optional(),
@@ -262,7 +262,7 @@ export const QUESTIONS = {
   },
   'end trace': { input: z.object({ id: z.string() }), answer: z.object({}) },
   traces: { input: z.object({}), answer: z.object({ traces: z.array(Trace) }) },
-  /** Entries of a trace behind a number. */
+  /** The entries of a trace after a sequence number. */
   trace: {
     input: z.object({ id: z.string(), behind: z.number(), limit: z.number() }),
     answer: z.object({ entries: z.array(TraceEntry.omit({ id: true, node: true }).extend({ number: z.number() })) }),
@@ -272,7 +272,7 @@ export const QUESTIONS = {
     input: z.object({
       client: z.string(),
       user: z.string().optional(),
-      /** Undefined: only whether the client may connect. */
+      /** If undefined, checks only whether the client may connect. */
       action: z.enum(['publish', 'subscribe']).optional(),
       topic: z.string(),
     }),
@@ -284,12 +284,12 @@ export const QUESTIONS = {
       why: z.string().optional(),
     }),
   },
-  /** The clients that would lose or gain a right if these rules took the place of those of that name. */
+  /** The clients that would lose or gain a permission if these rules replaced the named rule set. */
   'try rules': {
     input: z.object({ name: z.string(), rules: z.array(z.string()), limit: z.number() }),
     answer: z.object({ lost: z.array(rightChange), gained: z.array(rightChange), more: z.number() }),
   },
-  /** Filters and topics that are nearly written like this one. */
+  /** The filter and the topic that are spelled most like this topic. */
   nearest: {
     input: z.object({ topic: z.string() }),
     answer: z.object({
@@ -297,19 +297,19 @@ export const QUESTIONS = {
       topic: z.object({ text: z.string(), difference: z.number() }).optional(),
     }),
   },
-  /** The clients that publish to the topics of a filter on the node, gathered as the flow picture has them. */
+  /** The node's clients that publish to a filter's topics, grouped for the flow diagram. */
   publishers: {
     input: z.object({ filter: z.string(), by: z.enum(['first level', 'filter']), isGrouped: z.boolean().optional() }),
     answer: z.object({
       topics: z.array(z.object({ path: z.string(), rate: z.number(), qos, payloadBytes: z.number() })),
-      /** The busiest, with their rates in all topics. */
+      /** The busiest publishers, with their total rates. */
       publishers: z.array(z.object({ client: z.string(), rate: z.number(), count: z.number().optional() })),
       more: z.object({ count: z.number(), rate: z.number() }),
-      /** Without a client: all who are not among the busiest. */
+      /** An entry without a client aggregates all other publishers. */
       published: z.array(z.object({ group: z.string(), client: z.string().optional(), rate: z.number() })),
     }),
   },
-  /** The sessions of the node that get these topics. */
+  /** The node's sessions that receive these topics. */
   flow: {
     input: z.object({
       topics: z.array(
@@ -320,7 +320,7 @@ export const QUESTIONS = {
       receivers: z.array(
         z.object({ group: z.string(), client: z.string(), rate: z.number(), fate, waiting: z.number() }),
       ),
-      /** Receivers that were not looked at. */
+      /** The number of receivers omitted. */
       more: z.number(),
     }),
   },

@@ -1,4 +1,4 @@
-// Checks a request before its content is looked at.
+// Validates and parses a request before it reaches its route.
 
 import { isUtf8 } from 'node:buffer';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
@@ -9,16 +9,13 @@ import { ApiFailure } from './api-error.js';
 
 const BODY_BYTES_MAX = MiB;
 /**
- * Parsing and checking take one turn, whose length grows with these numbers and hardly with the bytes. No route has
- * more than a dozen fields, or a list of more than 10,000 items.
+ * Parsing and validation block the event loop for a time that depends on these counts more than on the size. No route
+ * needs more than a dozen fields or 10,000 list items.
  */
 const FIELDS_MAX = 256;
 const ITEMS_MAX = 20_000;
 
-/**
- * A page of another site can have its own name lead to this server, and would then speak with it as if the page were
- * the server's: the server answers to addresses, to `localhost`, and to the names that it was told.
- */
+/** Prevents DNS rebinding by accepting only IP addresses, `localhost` and the configured host names. */
 export function checkHost({ host = '' }: IncomingHttpHeaders, hosts: readonly string[]): void {
   const name = hostName(host);
   const isKnown =
@@ -35,11 +32,11 @@ export function checkHost({ host = '' }: IncomingHttpHeaders, hosts: readonly st
 const hostName = (host: string): string => host.toLowerCase().replace(/:\d*$/, '');
 
 /**
- * For requests that change something: no page of another site may send them with the cookie of a user. No page can
- * forge Sec-Fetch-Site, and it holds behind a proxy that rewrites Host. Browsers omit it over plain HTTP.
+ * Prevents cross-site request forgery on mutating requests. Sec-Fetch-Site cannot be forged by a page, and survives a
+ * proxy that rewrites Host, but browsers omit it over plain HTTP.
  */
 export function checkOrigin({ origin, host = '', 'sec-fetch-site': site }: IncomingHttpHeaders): void {
-  if (origin === undefined || site === 'same-origin') return; // without an origin no browser sent it
+  if (origin === undefined || site === 'same-origin') return; // only browsers send an origin
   const refusal = `A page of ${origin} may not change anything here.`;
   if (site !== undefined) throw new ApiFailure('FOREIGN_PAGE', refusal);
   if (URL.canParse(origin) && new URL(origin).host === host.toLowerCase()) return;
@@ -60,14 +57,14 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
-    // The connection stays open where the body is too long: its client is to hear why.
+    // Keep the connection open if the body is too large, so that the client receives the error.
     for await (const chunk of request.iterator({ destroyOnReturn: false })) {
       chunks.push(chunk);
       bytes += chunk.length;
       if (bytes > BODY_BYTES_MAX) break;
     }
   } catch {
-    throw new ApiFailure('WRONG_INPUT', 'The body broke off.'); // its client has gone, or took too long
+    throw new ApiFailure('WRONG_INPUT', 'The body broke off.'); // the client disconnected or timed out
   }
   if (bytes > BODY_BYTES_MAX) throw tooLarge();
   const text = decodeBody(Buffer.concat(chunks), headers['content-type']);
@@ -79,7 +76,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
   }
 }
 
-/** The charset of the header counts only for a body that is not UTF-8: libraries often name a wrong one. */
+/** The header's charset applies only if the body is not valid UTF-8, because libraries often declare the wrong one. */
 function decodeBody(body: Buffer, contentType = ''): string {
   try {
     return decodeText(body, 'body');
@@ -95,7 +92,7 @@ function decodeBody(body: Buffer, contentType = ''): string {
   }
 }
 
-/** Counts the punctuation of JSON outside of its strings. Errors: TOO_LARGE. */
+/** Limits the size of the JSON structure by counting punctuation outside strings. Errors: TOO_LARGE. */
 function checkStructure(text: string): void {
   let [fields, items, isInString] = [0, 0, false];
   for (let i = 0; i < text.length; i++) {
@@ -112,7 +109,7 @@ function checkStructure(text: string): void {
   }
 }
 
-/** A field that is given several times is a list. Errors: TOO_LARGE, WRONG_INPUT. */
+/** A repeated field becomes a list. Errors: TOO_LARGE, WRONG_INPUT. */
 export function queryOf({ url = '' }: IncomingMessage): Readonly<Record<string, string | string[]>> {
   const query = new URLSearchParams(url.split('?').slice(1).join('?'));
   if (query.size > FIELDS_MAX) throw new ApiFailure('TOO_LARGE', `A query may have ${FIELDS_MAX} fields.`);
@@ -133,13 +130,14 @@ export function cookieIn({ cookie = '' }: IncomingHttpHeaders, name: string): st
   return undefined;
 }
 
-/** The login that `curl --user NAME:PASSWORD` sends. */
+/** Parses Basic credentials, as sent by `curl --user NAME:PASSWORD`. */
 export function basicLogin({
   authorization = '',
 }: IncomingHttpHeaders): { name: string; password: string } | undefined {
   const [, encoded] = /^basic +([\w+/]+=*)$/i.exec(authorization) ?? [];
   if (encoded === undefined) return undefined;
   const login = Buffer.from(encoded, 'base64');
-  const [name = '', ...rest] = login.toString(isUtf8(login) ? 'utf8' : 'latin1').split(':'); // as Python's requests sends it
+  // Python's requests sends Latin-1
+  const [name = '', ...rest] = login.toString(isUtf8(login) ? 'utf8' : 'latin1').split(':');
   return { name, password: rest.join(':') };
 }

@@ -1,4 +1,4 @@
-// GET /history: the numbers of a topic, read from the stream that keeps it, or as the nodes remember them.
+// GET /history: the numeric values of a topic, read from its stream or from the nodes' in-memory history.
 
 import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -10,7 +10,7 @@ import { numberIn } from './number-in.js';
 import { type NumberStep, SPANS, wholeSteps } from './number-over-time.js';
 
 const POINTS_MAX = 500;
-/** Read for one answer: a second of work at most, in pages between which others have their turn. */
+/** The maximum messages read per response. This takes at most a second, and yields between pages. */
 const MESSAGES_MAX = 200_000;
 
 interface Deps {
@@ -36,7 +36,7 @@ export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
       if (/[+#]/.test(topic)) throw wrong('topic', 'name one topic, without + and #');
       const asked = { topic, field, sinceMs };
       const remembered = await fromMemory(cluster, asked, untilMs);
-      // A stream has more steps than the memory of a day, but not than that of the last minutes.
+      // A stream has a finer resolution than the in-memory history, except for the last 15 minutes.
       const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
       const { sinceMs: rememberedMs, ...whole } = remembered;
       if (isRecent && rememberedMs <= sinceMs) return whole;
@@ -45,7 +45,7 @@ export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
   });
 }
 
-/** Undefined where no stream keeps the topic. */
+/** Returns undefined if no stream stores the topic. */
 async function fromStream(
   broker: RunningBroker,
   { topic, field, sinceMs }: Asked,
@@ -77,7 +77,7 @@ async function fromStream(
   return { ...historyOf(steps), ...(cutMs === undefined ? {} : { untilMs: cutMs }) };
 }
 
-/** Each node knows the messages that are published to it. */
+/** Merges the histories of all nodes, because each node records only the messages published to it. */
 async function fromMemory(
   cluster: Cluster,
   { topic, field, sinceMs }: Asked,
@@ -88,7 +88,7 @@ async function fromMemory(
   let begunMs = 0;
   let isSampled = false;
   for (const answer of answers) {
-    const aheadMs = wholeSteps(nowMs - answer.nowMs, '15min'); // of the clock of that node
+    const aheadMs = wholeSteps(nowMs - answer.nowMs, '15min'); // corrects that node's clock skew
     begunMs = Math.max(begunMs, answer.sinceMs + aheadMs);
     isSampled ||= answer.skippedMs !== undefined && answer.skippedMs + aheadMs >= sinceMs;
     for (const step of answer.steps)
@@ -96,7 +96,7 @@ async function fromMemory(
   }
   const firstMs = found.reduce((first, { atMs }) => Math.min(first, atMs), nowMs);
   const stepMs = (nowMs - firstMs + 1) / POINTS_MAX;
-  // A step begins at a multiple of its length, which may be before any node read the topic.
+  // Steps are aligned, so the first step may start before any node began recording the topic.
   const readMs = Math.min(nowMs, ...answers.map((one) => one.sinceMs + wholeSteps(nowMs - one.nowMs, '15min')));
   const steps = new Map<number, NumberStep>();
   for (const step of found) {

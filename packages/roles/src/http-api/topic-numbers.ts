@@ -1,5 +1,4 @@
-// The numbers in topics that people have looked at last, so that a chart has a day behind it where no stream keeps the
-// topic.
+// Records the numeric values of recently viewed topics, so that a chart has a day of history even without a stream.
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -8,11 +7,14 @@ import { numberIn } from './number-in.js';
 import { NumberOverTime } from './number-over-time.js';
 import type { Answer } from './questions.js';
 
-/** With the four numbers of the node itself a node remembers 40: 1 MB. */
+/** With the node's own four metrics this makes 40 series, or 1 MB. */
 const NUMBERS_MAX = 36;
-/** Any message may be a peak, so all are read, up to this many bytes in a period. A small one counts as `bytesMin`. */
+/**
+ * Any message may be a peak, so all are parsed, up to this byte budget per period. A small message counts as
+ * `bytesMin`.
+ */
 const BUDGET = { periodMs: 1000, bytes: 65_536, bytesMin: 256 } as const;
-/** Larger payloads are not read: that would take time from others. */
+/** Larger payloads are skipped, because parsing them would delay other work. */
 const PAYLOAD_BYTES_MAX = 16_384;
 
 type Message = Parameters<Parameters<RunningBroker['insight']['follow']>[1]>[0];
@@ -27,11 +29,11 @@ interface Remembered {
   skippedMs?: number;
 }
 
-/** Remembers numbers of the messages that are published to one broker. */
+/** Records numeric values from the messages published to one broker. */
 export class TopicNumbers {
   readonly #clock: Clock;
   readonly #time: RecordTime;
-  /** The number that was asked for last is at the end. */
+  /** The series in LRU order, most recently requested last. */
   readonly #numbers = new Map<string, Remembered>();
 
   constructor(clock: Clock, time: RecordTime) {
@@ -39,7 +41,7 @@ export class TopicNumbers {
     this.#time = time;
   }
 
-  /** The last day of a number, as far as it is remembered: from the first question on. */
+  /** Returns up to one day of a series. Recording starts with the first request. */
   of(
     { insight }: Pick<RunningBroker, 'insight'>,
     { topic, field }: Pick<Remembered, 'topic' | 'field'>,

@@ -1,5 +1,6 @@
-// Why a client does not get a message, may not publish or subscribe, or cannot connect: what happened in the last hour,
-// what would happen now, and what to do. The command and the page show the same sentences.
+// Explains why a client does not receive a message, may not publish or subscribe, or cannot connect. The response has
+// the last hour's events, the decision that would be made now, and a remedy. The CLI and the dashboard show the same
+// text.
 
 import { allowRuleFor } from '@robustmq/mqtt-broker/access';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -16,8 +17,8 @@ import { DROPS_TODO, int, OUTCOMES, plural, sentence, typedIn } from './words.js
 const HOUR_MS = 3_600_000;
 const EVENTS_MAX = 10;
 /**
- * Nodes count topics from the first question on. The answer that nobody publishes a topic waits until they have counted
- * for so long.
+ * Nodes count topics only from the first query on. They must count for this long before a topic is reported as having
+ * no publisher.
  */
 const COUNT_MS = 3_000;
 
@@ -27,11 +28,11 @@ interface Asked {
   readonly topic: string;
 }
 
-/** The parts of an answer besides the events. */
+/** The response without the events. */
 type Verdict = Pick<Why, 'say' | 'steps' | 'todo'>;
 
 export interface WhyDeps {
-  /** The name of the program that runs, for commands to be typed. */
+  /** The name of the running program, for suggested commands. */
   readonly program: string;
   readonly cluster: Cluster;
   readonly clock: Clock;
@@ -170,7 +171,7 @@ function rightSteps(judged: Answer<'judge'>, { topic }: Asked, action: string): 
   return [...steps, { outcome, what: 'Access rules', say: say.charAt(0).toUpperCase() + say.slice(1) }];
 }
 
-/** The text as it is typed in a shell. */
+/** Quotes text for a shell. */
 const quoted = (text: string): string => (/^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 function rightToDo(
@@ -238,8 +239,8 @@ async function whyNothing(
 }
 
 /**
- * The length of the last message of a topic, because a client may take no packet so large: undefined while nothing is
- * published. And for how long all nodes have counted.
+ * Returns the size of a topic's last message, if any, to check against the client's maximum packet size. Also returns
+ * how long all nodes have been counting.
  */
 async function lastMessage(topic: string, cluster: Cluster) {
   const { answers } = await cluster.ask('topic', { name: topic });

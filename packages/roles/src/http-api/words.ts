@@ -1,4 +1,4 @@
-// Sentences that pages and commands show alike.
+// Text shared by the dashboard and the CLI.
 
 import type { ApiEvent, ClientState, Outcome, ToDo } from '../api-schemas/index.js';
 import { commandOf } from '../cli-parser/typed-command.js';
@@ -9,7 +9,7 @@ export const int = (count: number): string => Math.round(count).toLocaleString('
 export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${int(count)} ${count === 1 ? one : many}`;
 
-/** The outcome of a message for one client, and the reason where the client does not get it now. */
+/** The outcome of a message for one client, with the reason if it is not delivered immediately. */
 export const OUTCOMES: Readonly<Record<Fate, { readonly outcome: Outcome; readonly reason?: string }>> = {
   got: { outcome: 'got' },
   behind: { outcome: 'will', reason: 'it has not acknowledged what it was sent before' },
@@ -40,7 +40,7 @@ export function publishedInWords(
   return `${[first, ...others].join(', ')}.`;
 }
 
-/** The state of a client in words; undefined for one that is connected and has all its messages. */
+/** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function stateInWords(state: ClientState, waiting: number): string | undefined {
   const wait = waiting > 0 ? `, ${int(waiting)} wait` : '';
   return { now: undefined, away: `away${wait}`, slow: `slow${wait}`, losing: 'loses messages' }[state];
@@ -66,7 +66,7 @@ export const DROPS_TODO: Readonly<Record<string, ToDo[]>> = {
   tooLarge: [{ say: 'Raise the Maximum Packet Size that it sends in CONNECT, or publish less at a time.' }],
 };
 
-/** What other access rules would do to one client. */
+/** Describes the effect of proposed access rules on one client. */
 export function rightInWords({ client, action, topic, becomes, why }: RightChange): string {
   if (becomes === 'part') return `${client} would get a part of ${topic} only.`;
   const verb = action === 'publish' ? 'publish to' : 'read';
@@ -74,7 +74,10 @@ export function rightInWords({ client, action, topic, becomes, why }: RightChang
   return `${client} could not ${verb} ${topic} any more${why === undefined ? '' : `: ${why}`}.`;
 }
 
-/** What other access rules would do to all clients; `beyond`: changes that are not known as losses or gains. */
+/**
+ * Describes the effect of proposed access rules on all clients. `beyond` counts changes not classified as losses or
+ * gains.
+ */
 export function rightsInWords({
   lost,
   gained,
@@ -89,14 +92,14 @@ export function rightsInWords({
   return `Clients would ${changes.filter(Boolean).join(' and ')}.`;
 }
 
-/** Advice whose command is one of the program that runs: robust-server is not everywhere. */
+/** Replaces robust-server in a suggested command with the name of the running program. */
 export const typedIn = (program: string, { say, command }: ToDo): ToDo =>
   command === undefined ? { say } : { say, command: commandOf(program, command) };
 
-/** The text with a capital letter and a full stop. */
+/** Capitalizes the text and appends a period. */
 export const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
-/** The event as a sentence, without the time: pages and commands put that before it. */
+/** Describes an event in one sentence. The dashboard and the CLI prepend the time. */
 export function eventInWords(event: BrokerEvent): string {
   const { kind, client, address, topic, action, reason, count } = event;
   const who = client ?? (address === undefined ? 'A client' : `A client from ${address}`);

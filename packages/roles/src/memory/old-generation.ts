@@ -2,24 +2,25 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** Milliseconds between two looks at the number of clients: while new ones come, and otherwise. */
+/** The poll intervals for the client count, while clients are connecting and otherwise. */
 const LOOK_EVERY_MS = { busy: 100, idle: 250 };
-/** After so many new clients garbage is collected: their objects are copied in a few milliseconds. */
+/** The number of new clients that triggers a minor GC. Copying their objects takes a few milliseconds. */
 const CLIENTS_TOGETHER = 100;
 
 export type Steps = 'large steps' | 'small steps';
 
 /**
- * In large steps the heap doubles before V8 marks all of it again. By itself V8 begins after a quarter, and counts
- * every new buffer of a message that is stored: with 10,000 sessions in the heap a third of the processor's time went
- * into marking them.
+ * Sets how far the V8 heap grows between major collections.
  *
- * In small steps it begins after a quarter, and once it has, it looks every 8 s whether it should give memory back: two
- * more collections, in steps of some milliseconds. Without --optimize-for-size it never does in this process: what is
- * allocated outside of the heap's own spaces counts as much where it is nothing at all (V8's HasLowAllocationRate).
+ * In large steps, the heap doubles before V8 marks it again. By default V8 starts at 25% growth and counts the buffer
+ * of every stored message. With 10,000 sessions, marking then took a third of the CPU time.
  *
- * The manual of Node warns of flags that change while V8 runs. V8 reads these two flags anew for each collection. The
- * launcher does not set them, because node would not start where its V8 has given one of them up.
+ * In small steps, V8 starts at 25% growth, and then checks every 8 s whether to release memory with two more
+ * incremental collections. This needs --optimize-for-size, because V8's HasLowAllocationRate otherwise treats zero
+ * allocation outside the heap spaces as a high rate.
+ *
+ * The Node.js manual warns against changing flags at runtime, but V8 reads these two flags for each collection. The
+ * launcher does not set them, because node would fail to start if V8 dropped either flag.
  */
 export function growHeapIn(steps: Steps): void {
   setFlagsFromString(steps === 'large steps' ? '--heap-growing-percent=100' : '--heap-growing-percent=25');
@@ -27,18 +28,17 @@ export function growHeapIn(steps: Steps): void {
 }
 
 /**
- * Collects garbage before the first clients come, which makes old objects of those that live: code, sessions and
- * retained messages read at a start. V8 would do it while clients wait: some 40 ms at a time with 100,000 retained
- * messages. Takes some 30 ms when there is nothing.
+ * Runs a full GC before clients connect, which promotes code, recovered sessions and retained messages to the old
+ * generation. Otherwise V8 would do so while clients wait, in pauses of about 40 ms with 100,000 retained messages.
+ * Takes about 30 ms on an empty server.
  */
 export function ageLiveObjects(): void {
   collector()();
 }
 
 /**
- * Has what clients leave in the young generation copied whenever a hundred have come. V8 waits until it is full, and
- * copies what lives there in one piece: after some thousand clients that took 20 to 40 ms, for which the next message
- * or change of the access rules waited.
+ * Runs a minor GC after every 100 new clients. Otherwise V8 waits until the young generation is full and copies all
+ * survivors at once, which pauses the server for 20 to 40 ms after a few thousand clients.
  */
 export function ageNewClients(clock: Clock, clients: () => number, signal: AbortSignal): void {
   const collect = collector();
@@ -54,8 +54,8 @@ export function ageNewClients(clock: Clock, clients: () => number, signal: Abort
   clock.setTimer(LOOK_EVERY_MS.idle, look);
 }
 
-/** Returns a function that collects all garbage, or that of the young generation alone. */
+/** Returns a function that runs a full or minor GC. */
 export function collector(): (options?: { readonly type: 'minor' }) => void {
-  setFlagsFromString('--expose-gc'); // only contexts made from now on have it
+  setFlagsFromString('--expose-gc'); // applies only to contexts created from now on
   return runInNewContext('gc');
 }

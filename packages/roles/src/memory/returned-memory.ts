@@ -6,14 +6,14 @@ import { onAbort } from '@robustmq/stdx/on-abort';
 import { collector, growHeapIn, type Steps } from './old-generation.js';
 
 const LOOK_EVERY_MS = 2000;
-/** A server that allocates less between two looks is quiet. Below 1 MB/s V8 makes the young generation smaller. */
+/** A server that allocates less per interval is idle. V8 shrinks the young generation below 1 MB/s. */
 const QUIET_BYTES = 2 * MiB;
-/** A quiet server allocates so much in a minute, and keeps that. */
+/** A smaller young generation is not worth shrinking, because an idle server allocates this much in a minute. */
 const WORTH_RETURNING_BYTES = 8 * MiB;
 
 /**
- * While the old generation grows in small steps, V8 marks all of the heap in one piece when a burst reaches the limit:
- * a millisecond of processor time for each MiB. A larger heap keeps what it has.
+ * Larger heaps always grow in large steps. In small steps, a burst that reaches the limit makes V8 mark the whole heap
+ * in one pause, at 1 ms of CPU time per MiB.
  */
 const SMALL_HEAP_BYTES = 128 * MiB;
 
@@ -27,15 +27,15 @@ export interface Heap {
 }
 
 /**
- * Has V8 give back to the system what a burst of messages or clients took, while little is allocated.
+ * Makes V8 return memory to the operating system when the server is idle after a burst of messages or clients.
  *
- * Of the young generation, up to 64 MiB, it does so in a collection, and by itself it collects only when much is
- * allocated. Such a collection takes a millisecond or two, because hardly anything lives there. Of the old generation
- * it does so step by step when it is told that memory matters more than speed: after 20,000 clients a third of it was
- * garbage, which stayed until as much had come again.
+ * The young generation, up to 64 MiB, shrinks only in a collection, and V8 collects only after heavy allocation. So a
+ * minor GC is forced, which takes 1 to 2 ms because few objects are live. The old generation shrinks incrementally once
+ * V8 optimizes for size. Otherwise its garbage, a third of it after 20,000 clients, stays until as much is allocated
+ * again.
  *
- * In small steps a burst costs a third more of the processor's time, so V8's first collection of it ends them. An idle
- * process need not be woken to look for one.
+ * In small steps a burst costs a third more CPU time, so the first collection of a burst switches back to large steps.
+ * This avoids waking an idle process to poll for bursts.
  */
 export function returnMemory(clock: Clock, signal: AbortSignal, heap = ofThisProcess()): void {
   let before = heap.young().usedBytes;
@@ -46,7 +46,7 @@ export function returnMemory(clock: Clock, signal: AbortSignal, heap = ofThisPro
     steps = next;
   };
   const isQuiet = (): boolean => {
-    const allocatedBytes = heap.young().usedBytes - before; // below 0 when V8 has collected: it is busy
+    const allocatedBytes = heap.young().usedBytes - before; // negative after a GC, which implies load
     return allocatedBytes >= 0 && allocatedBytes < QUIET_BYTES;
   };
   const look = (): void => {

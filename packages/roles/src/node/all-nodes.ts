@@ -1,4 +1,4 @@
-// Answers for all nodes of the cluster: asks the others, and names those that do not answer.
+// Sends a request to all nodes of the cluster, collects the responses, and reports the nodes that did not respond.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, limitedSignal, listNodes, type NodeRecord, RuntimeError } from '@robustmq/node-runtime';
@@ -24,25 +24,25 @@ export interface OfAllNodes<Answer> {
 }
 
 export interface ClientsOfAll {
-  /** The number of all clients that match. */
+  /** The total number of matching clients. */
   readonly total: number;
-  /** The first clients of each node, with the node where there are several. */
+  /** The first clients of each node. `node` is set if the cluster has several nodes. */
   readonly clients: readonly (ConnectedClients['clients'][number] & { readonly node?: number })[];
   readonly missing: readonly MissingNode[];
 }
 
-/** The answers of this node for itself. */
+/** The handlers for requests to the local node. */
 export interface OwnAnswers {
   readonly broker: () => Promise<BrokerSummary>;
   readonly clients: (matching: string) => ConnectedClients;
-  /** Answers a question of the dashboard by its name. */
+  /** Runs the named dashboard query. */
   readonly ask: (question: string, input: unknown) => Promise<object>;
 }
 
-/** Whom a question of the dashboard is for. */
+/** The target nodes of a dashboard query. */
 export interface AskedNodes {
   readonly whom: 'brokers' | 'everybody';
-  /** Nodes that are not asked. */
+  /** Nodes to exclude. */
   readonly without: readonly number[];
 }
 
@@ -54,16 +54,16 @@ interface AskingNode {
 
 type KnownNode = Pick<NodeRecord, 'nodeId' | 'addresses'> & { readonly roles?: NodeRecord['roles'] };
 
-/** Whether the node may be a broker. The roles of a node that is not registered yet are not known. */
+/** Whether the node may be a broker. The roles of an unregistered node are unknown. */
 const isBroker = ({ roles }: KnownNode): boolean => roles === undefined || roles.includes('broker');
 
-/** Time limit for the list of registered nodes, in milliseconds. */
+/** The timeout for listing the registered nodes. */
 const LIST_MS_MAX = 1_000;
-/** Milliseconds between two looks at the registered nodes. */
+/** The poll interval for the registered nodes. */
 const LOOK_EVERY_MS = 5_000;
 /**
- * A node that is cut off may serve its clients for 15 s after its registration has run out. Until then it is asked as
- * well, in milliseconds since it was seen last.
+ * How long a node is still queried after it was last seen. A partitioned node may serve its clients for 15 s after its
+ * registration has expired.
  */
 const MAY_SERVE_MS = LOOK_EVERY_MS + 15_000;
 const UNKNOWN_PLACE = 'it was not asked, because the metadata has not yet told this node where others listen';
@@ -74,14 +74,14 @@ export class AllNodes {
   readonly #own: OwnAnswers;
   readonly #deps: { readonly meta: MetaClient | undefined; readonly clock: Clock; readonly calls: NodeCalls };
   /**
-   * The nodes in the last answer of the metadata: people who ask while it is away need them most of all. Before its
-   * first answer those of meta.peers.
+   * The last node list read from the metadata, initially the nodes of meta.peers. It is cached because operators need
+   * it most while the metadata is unavailable.
    */
   #registered: readonly KnownNode[];
-  /** Nodes that were registered a moment ago, by node id. */
+  /** Recently registered nodes, by node id. */
   readonly #seen = new Map<number, { readonly node: KnownNode; readonly atMs: number }>();
 
-  /** When the metadata last failed to list the nodes, unless it has succeeded since. */
+  /** When listing the nodes last failed. Reset by the next success. */
   #unavailableMs = Number.NEGATIVE_INFINITY;
 
   constructor({ config, tls, clock }: AskingNode, own: OwnAnswers, meta?: MetaClient) {
@@ -93,8 +93,8 @@ export class AllNodes {
   }
 
   /**
-   * Looks at the registered nodes until the signal aborts, so that a node is known for a while after it has fallen
-   * silent. `onLook` is called each time.
+   * Polls the registered nodes until the signal aborts, so that a node stays known for a while after it becomes
+   * unreachable. Calls `onLook` after each poll.
    */
   async follow(signal: AbortSignal, onLook: (nodes: readonly KnownNode[]) => void = () => {}): Promise<void> {
     while (!signal.aborted) {
@@ -123,7 +123,7 @@ export class AllNodes {
     };
   }
 
-  /** Asks all nodes. Their answers are not checked. `input` may differ from node to node. */
+  /** Queries all nodes. The responses are not validated. `input` may differ per node. */
   ask(question: string, input: (node: number) => object, asked: AskedNodes): Promise<OfAllNodes<object>> {
     const own = () => this.#own.ask(question, input(this.here));
     return this.#ask(
@@ -133,10 +133,7 @@ export class AllNodes {
     );
   }
 
-  /**
-   * Has a node carry out an order. Errors: RuntimeError USAGE, for orders that the node refuses, and for an unknown
-   * node.
-   */
+  /** Sends a command to a node. Errors: RuntimeError USAGE if the node is unknown or rejects the command. */
   async change(node: number, order: BrokerOrder): Promise<void> {
     const address = (await this.#list()).find(({ nodeId }) => nodeId === node)?.addresses['grpc'];
     if (address === undefined) throw new RuntimeError('USAGE', `no node ${node} is there`);
@@ -172,7 +169,8 @@ export class AllNodes {
     const { meta, clock } = this.#deps;
     if (meta === undefined) return this.#registered;
     const listed = this.#read(meta);
-    // While the metadata is unavailable, a request of several questions would wait for it in each of them.
+    // While the metadata is unavailable, use the cached list. Otherwise every query of a request would wait for the
+    // timeout.
     return clock.now() - this.#unavailableMs < LOOK_EVERY_MS ? this.#registered : await listed;
   }
 

@@ -1,10 +1,10 @@
 import type { AppIdentity, Node } from './node.js';
 
-/** One of the programs of this project. */
+/** A server application, such as robust-server. */
 export interface App extends AppIdentity {
   readonly summary: string;
-  /** Settings that are what this app is, whatever is configured: `{ roles: ['meta'] }`. */
+  /** Settings that define this app and override the configuration, such as `{ roles: ['meta'] }`. */
   readonly fixed?: Readonly<Record<string, unknown>>;
-  /** Starts everything, in order; resolves when the node is ready. */
+  /** Starts all components in order. Resolves when the node is ready. */
   readonly serve: (node: Node) => Promise<void>;
 }

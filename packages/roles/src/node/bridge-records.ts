@@ -1,9 +1,9 @@
-// What the metadata says of bridges:
+// Stores the state of bridges in the metadata:
 //
-//   mqtt/bridges/nodes/<node id>    the names of the bridges in the configuration of that node
-//   mqtt/bridges/queues/<name>      the routes that the queue of a bridge was subscribed for
-//   mqtt/bridges/assigned/<name>    the bridge that is to deliver the queue of a removed one
-//   mqtt/bridges/retained/<name>    up to when the other side has the retained messages of a bridge
+//   mqtt/bridges/nodes/<node id>    the names of the bridges configured on the node
+//   mqtt/bridges/queues/<name>      the routes that the bridge's queue is subscribed to
+//   mqtt/bridges/assigned/<name>    the bridge that delivers the queue of a removed bridge
+//   mqtt/bridges/retained/<name>    the time up to which the bridge has forwarded retained messages
 
 import type { QueueRecord, QueueRecords, RetainedRecord } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -13,7 +13,7 @@ const QUEUES = 'mqtt/bridges/queues/';
 const ASSIGNED = 'mqtt/bridges/assigned/';
 const RETAINED = 'mqtt/bridges/retained/';
 
-/** Errors of all calls: MetaError. */
+/** All methods reject with MetaError. */
 export class BridgeRecords implements QueueRecords {
   readonly #meta: MetaClient;
 
@@ -52,7 +52,7 @@ export class BridgeRecords implements QueueRecords {
     await this.#meta.put(`${ASSIGNED}${removed}`, Buffer.from(to));
   }
 
-  /** By the name of a removed bridge, the one that delivers its queue. */
+  /** Maps the name of each removed bridge to the bridge that delivers its queue. */
   assignments(): Promise<ReadonlyMap<string, string>> {
     return this.#below(ASSIGNED);
   }
@@ -61,12 +61,12 @@ export class BridgeRecords implements QueueRecords {
     return [...(await this.assignments())].flatMap(([removed, to]) => (to === name ? removed : []));
   }
 
-  /** By node id, the bridges that it was last started with. */
+  /** Maps each node id to the bridges that the node was last started with. */
   async configured(): Promise<ReadonlyMap<number, readonly string[]>> {
     return new Map(Array.from(await this.#below(NODES), ([node, names]) => [Number(node), names.split(',')]));
   }
 
-  /** Stores the bridges of a node. One that is configured again delivers its queue itself. */
+  /** Stores the bridge names of a node. A bridge that is configured again takes its queue back. */
   async configure(node: number, names: readonly string[]): Promise<void> {
     const [key, value] = [`${NODES}${node}`, names.join()];
     if (String((await this.#meta.get(key))?.value ?? '') === value) return;

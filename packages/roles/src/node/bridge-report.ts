@@ -1,4 +1,4 @@
-// How the bridges of a node are: for `bridges list`, and for metrics.
+// Reports the state of a node's bridges for `bridges list` and for metrics.
 
 import type { Bridge } from '@robustmq/bridges';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
@@ -7,17 +7,17 @@ import type { Clock } from '@robustmq/stdx/clock';
 export interface BridgeReport {
   readonly name: string;
   readonly state: 'connecting' | 'connected' | 'waiting' | 'held';
-  /** Until the next attempt, in milliseconds, and why the last one failed. */
+  /** The delay until the next attempt, and the reason why the last attempt failed. */
   readonly nextMs?: number | undefined;
   readonly why?: string | undefined;
-  /** The age of the oldest message that waits, in milliseconds. */
+  /** The lag: the age of the oldest queued message. */
   readonly behindMs: number;
-  /** Since the other side acknowledged a message, in milliseconds. */
+  /** The time since the target last acknowledged a message. */
   readonly acknowledgedMs?: number | undefined;
   readonly refused: number;
 }
 
-/** Reports the bridges that this node has now. */
+/** Reports the bridges that this node currently runs. */
 export async function bridgeReports(
   bridges: readonly Bridge[],
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
@@ -41,7 +41,7 @@ export async function bridgeReports(
   return (await Promise.all(reports)).flat();
 }
 
-/** The age of the oldest message that waits for a bridge. */
+/** Returns the age of the oldest message queued for a bridge. */
 export async function behindMsOf(
   name: string,
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
@@ -50,7 +50,7 @@ export async function behindMsOf(
   return oldestMs === undefined ? 0 : Math.max(0, clock.wallTime() - oldestMs);
 }
 
-/** One line for each bridge. */
+/** Formats a bridge report as one line. */
 export function bridgeInWords(
   { name, state, nextMs = 0, why, behindMs, acknowledgedMs, refused }: BridgeReport,
   node: number | undefined,

@@ -1,4 +1,4 @@
-// Changes that people made over the dashboard or with a command, with their authors. The metadata keeps it:
+// The audit log of changes made in the dashboard or with a command. It is stored in the metadata:
 //
 //   dashboard/changes/<milliseconds since 1970, 15 digits>-<random>   →   {"who": …, "from": …, "what": …}
 
@@ -9,10 +9,10 @@ import * as z from 'zod';
 
 const PREFIX = 'dashboard/changes/';
 const KEPT_MAX = 10_000;
-/** Entries beyond the bound that are removed at one time. */
+/** The number of old entries deleted at a time when the log exceeds its limit. */
 const PORTION = 100;
 
-/** The longest sentence; a longer one ends with "…". */
+/** The maximum length of a description. Longer descriptions are truncated with "…". */
 const LENGTH_MAX = 1000;
 
 const entry = z.object({ who: z.string(), from: z.string(), what: z.string() });
@@ -41,7 +41,7 @@ export class ChangeLog {
     await this.#meta.transact({ when: [], then: oldest.map(({ key }) => ({ delete: { key } })) });
   }
 
-  /** The newest first. Errors: MetaError. */
+  /** Returns the latest changes, newest first. Errors: MetaError. */
   async newest(limit: number): Promise<readonly Change[]> {
     const { kvs } = await this.#meta.range({ prefix: PREFIX });
     return kvs

@@ -1,5 +1,4 @@
-// Words for each change in the list of changes, made in the dashboard or with a command. Each is a sentence without a
-// subject.
+// The descriptions of changes in the audit log. Each is a sentence without a subject.
 
 import type { Ban, UserRole } from '@robustmq/mqtt-broker/access';
 

@@ -1,5 +1,5 @@
-// Looking at and stopping a server from another process. Both find it in the same way: by its data directory, or by the
-// address of its HTTP server where only that is given.
+// Queries and stops a server from another process. The server is located by its data directory, or by its HTTP address
+// if only the address is given.
 
 import { get, type RequestOptions } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -30,22 +30,20 @@ import { type ServerStatus, statusInWords } from './status-words.js';
 
 export interface StatusOptions {
   readonly print: (text: string) => unknown;
-  /** `words` for people, `json` for programs. */
+  /** `words` is human-readable; `json` is machine-readable. */
   readonly format: 'words' | 'json';
 }
 
-/** An answer later than this means that the event loop over there hangs, in milliseconds. */
+/** The request timeout. A slower response means that the server's event loop is stalled. */
 const ANSWER_MS_MAX = 3000;
 
-/**
- * Time limit for the answer of a server for all nodes, in milliseconds: it waits for the metadata and for silent nodes.
- */
+/** The timeout for requests that cover all nodes. The server waits for the metadata and for unreachable nodes. */
 export const ANSWER_OF_ALL_MS_MAX = 15_000;
 
-/** How often to look whether a process is gone, in milliseconds. */
+/** The poll interval while waiting for a process to exit. */
 const LOOK_EVERY_MS = 50;
 
-/** Prints what the server says of itself; the exit code is 0 when it is ready, or stands by for another node. */
+/** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
 export async function showStatus(loaded: LoadedConfig, { print, format }: StatusOptions): Promise<ExitCode> {
   const status = await askStatus(await httpAddress(loaded));
   print(
@@ -56,7 +54,7 @@ export async function showStatus(loaded: LoadedConfig, { print, format }: Status
   return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
 }
 
-/** Asks the server to stop, and waits until it is gone. */
+/** Signals the server to stop, and waits until it has exited. */
 export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print']): Promise<ExitCode> {
   const { config } = loaded;
   const { pid, dataPath } = await whomToStop(loaded);
@@ -81,8 +79,8 @@ export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print
 }
 
 /**
- * The server to stop. Only a process that holds a data directory of this machine counts, whatever answers at the
- * address.
+ * Finds the server to stop. Only a process that has locked a local data directory qualifies, whichever server responds
+ * at the address.
  */
 async function whomToStop(
   loaded: LoadedConfig,
@@ -101,7 +99,7 @@ async function whomToStop(
   );
 }
 
-/** The HTTP server of a node, with the token that its data directory has. */
+/** The HTTP address of a node, with the admin token from its data directory. */
 export interface ServerAddress extends Address {
   readonly token: string | undefined;
 }
@@ -121,8 +119,8 @@ export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> 
 }
 
 /**
- * Whether the server at the address has this data directory. Where only the user of a service may read its directory,
- * the server itself says which one it has.
+ * Whether the server at the address uses this data directory. The server is queried because the directory may be
+ * readable only by the service user.
  */
 async function isServerOf(dataPath: string, address: ServerAddress): Promise<boolean> {
   return await askStatus(address).then(
@@ -135,7 +133,7 @@ async function silent(dataPath: string, server: RunningServer | undefined): Prom
   return new RuntimeError('NO_ANSWER', await whySilent(dataPath, server));
 }
 
-/** Why the address of this directory's server is not known, and what to do. */
+/** Explains why the server's address is unknown, and what to do. */
 async function whySilent(dataPath: string, server: RunningServer | undefined): Promise<string> {
   if (server)
     return `process ${server.pid} on ${dataPath} does not say where it listens: it has only just begun to start, or this user may not read that directory`;
@@ -148,8 +146,8 @@ async function whySilent(dataPath: string, server: RunningServer | undefined): P
 }
 
 /**
- * The configuration with the address at which the metadata of its server is reached now. Errors: NO_ANSWER, when the
- * server of a directory is meant and does not run.
+ * Returns the configuration with the gRPC address of the running server. Errors: NO_ANSWER if the server is identified
+ * by its directory and is not running.
  */
 export async function asRunning(loaded: LoadedConfig): Promise<Config> {
   const { config } = loaded;
@@ -179,7 +177,7 @@ export async function askStatus(address: ServerAddress): Promise<ServerStatus> {
       'NO_ANSWER',
       `the server at ${at} tells its state only to who is logged in (http.open): type this as the user of the server, with its data directory (--data-path)`,
     );
-  // as every version answers
+  // the same in every version
   if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
   throw new RuntimeError('NO_ANSWER', `another program answers at ${at}. ${ADVICE}`);
 }
@@ -187,7 +185,7 @@ export async function askStatus(address: ServerAddress): Promise<ServerStatus> {
 const ADVICE =
   'Is the server started? Name it by its data directory (--data-path), or with the settings it was started with';
 
-/** Fetches JSON; undefined for an answer that is none. Errors: when the answer is not whole within the limit. */
+/** Fetches JSON. Returns undefined if the response is not JSON. Throws if the response is incomplete at the timeout. */
 export async function fetchJson(
   url: string,
   {

@@ -7,7 +7,7 @@ export const NOT_STARTED = 'not started yet';
 /** Causes before consequences: without the metadata, the registration and the shards fail too. */
 const ORDER = ['metadata', 'storage', 'shards'];
 
-/** The texts of the failing checks, then those of the degraded ones. Each says why, then what to do. */
+/** Returns the messages of failing checks, then those of degraded checks. Each message gives a cause and a remedy. */
 export function healthProblems({ checks }: Pick<HealthReport, 'checks'>): string[] {
   const rank = (name: string) => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length);
   const results = Object.entries(checks)

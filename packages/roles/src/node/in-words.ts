@@ -1,4 +1,4 @@
-// Says what the settings of a broker mean for messages and clients, in sentences that fit a line. Pure.
+// Describes in one-line sentences how a broker stores messages and which clients it accepts. Pure.
 
 import { plannedCopies } from '@robustmq/journal-engine/client';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
@@ -7,7 +7,7 @@ import { unreachable } from '@robustmq/stdx/assert';
 import type { SilentNode } from '../claim/silent-nodes.js';
 import type { CountedCopies, MessageCopies } from './message-copies.js';
 
-/** `copies` is undefined when one node has the journal alone. */
+/** `copies` is undefined if the journal has a single node. */
 export function messagesInWords(config: Config, copies: MessageCopies | undefined): string {
   const { storage, data_path: path } = config;
   const hasRules = storage.rules.some((rule) => rule.includes(' '));
@@ -60,7 +60,7 @@ function copiesInWords({ least, planned, nodes, brokers }: CountedCopies, config
 export interface ServingTogether {
   readonly nodes: readonly number[];
   readonly silent: readonly number[];
-  /** Brokers whose clients are sent to the others; missing in answers of earlier versions. */
+  /** Drained brokers. Absent in responses from earlier versions. */
   readonly drained?: readonly number[];
 }
 
@@ -73,8 +73,7 @@ export function brokersInWords({ nodes, silent, drained = [] }: ServingTogether)
   ].join('; ');
 }
 
-/** The time in the local time zone; with the date unless that is today. */
-/** Counts the server's own process, too. */
+/** The count includes the main process. */
 export function processesInWords(listeners: readonly ProcessNumbers[], nowMs: number): string {
   const count = `${listeners.length + 1} processes`;
   const replaced = listeners.filter(({ lastEnd }) => lastEnd !== undefined);
@@ -89,7 +88,7 @@ export function silentInWords({ node, since }: Pick<SilentNode, 'node' | 'since'
   return `node ${node} silent since ${timeInWords(at, nowMs)} (${ageInWords(nowMs - at.getTime())})`;
 }
 
-/** Returns the time, with the date where that is not today's. */
+/** Formats the local time, with the date unless it is today. */
 function timeInWords(at: Date, nowMs: number): string {
   const date = dateOf(at) === dateOf(new Date(nowMs)) ? '' : `${dateOf(at)} `;
   return `${date}${[at.getHours(), at.getMinutes()].map(twoDigits).join(':')}`;

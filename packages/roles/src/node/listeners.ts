@@ -1,10 +1,10 @@
-// The addresses at which clients connect to this node, in words.
+// Describes the client listeners of this node for display.
 
 import type { Node } from './node.js';
 
 export interface ShownListener {
   readonly what: string;
-  /** The URL that libraries of clients take, in its parts. */
+  /** The components of the URL that client libraries accept. */
   readonly scheme: string;
   readonly address: string;
   readonly path: string;

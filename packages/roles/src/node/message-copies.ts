@@ -1,45 +1,45 @@
-// Counts the nodes that have the messages of a cluster, by its metadata: settings hold for new shards only, and a
-// cluster that lost nodes has fewer copies until others took their place.
+// Counts the replicas of a cluster's messages from the metadata. The settings are not enough: they apply only to new
+// shards, and a cluster that lost nodes has fewer replicas until it has re-replicated.
 
 import { countGoingOnAlone, JOURNAL_KEYS, mostCopiesOfShards, plannedCopies } from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** `unknown`: the metadata does not answer. */
+/** `unknown` means that the metadata is unavailable. */
 export type MessageCopies = CountedCopies | 'unknown';
 
 export interface CountedCopies {
-  /** How many copies the shard with the fewest has, on these nodes. */
+  /** The replica count of the least replicated shard, counting only `nodes`. */
   readonly least: number;
-  /** How many that shard is to have: the number it was created with, or one for each broker that keeps messages. */
+  /** That shard's target replica count: its replication factor at creation, or one per broker that stores messages. */
   readonly planned: number;
-  /** How many brokers keep messages, where no other node does. */
+  /** The number of brokers that store messages, if there are no dedicated journal nodes. */
   readonly brokers?: number;
-  /** Live nodes that take copies: a node that drains takes none, nor does a node whose disks are all full. */
+  /** Live nodes that accept replicas. Excludes draining nodes and nodes whose disks are all full. */
   readonly nodes: readonly number[];
 }
 
-/** The shards of the broker; a look at so many tells how all are kept. */
+/** The number of broker shards that are sampled. */
 const SHARDS_MAX = 32;
-/** The segment that is written is among the newest epochs of its shard. */
+/** The active segment of a shard is in one of its last EPOCHS epochs. */
 const EPOCHS = 4;
 
-/** Milliseconds in which all requests for the status get one count. */
+/** How long a count is cached for status requests. */
 const FRESH_MS = 5_000;
-/** A request for the status is answered without the number when the metadata takes longer. */
+/** The metadata timeout, after which the status is returned without a count. */
 const ANSWER_MS_MAX = 800;
 
 /**
- * How many copies new shards get: without a setting as many as the others of the cluster have, for a node that joined
- * names too few nodes in meta.peers to tell. JournalError UNAVAILABLE.
+ * Returns the replication factor for new shards. By default it matches the existing shards, because meta.peers of a
+ * node that joined later lists too few nodes to derive it. Errors: JournalError UNAVAILABLE.
  */
 export async function copiesOfNewShards({ config, given }: LoadedConfig, meta: MetaClient): Promise<number> {
   const { replication_factor: copies } = config.journal;
   return given.has('journal.replication_factor') ? copies : Math.max(copies, await mostCopiesOfShards(meta));
 }
 
-/** The part of a shard's record in the journal that is needed here (records.ts). */
+/** The fields of the journal's shard record (records.ts) that are needed here. */
 interface StoredShard {
   readonly uid: number;
   readonly epoch: number;
@@ -57,7 +57,9 @@ interface StoredLife {
   readonly disks?: readonly { readonly full?: boolean }[];
 }
 
-/** Never rejects. Undefined when the journal has one node. */
+/**
+ * Returns a cached replica counter. The counter never rejects, and returns undefined if the journal has a single node.
+ */
 export function copiesNow(meta: MetaClient, clock: Clock): () => Promise<MessageCopies | undefined> {
   let counted: Promise<MessageCopies | undefined> | undefined;
   let countedMs = Number.NEGATIVE_INFINITY;
@@ -79,12 +81,14 @@ type ShardOrder = (a: ShardCopies, b: ShardCopies) => number;
 type ShardCopies = Pick<CountedCopies, 'least' | 'planned'>;
 
 const fewestFirst: ShardOrder = (a, b) => a.least - b.least || a.planned - b.planned;
-/** Replication factors may differ: the shard with the fewest copies may be complete while another is not. */
+/**
+ * Replication factors may differ, so the shard with the fewest replicas may be fully replicated while another is not.
+ */
 export const mostMissingFirst: ShardOrder = (a, b) => a.least - a.planned - (b.least - b.planned);
 
 /**
- * Counts the copies of the shard that comes first in `order`. Undefined when the journal has one node, which does not
- * report that it lives.
+ * Counts the replicas of the shard that sorts first by `order`. Returns undefined for a single-node journal, which has
+ * no liveness key.
  */
 export async function countCopies(
   meta: MetaClient,
@@ -115,7 +119,7 @@ export async function countCopies(
 
 const numberIn = (key: string): number => Number(key.split('/').at(-1));
 
-/** The live nodes that take copies; all live nodes when none of them does. */
+/** Returns the live nodes that accept replicas, or all live nodes if none does. */
 function nodesWithCopies(live: readonly KeyValue[], known: readonly KeyValue[]): readonly number[] {
   const drained = known
     .filter(({ value }) => read<StoredNode>(value).mode === 'drains')
@@ -128,15 +132,15 @@ function nodesWithCopies(live: readonly KeyValue[], known: readonly KeyValue[]):
   return (taking.length > 0 ? taking : live).map(({ key }) => numberIn(key)).sort((a, b) => a - b);
 }
 
-/** The journal has written the value, in this form. */
+/** Parses a record that the journal wrote, without validation. */
 const read = <Stored>(value: Buffer): Stored => JSON.parse(value.toString());
 
-/** A relaxed stream of the time when the journal had one node stays there: its promise is of one disk. */
+/** A relaxed stream created on a single-node journal stays unreplicated, because it guarantees only one disk. */
 const isToHaveCopies = ({ replication, config }: StoredShard): boolean =>
   replication !== undefined || config?.durability?.kind !== 'relaxed';
 
 function liveReplicas(segment: Buffer, nodes: readonly number[]): number {
-  // records.ts of the journal
+  // see records.ts in the journal
   const { replicas } = JSON.parse(segment.toString()) as { readonly replicas: readonly { readonly node: number }[] };
   return new Set(replicas.map(({ node }) => node).filter((node) => nodes.includes(node))).size;
 }

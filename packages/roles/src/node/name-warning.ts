@@ -1,4 +1,4 @@
-// Warnings for a change of a user or a ban that is accepted, and may not have the intended effect.
+// Warnings for a user or ban change that is accepted but may not have the intended effect.
 
 import { readPasswordFile } from '@robustmq/mqtt-broker/access';
 import type { Config } from '@robustmq/node-runtime';
@@ -11,9 +11,9 @@ const MISTAKES: readonly (readonly [pattern: RegExp, what: string])[] = [
   [/,/, 'a comma, which does not separate names'],
 ];
 
-/** Any text can be a name, so one that no client is likely to have gets a warning and is not refused. */
+/** Any string is a valid name, so an unlikely name gets a warning instead of an error. */
 export function nameWarning(name: string): string | undefined {
-  const isSubject = /^[A-Z]+=/.test(name); // of a certificate: CN=pump,O=plant
+  const isSubject = /^[A-Z]+=/.test(name); // a certificate subject: CN=pump,O=plant
   const what = oddCharacterIn(name) ?? (isSubject ? undefined : MISTAKES.find(([pattern]) => pattern.test(name))?.[1]);
   return what && `the name ${JSON.stringify(name)} contains ${what}; only a client with exactly this name matches it`;
 }

@@ -1,4 +1,5 @@
-// A node: what every role stands on, opened before the first step and closed after the last.
+// Runs a node and owns the resources that all roles share. They are opened before the first startup step and closed
+// last.
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -41,21 +42,21 @@ import type { OrphanReport } from './orphaned-queues.js';
 import { preloadPlugins } from './plugin-modules.js';
 import { type Reload, type Reloadable, reloadOnHangUp } from './reload.js';
 
-/** A file of the dashboard, as the bundler has packed it (scripts/pages.mjs). */
+/** A dashboard file, as bundled by scripts/pages.mjs. */
 export interface Page {
-  /** `/`, or a name that changes with the content. */
+  /** `/`, or a name with a content hash. */
   readonly path: string;
-  /** The type as in the header content-type. */
+  /** The Content-Type header value. */
   readonly type: string;
   /** The compressed content, in Base64. */
   readonly gzip: string;
 }
 
 export interface AppIdentity {
-  /** The name as it is typed: robust-server. */
+  /** The command name, such as robust-server. */
   readonly name: string;
   readonly version: string;
-  /** The dashboard; without it the server shows none. */
+  /** The dashboard files. Without them the server has no dashboard. */
   readonly pages?: readonly Page[];
 }
 
@@ -63,7 +64,7 @@ export interface Node {
   readonly app: AppIdentity;
   readonly loaded: LoadedConfig;
   readonly config: Config;
-  /** The roles of this node. A broker drops the role journal where other nodes keep messages (keeps-messages.ts). */
+  /** The effective roles. A broker drops the journal role if other nodes store the messages (keeps-messages.ts). */
   readonly roles: Set<Config['roles'][number]>;
   readonly log: NodeLogger;
   readonly metrics: NodeMetrics;
@@ -74,69 +75,67 @@ export interface Node {
   readonly disk: Disk;
   readonly directory: DataDirectory;
   readonly context: Required<RunContext>;
-  /** Aborts when this node is to start anew without others that are lost (recovery-request.ts). */
+  /** Aborts when a recovery request requires this node to restart without lost peers (recovery-request.ts). */
   readonly recalled: AbortSignal;
-  /** Drawn at every start: others ask for it to learn whether this very process lives. */
+  /** Generated at every start. Peers request it to check that this same process is still alive. */
   readonly processId: string;
-  /** How nodes speak to each other; undefined: in plain text. */
+  /** The TLS settings between nodes; undefined for plaintext. */
   readonly tls: RpcTls | undefined;
-  /** The addresses of this node by service (`mqtt`, `ws`, `http`, `grpc`); filled as listeners open. */
+  /** The addresses of this node by service (`mqtt`, `ws`, `http`, `grpc`). Listeners add theirs as they open. */
   readonly addresses: Map<string, string>;
   /**
-   * Parts that take other settings at SIGHUP; filled by roles. The first that refuses them keeps the rest from
-   * changing.
+   * Components that apply new settings on SIGHUP, added by the roles. If one rejects the settings, the later ones are
+   * not called.
    */
   readonly reloadable: Reloadable[];
-  /**
-   * The configuration that was read at the last SIGHUP: a broker that begins anew has its rules and limits from there.
-   */
+  /** The configuration read at the last SIGHUP. A restarted broker takes its rules and limits from it. */
   readonly reread: { config?: Config };
-  /** Commands for people to try, for the first screen; filled by roles. */
+  /** Example commands for the startup banner, added by the roles. */
   readonly firstSteps: string[];
-  /** Further facts for people; filled by roles. */
+  /** Runtime state that the roles expose to status requests and the dashboard. */
   readonly facts: NodeFacts;
 }
 
 export interface NodeFacts {
-  /** The metadata, once it has answered. */
+  /** The metadata client, once it is connected. */
   meta?: MetaClient;
-  /** The broker, while one runs here. */
+  /** The broker, while it runs on this node. */
   broker?: RunningBroker;
-  /** The wall time at which it started. */
+  /** The wall-clock time at which the broker started. */
   brokerStartedMs?: number;
-  /** Answers the questions of the dashboard of any node. */
+  /** Handles dashboard queries from any node. */
   ask?: (question: string, input: unknown) => Promise<object>;
-  /** How the bridges are that this node has now; undefined where none is configured. */
+  /** Reports the bridges that this node currently runs. Undefined if no bridge is configured. */
   bridges?: () => Promise<readonly BridgeReport[]>;
   /** All configured bridges, whichever node runs them now. */
   startedBridges?: readonly Bridge[];
   /** The queues on this node that no bridge reads. */
   orphanedQueues?: () => Promise<OrphanReport[]>;
-  /** The node for which this one stands by, and where clients connect there. */
+  /** The active broker while this node is on standby, with its MQTT address. */
   activeBroker?: { readonly node: number; readonly mqtt?: string | undefined } | undefined;
-  /** Clients that are connected. */
+  /** The number of connected clients. */
   connections?: () => number;
-  /** The brokers that serve together; undefined when one is alone. */
+  /** The brokers of the cluster; undefined for a standalone broker. */
   brokers?: () => RunningBroker['cluster'];
-  /** The processes that hold the connections of clients; undefined while the server has its own process alone. */
+  /** The listener processes; undefined if the server runs as a single process. */
   processes?: () => readonly ProcessNumbers[];
-  /** Connected clients with the text in their id, user name or address. */
+  /** Returns the connected clients whose id, user name or address contains the text. */
   clients?: (matching: string) => ConnectedClients;
-  /** Sessions that this broker has. */
+  /** The number of sessions on this broker. */
   sessions?: () => number;
-  /** Has the broker send clients to the others; rejects with the reason why it cannot. */
+  /** Runs an operator command such as a drain. Rejects with the reason if the broker cannot run it. */
   order?: (order: BrokerOrder) => Promise<void>;
-  /** An operator had this node send its clients away, and it takes none. */
+  /** Whether an operator has drained this node. */
   isDrained?: () => boolean;
-  /** Reads the configuration again; rejects with the reason where it stays as it was. */
+  /** Reloads the configuration. Rejects with the reason if the reload fails. */
   reload?: Reload;
-  /** Answers for all nodes. */
+  /** Sends requests to all nodes. */
   allNodes?: AllNodes;
-  /** Nodes that served clients, and cannot be reached though nobody has stopped them. */
+  /** Brokers that became unreachable without a graceful shutdown. */
   silentNodes?: SilentNodes;
-  /** Nodes that were removed from the members of the metadata; undefined without the role meta. */
+  /** Nodes that were removed from the metadata membership. Undefined without the meta role. */
   removedMembers?: () => readonly number[];
-  /** The number of nodes with messages; undefined where there is one, or where another storage has them. */
+  /** The replica count of messages; undefined for a single-node journal or another storage type. */
   copies?: () => Promise<MessageCopies | undefined>;
 }
 
@@ -144,13 +143,13 @@ export interface RunNodeOptions {
   readonly app: AppIdentity & { readonly serve: (node: Node) => Promise<void> };
   readonly context: Required<RunContext>;
   readonly loaded: LoadedConfig;
-  /** Reads the configuration again, from the places of the first time. */
+  /** Reads the configuration again from the same sources. */
   readonly load: () => LoadedConfig;
 }
 
 /**
- * Starts the roles of an app, waits for the wish to stop, and closes everything in reverse; anew after a recovery, and
- * once when damaged files could be made again without a loss.
+ * Starts the roles of an app, waits for a shutdown request, and closes everything in reverse order. Restarts after a
+ * recovery request, and once after a lossless repair of damaged files.
  */
 export async function runNode(options: RunNodeOptions): Promise<undefined> {
   const { loaded, app, context } = options;
@@ -166,12 +165,12 @@ export async function runNode(options: RunNodeOptions): Promise<undefined> {
   }
 }
 
-/** Runs the node once. All that is opened here is closed at the end, the last part first. */
+/** Runs the node once. Everything opened here is closed in reverse order. */
 async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'> {
   const { app, context: ofProcess, loaded, load } = options;
   const { config } = loaded;
 
-  // The log of this run.
+  // Each run has its own logger.
   const { noColor } = ofProcess.environment;
   const log = createLogger({ log: config.log, fields: { node: config.node_id }, noColor });
   const quiet = quietOnTerminal(log, config);
@@ -186,7 +185,7 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
       `other nodes are to reach this one as ${loaded.assumedHost}, the name of this machine: if they do not know that, set advertise_host to a name or an address that they know`,
     );
 
-  // The parts that belong to this node alone: certificates, and a data directory.
+  // Node-local resources: the certificates and the data directory.
   const tls = await loadRpcTls(config.grpc.tls);
   using _expiry = watchExpiry(tls?.files ?? [], systemClock, log);
   const disk = nodeDisk();
@@ -197,7 +196,7 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
   await forgetServerBefore(disk, config.data_path);
   await carryOutRecovery(config, { disk, log });
 
-  // Ends of this run: a signal, a part that fails, or the order to go on without lost nodes.
+  // A run ends on a signal, a component failure or a recovery request.
   using orders = new OrderWatch(config.data_path, { disk, clock: systemClock });
   const recalled = orders.given;
   const context = { ...ofProcess, fail: (error: unknown) => void (recalled.aborted || ofProcess.fail(error)) };
@@ -228,7 +227,7 @@ async function liveOnce(options: RunNodeOptions): Promise<'recalled' | 'stopped'
   try {
     return await serveUntilStopped(app, node, quiet);
   } finally {
-    await noteServer(node); // before anything is closed: who asks for a stop now is to wait
+    await noteServer(node); // before closing anything, so that `stop` waits instead of signaling again
   }
 }
 
@@ -244,7 +243,8 @@ async function serveUntilStopped(
     await noteServer(node);
     log.info({ ...Object.fromEntries(node.addresses), tookMs: Math.round(steps.elapsedMs) }, 'ready');
   } catch (error) {
-    const hasStoodBy = health.standsBy !== undefined && context.stopSignal.aborted; // it was started, and did its part
+    // stopping a standby is not a failed start
+    const hasStoodBy = health.standsBy !== undefined && context.stopSignal.aborted;
     if (!hasStoodBy && (context.stopSignal.aborted || !recalled.aborted)) {
       health.stopping(); // its ports may be open already
       throw error;
@@ -265,8 +265,8 @@ interface QuietLog {
 }
 
 /**
- * Keeps reports of starting and stopping off a terminal, where the first screen replaces them: only warnings are
- * written. With log.level = debug everything is.
+ * Limits the log to warnings during startup and shutdown on a terminal, where the startup banner is shown instead.
+ * Applies only with log.level = info.
  */
 function quietOnTerminal(log: NodeLogger, { log: { level } }: Config): QuietLog {
   if (log.show === undefined || level !== 'info') return { begin: () => {}, end: () => {} };
@@ -277,13 +277,13 @@ function whenAborted(recalled: AbortSignal): Promise<'recalled'> {
   return new Promise((resolve) => onAbort(recalled, () => resolve('recalled')));
 }
 
-/** Checks that must pass before clients may be sent here. */
+/** Returns the checks that must pass before the node is ready for clients. */
 function checksOf({ roles }: Config): readonly string[] {
   const byRole = { meta: [], journal: ['storage'], broker: ['storage', 'listeners'] } as const;
   return [...new Set(['metadata', 'registration', ...roles.flatMap((role) => byRole[role])])];
 }
 
-/** Whether this node carries the role; the journal counts only where messages go through it. */
+/** Whether this node runs the role. The journal role applies only if a storage uses the journal. */
 export function takesPart({ config, roles }: Pick<Node, 'config' | 'roles'>, role: Config['roles'][number]): boolean {
   const usesJournal = config.storage.type === 'journal' || otherStorages(config).has('journal');
   return roles.has(role) && (role !== 'journal' || usesJournal);
@@ -292,8 +292,8 @@ export function takesPart({ config, roles }: Pick<Node, 'config' | 'roles'>, rol
 export const pathOf = (node: Node, name: string): string => join(node.config.data_path, name);
 
 /**
- * Closes once: when it is asked to, or already when the node is recalled. Calls that wait for lost nodes have to fail
- * at once then, and not at the end of their patience.
+ * Returns an idempotent close function that also runs on a recovery request, so that calls waiting for lost nodes fail
+ * immediately instead of timing out.
  */
 export function closesWhenRecalled(
   { recalled }: Pick<Node, 'recalled'>,
@@ -301,11 +301,11 @@ export function closesWhenRecalled(
 ): () => Promise<void> {
   let closing: Promise<void> | undefined;
   const once = () => {
-    recalled.removeEventListener('abort', onRecalled); // a node lives longer than its brokers
+    recalled.removeEventListener('abort', onRecalled); // a node outlives its broker instances
     closing ??= close();
     return closing;
   };
-  const onRecalled = () => void once().catch(() => {}); // who disposes of it is told
+  const onRecalled = () => void once().catch(() => {}); // the error is reported on disposal
   onAbort(recalled, onRecalled);
   return once;
 }

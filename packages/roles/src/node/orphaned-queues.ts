@@ -1,4 +1,4 @@
-// Queues of bridges that were renamed or removed: nothing reads them until an operator says what becomes of them.
+// Reports the queues of renamed or removed bridges. Nothing reads them until an operator reassigns or discards them.
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -11,7 +11,7 @@ export type OrphanReport = Omit<OrphanedQueue, 'node' | 'say'>;
 export interface BridgesOfNode {
   readonly node: number;
   readonly bridges: readonly BridgeReport[];
-  /** Earlier versions do not report them. */
+  /** Absent in responses from earlier versions. */
   readonly orphaned?: readonly OrphanReport[] | undefined;
 }
 
@@ -23,11 +23,11 @@ interface OrphanDeps {
   readonly clock: Clock;
 }
 
-/** The names of the bridges whose sessions this broker has. */
+/** Returns the names of the bridges that have a session on this broker. */
 export const sessionNamesAt = async ({ insight }: RunningBroker): Promise<string[]> =>
   (await insight.bridges.clientIds()).map((clientId) => clientId.slice(PREFIX.length));
 
-/** Reports those of the sessions that no serving node has a bridge for. Errors: MetaError, StorageError. */
+/** Reports the named sessions whose bridge is not configured on any serving node. Errors: MetaError, StorageError. */
 export async function orphansAmong(names: readonly string[], deps: OrphanDeps): Promise<OrphanReport[]> {
   if (names.length === 0) return [];
   const { broker, records } = deps;
@@ -52,7 +52,10 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
   return reports;
 }
 
-/** By name. A node of an earlier version does not store which bridges it has, and may run one of them. */
+/**
+ * Merges the reports, sorted by name. Running bridges are excluded, because nodes of earlier versions do not store
+ * their bridge names.
+ */
 export function orphansOfAll(answers: readonly BridgesOfNode[]): OrphanedQueue[] {
   const running = answers.flatMap(({ bridges }) => bridges.map(({ name }) => name));
   return answers
@@ -61,7 +64,7 @@ export function orphansOfAll(answers: readonly BridgesOfNode[]): OrphanedQueue[]
     .sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** The state of the queue, and what can be done with it. */
+/** Describes the queue and the commands that resolve it. */
 export function orphanInWords(report: OrphanReport): string {
   const { name, filters, queued, behindMs, isGrowing, deadLetters, deliveredBy } = report;
   const what = `up to ${queued} ${queued === 1 ? 'message is' : 'messages are'} queued for ${filters.join(', ') || 'it'}`;

@@ -1,4 +1,4 @@
-// Finds and imports the modules of `mqtt.plugins`, and says where they fail.
+// Resolves and imports the modules of `mqtt.plugins`, and reports the source location of their errors.
 
 import { execFile } from 'node:child_process';
 import { statSync } from 'node:fs';
@@ -30,7 +30,9 @@ interface StartingNode {
   readonly context: Pick<RunContext, 'adopt'>;
 }
 
-/** Imports early, so that a standby node fails at its start and not when it takes over. Errors: CONFIG_INVALID. */
+/**
+ * Imports the plug-ins early, so that a standby node fails at startup rather than at failover. Errors: CONFIG_INVALID.
+ */
 export async function preloadPlugins({ loaded, clock, log, context }: StartingNode): Promise<void> {
   if (!loaded.config.roles.includes('broker')) return;
   const plugins = await importPlugins(loaded, clock);
@@ -87,7 +89,8 @@ async function findModule(name: string, base: string): Promise<string | undefine
     return find(isPath(name) || statSync(asFile, { throwIfNoEntry: false })?.isFile() ? asFile : name);
   } catch (error) {
     if (Object(error).code !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') return undefined;
-    // A package that can only be imported. import.meta.resolve() takes no base directory without a flag.
+    // An ESM-only package. A child process resolves it, because import.meta.resolve() needs a flag to accept a base
+    // directory.
     const { stdout } = await runNode('console.log(import.meta.resolve(process.argv[1]))', name, base);
     return stdout.startsWith('file:') ? fileURLToPath(stdout.trim()) : undefined;
   }
@@ -102,18 +105,18 @@ function withTimeout(clock: Clock, work: () => unknown): Promise<unknown> {
   });
 }
 
-/** `file:line`, preferably in the plug-in's own code; the file alone if the error has no stack. */
+/** Returns `file:line`, preferably in the plug-in's own code, or only the file if the error has no stack. */
 async function locationOf(error: unknown, file: string): Promise<string> {
   let frames = framesOf(error).filter((frame) => !frame.startsWith(SERVER_DIRECTORY));
   if (frames.length === 0 && error instanceof SyntaxError) {
-    // Node.js reveals the position of a syntax error in an ES module only when it ends a process.
+    // Node.js prints the position of a syntax error in an ES module only when the error terminates a process.
     const { stderr } = await runNode('await import(process.argv[1])', pathToFileURL(file).href, dirname(file));
     frames = framesOf({ stack: stderr });
   }
   return frames.find((frame) => frame.startsWith(`${file}:`)) ?? frames[0] ?? file;
 }
 
-/** The `file:line` entries of a stack trace, innermost first, without those of Node.js itself. */
+/** Returns the `file:line` entries of a stack trace, innermost first, without Node.js internals. */
 function framesOf(error: unknown): string[] {
   const frames = String(Object(error).stack).matchAll(
     /^(?: +at (?:async )?(?:.*? \()?)?((?:file:\/\/)?\/.+?):(\d+)(?::\d+\)?)?$/gm,
@@ -122,8 +125,8 @@ function framesOf(error: unknown): string[] {
 }
 
 /**
- * Whether an unhandled error was created by the code of a plug-in, or by a module in or below its directory. The broker
- * catches what its own calls throw, so such an error has interrupted none of its work.
+ * Whether an unhandled error originates in a plug-in, or in a module under its directory. The broker catches errors
+ * from its own calls, so such an error has not interrupted the broker.
  */
 function isPluginFault(fault: unknown, plugins: readonly Plugin[]): boolean {
   const [innermost] = framesOf(fault);

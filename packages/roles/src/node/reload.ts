@@ -1,6 +1,5 @@
-// At SIGHUP, and when the dashboard asks, the configuration is read again while the node runs. All of it is checked
-// first: where anything is wrong, nothing changes, and the log says what. What cannot change in a running node is
-// named, and waits for a restart.
+// Reloads the configuration on SIGHUP or a dashboard request. The whole configuration is validated first; if it is
+// invalid, nothing changes and the error is logged. Changed settings that require a restart are listed.
 
 import {
   type Config,
@@ -11,15 +10,14 @@ import {
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
-/** A part of the node that takes other settings while it runs. */
+/** A component that applies new settings at runtime. */
 export interface Reloadable {
-  /** Dotted keys, or the table they are in. */
+  /** Dotted keys of settings or of whole tables. */
   readonly settings: readonly string[];
-  /** Called whatever has changed: the files that settings name may have. Rejects when it can take nothing of it. */
+  /** Called on every reload, because files that the settings name may have changed. Rejects if nothing was applied. */
   readonly apply: (config: Config) => Promise<void>;
 }
 
-/** The parts of a node that a reload needs. */
 interface ReloadingNode {
   readonly config: Config;
   readonly log: NodeLogger;
@@ -28,20 +26,20 @@ interface ReloadingNode {
   readonly reread: { config?: Config };
 }
 
-/** What reading the configuration again has changed: dotted keys. */
+/** The result of a reload. Settings are given as dotted keys. */
 export interface Reloaded {
   readonly applied: readonly string[];
-  /** Changed settings that wait for a restart. */
+  /** Changed settings that require a restart. */
   readonly waiting: readonly string[];
   readonly say: string;
 }
 
-/** Reads the configuration again. The log names the cause. */
+/** Reloads the configuration. `cause` is logged. */
 export type Reload = (cause: string) => Promise<Reloaded>;
 
 /**
- * Has the node read its configuration at every SIGHUP. Returns the function that does it at once, and rejects with the
- * reason where the configuration stays as it was. One reading begins when the one before it has ended.
+ * Reloads the configuration on every SIGHUP. Returns a function that triggers a reload and rejects if it fails. Reloads
+ * are serialized.
  */
 export function reloadOnHangUp(node: ReloadingNode, load: () => LoadedConfig): Reload {
   let reading: Promise<unknown> = Promise.resolve();
@@ -53,7 +51,7 @@ export function reloadOnHangUp(node: ReloadingNode, load: () => LoadedConfig): R
     const waiting = changedSettings(node.config, config).filter((key) => !isReloadable(node, key));
     node.reread.config = config;
     const say = describe(applied, waiting);
-    node.log.setLevel('info'); // the next line is for whoever asked, whatever the level was and will be
+    node.log.setLevel('info'); // the result is logged regardless of the old and new levels
     node.log.info({ applied, waiting }, `${cause}: ${say}`);
     node.log.setLevel(config.log.level);
     return { applied, waiting, say };
@@ -65,7 +63,7 @@ export function reloadOnHangUp(node: ReloadingNode, load: () => LoadedConfig): R
     });
     return done;
   };
-  node.context.onHangUp(() => void reload('SIGHUP').catch(() => undefined)); // it is in the log
+  node.context.onHangUp(() => void reload('SIGHUP').catch(() => undefined)); // already logged
   return reload;
 }
 

@@ -1,10 +1,9 @@
-/** `whole`: a command, which people copy from the screen and which is therefore never broken into lines. */
+/** `whole` marks a command, which is never wrapped because users copy it from the screen. */
 export type Row = readonly [label: string, text: string, form?: 'whole'];
 
 /**
- * Labels and texts in two columns; a row without text is left out. A text that is longer than the terminal is wide goes
- * on below its beginning, at a blank: a terminal itself breaks lines inside words. Some terminals say that they have 0
- * columns: nothing is broken for them.
+ * Formats labels and texts in two columns, omitting rows without text. Long texts wrap at spaces, because a terminal
+ * would break them inside words. Nothing wraps if the terminal reports 0 columns.
  */
 export function rows(all: readonly Row[], columns = 0): string[] {
   const shown = all.filter(([, text]) => text !== '');
@@ -16,7 +15,7 @@ export function rows(all: readonly Row[], columns = 0): string[] {
   });
 }
 
-/** Blanks before the label and behind it. */
+/** The spaces before and after the label. */
 const MARGINS = 4;
 
 function brokenAtBlanks(text: string, lengthMax: number): string[] {
@@ -24,7 +23,7 @@ function brokenAtBlanks(text: string, lengthMax: number): string[] {
   let rest = text;
   while (rest.length > lengthMax) {
     const before = rest.lastIndexOf(' ', lengthMax);
-    const end = before > 0 ? before : rest.indexOf(' '); // a word that is longer stands alone
+    const end = before > 0 ? before : rest.indexOf(' '); // an overlong word gets its own line
     if (end === -1) break;
     lines.push(rest.slice(0, end).trimEnd());
     rest = rest.slice(end).trimStart();

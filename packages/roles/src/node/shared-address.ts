@@ -1,5 +1,5 @@
-// Other nodes that cannot reach this one, or are not reached by it, because of the addresses that they are registered
-// with. Metadata in a service outside of the cluster lets them register all the same.
+// Warns if the registered addresses prevent this node and a peer from reaching each other. With an external metadata
+// service, such nodes can still register.
 
 import { type Config, formatAddress, isLoopback, parseAddress } from '@robustmq/node-runtime';
 
@@ -8,7 +8,7 @@ export interface Placed {
   readonly addresses: Readonly<Record<string, string>>;
 }
 
-/** The registration of a process that has ended runs out before. */
+/** The number of consecutive checks before a warning. The registration of an exited process expires sooner. */
 const LOOKS = 3;
 
 export class SharedAddress {
@@ -21,7 +21,7 @@ export class SharedAddress {
     this.#warn = warn;
   }
 
-  /** Called every few seconds with the registered nodes. Warns once of a problem that lasts. */
+  /** Called every few seconds with the registered nodes. Warns once if a problem persists. */
   look(nodes: readonly Placed[]): void {
     const text = this.#whyApart(nodes) ?? '';
     if (text !== this.#last.text) this.#last = { text, looks: 0 };

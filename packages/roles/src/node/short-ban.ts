@@ -2,7 +2,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type Ban, BanStore } from '@robustmq/mqtt-broker/access';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** A ban so short disconnects a client, and lets it come back when it tries again. In milliseconds. */
+/** The duration of a ban that disconnects a client but allows it to reconnect. */
 export const KICK_MS = 3_000;
 
 export const shortBan = (client: string, clock: Clock): Ban => ({
@@ -10,7 +10,7 @@ export const shortBan = (client: string, clock: Clock): Ban => ({
   untilMs: clock.wallTime() + KICK_MS,
 });
 
-/** Leaves a ban alone that keeps the client away already. Errors: MetaError. */
+/** Bans a client for KICK_MS, unless it is already banned. Errors: MetaError. */
 export async function banShortly(client: string, meta: MetaClient, clock: Clock): Promise<void> {
   const store = new BanStore(meta, clock);
   const isBanned = (await store.list()).some(({ kind, value }) => kind === 'client' && value === client);

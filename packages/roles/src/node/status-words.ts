@@ -1,4 +1,4 @@
-// Words of `status` for people: the state of the server in the first line, then addresses, details and reasons. Pure.
+// Formats the output of `status`: the server state on the first line, then addresses, details and reasons. Pure.
 
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
@@ -9,10 +9,7 @@ import { brokersInWords, processesInWords, type ServingTogether, silentInWords }
 import { type Row, rows } from './rows.js';
 import { AWAITING_READINESS } from './steps.js';
 
-/**
- * The answers of /status and /health/ready together. Fields with a question mark are missing in answers of earlier
- * versions.
- */
+/** The merged responses of /status and /health/ready. Earlier versions omit the optional fields. */
 export interface ServerStatus {
   readonly app: string;
   readonly version: string;
@@ -25,17 +22,17 @@ export interface ServerStatus {
   readonly activity: string;
   /** What the step in progress waits for: `waiting for node 2 (…)`. */
   readonly waitingFor?: string;
-  /** The node that is the broker while this one stands by, and the address for clients there. */
+  /** The active broker while this node is on standby, with its MQTT address. */
   readonly activeBroker?: { readonly node: number; readonly mqtt?: string };
   /** Clients connected to this node. */
   readonly connections?: number;
-  /** The nodes whose brokers serve together, where several do, and those that this one does not hear. */
+  /** The brokers of a multi-broker cluster, and those that this node cannot reach. */
   readonly brokers?: ServingTogether;
-  /** The processes that hold the connections of clients, where the server has more than its own one. */
+  /** The listener processes, if the server has any. */
   readonly processes?: readonly ProcessNumbers[];
-  /** Nodes that served clients, and cannot be reached though no operator has stopped them. */
+  /** Brokers that became unreachable without a graceful shutdown. */
   readonly silentNodes?: readonly Pick<SilentNode, 'node' | 'since'>[];
-  /** How messages are kept, and who may connect, in words. */
+  /** Descriptions of how messages are stored and who may connect. */
   readonly messages?: string;
   readonly clients?: string;
   /** Whether the HTTP server has a dashboard. */
@@ -43,7 +40,7 @@ export interface ServerStatus {
   readonly health: HealthReport;
 }
 
-/** `columns`: of the terminal. */
+/** `columns` is the terminal width. */
 export function statusInWords(status: ServerStatus, nowMs: number, columns?: number): string[] {
   const { app, version, pid, cluster, node, addresses, connections, clients, messages, dataPath, brokers, dashboard } =
     status;
@@ -68,13 +65,13 @@ export function statusInWords(status: ServerStatus, nowMs: number, columns?: num
   return [headline(status, nowMs), ...rows(shown, columns), ...remarks(status)];
 }
 
-/** Of a server that listens on every address of its machine the port says where. */
+/** Shows only the port of a wildcard address. */
 function placeOf(text: string): string {
   const address = parseAddress(text);
   return address !== undefined && isWildcard(address.host) ? `port ${address.port}` : text;
 }
 
-/** The state of the node, then its most serious problem with what to do about it. */
+/** Returns the node's state, followed by its most serious problem and the remedy. */
 function headline(status: ServerStatus, nowMs: number): string {
   const { activity, health, silentNodes = [] } = status;
   if (health.checks['process']?.ok === false || activity.startsWith('closing ')) return `stopping (${activity})`;
@@ -97,12 +94,12 @@ function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): 
     return `stand-by; node ${activeBroker.node} is the active broker${where}`;
   }
   if (activity.startsWith(STANDING_BY)) return `not ready; ${activity.slice(STANDING_BY.length)}`;
-  // The activity and the health are separate requests, and the start may end between them.
+  // The activity and the health come from separate requests, and startup may finish between them.
   if (activity === 'serving' || activity === AWAITING_READINESS || health.status === 'ready') return health.status;
   return waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
 }
 
-/** So many silent nodes are named in the first line. */
+/** The maximum number of unreachable nodes named on the first line. */
 const NAMED_MAX = 3;
 
 function describeSilent(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
@@ -119,7 +116,7 @@ function describeSilent(silentNodes: NonNullable<ServerStatus['silentNodes']>, n
 
 const STANDING_BY = 'standing by: ';
 
-/** Lines about what is wrong, and about what is worth knowing though nothing is wrong. */
+/** Returns a line for each health check that has a failure reason or a detail. */
 function remarks({ health }: ServerStatus): string[] {
   return Object.entries(health.checks).flatMap(([name, check]) => {
     const text = check.ok ? check.detail : check.reason;

@@ -1,6 +1,4 @@
-/**
- * The steps of a start. Log lines have their `number` and `name`, which scripts may look for: 3 is not used any more.
- */
+/** The startup steps. Scripts may match their `number` and `name` in the log, so the unused number 3 stays reserved. */
 export const STEPS = {
   grpc: { number: 1, name: 'grpc', notDone: 'the gRPC server did not start' },
   http: { number: 1, name: 'http', notDone: 'the HTTP server did not start' },
@@ -13,5 +11,5 @@ export const STEPS = {
   ready: { number: 7, name: 'ready', notDone: 'this node did not become ready' },
 } as const;
 
-/** The activity during the last step. Everything has started by then, so health says how the node is. */
+/** The activity during the last step. All components have started by then, so the health report describes the node. */
 export const AWAITING_READINESS = `starting ${STEPS.ready.name}`;

@@ -1,11 +1,11 @@
-// Carries out an order to go on without other nodes, before the node starts anything.
+// Applies a recovery request before the node starts any role:
 //
-//   the metadata becomes its own  →  the journal forgets the lost disks  →  so do the brokers  →  the order goes
+//   make the metadata standalone → drop the lost nodes from the journal → drop their broker claims → delete the request
 //
-// Each step may be done again, and the order goes last: a crash in between costs another attempt, and nothing else.
+// Every step is idempotent and the request is deleted last, so a crash only causes another attempt.
 //
-// An order may be found long after it was given, when the nodes it gives up serve again: until the metadata is this
-// node's own they are asked once more.
+// A request may be found long after it was written, when the nodes that it declares lost are running again. They are
+// therefore probed once more before the metadata becomes standalone.
 
 import { join } from 'node:path';
 import { type GiveUpReport, giveUpNodes } from '@robustmq/journal-engine/client';
@@ -19,8 +19,8 @@ import { orderPath, type RecoveryOrder, readOrder, removeOrder } from './recover
 import { openAlone } from './standalone-metadata.js';
 
 /**
- * To be called by the holder of the data directory. Undefined: there was no order. RuntimeError DATA_PATH_MISMATCH when
- * a node that is to be given up answers.
+ * The caller must hold the data directory lock. Returns undefined if there is no request. Errors: RuntimeError
+ * DATA_PATH_MISMATCH if a node that is declared lost responds.
  */
 export async function carryOutRecovery(
   config: Config,

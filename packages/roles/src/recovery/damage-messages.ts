@@ -1,9 +1,9 @@
-// Says what a damaged directory costs, in words for users of the server.
+// Describes the damage in a data directory, and the resulting data loss, for operators.
 
 import type { LostRecords } from '@robustmq/journal-engine/client';
 import type { DirectoryDamage } from './repair-directory.js';
 
-/** Lines of one kind that are shown; the rest is counted. */
+/** The maximum number of lines of each kind. The rest are only counted. */
 const SHOWN_MAX = 20;
 
 export function damageInWords(damage: DirectoryDamage): string[] {

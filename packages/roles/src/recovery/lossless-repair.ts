@@ -1,5 +1,5 @@
-// What a start does about damaged files: those that can be made again from others without a loss it makes again. All
-// else is for a person to give up, with `repair`.
+// Rebuilds damaged files at startup if no data is lost by doing so. A repair that loses data requires an operator to
+// run `repair`.
 
 import { createLogger, type LoadedConfig, NotDamaged, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -7,9 +7,9 @@ import { nodeDisk } from '@robustmq/wal';
 import { typedForStopped } from '../cli-parser/typed-command.js';
 import { type DirectoryDamage, repairDirectory } from './repair-directory.js';
 
-/** Codes of errors that say that stored bytes are not what was written. */
+/** Error codes that indicate corrupt data. */
 const DAMAGE: ReadonlySet<unknown> = new Set(['CORRUPT', 'DAMAGED', 'DATA_PATH_CORRUPT']);
-/** Codes of errors that a changed name in a small file brings as well as a mistake in the settings. */
+/** Error codes that may result either from a corrupt identity file or from wrong settings. */
 const PERHAPS_DAMAGE: ReadonlySet<unknown> = new Set([
   'DATA_PATH_MISMATCH',
   'DIRECTORY_MISMATCH',
@@ -25,7 +25,7 @@ export interface FailedStart {
   readonly noColor: boolean;
 }
 
-/** Resolves when another start may succeed; throws the error otherwise, with the command that helps. */
+/** Resolves if another start may succeed. Otherwise throws, naming the `repair` command if files are damaged. */
 export async function mendWithoutLoss(error: unknown, { loaded, app, noColor }: FailedStart): Promise<void> {
   const { config } = loaded;
   if (error instanceof NotDamaged) throw error;
@@ -33,7 +33,7 @@ export async function mendWithoutLoss(error: unknown, { loaded, app, noColor }: 
   const isDamage = codes.some((code) => DAMAGE.has(code));
   if (!isDamage && !codes.some((code) => PERHAPS_DAMAGE.has(code))) throw error;
   const disk = nodeDisk();
-  const damage = await repairDirectory(config, disk, 'look').catch(() => undefined); // `repair` says why
+  const damage = await repairDirectory(config, disk, 'look').catch(() => undefined); // `repair` reports the reason
   if (!isDamage && !damage?.needsRepair) throw error;
   if (!damage || !losesNothing(damage)) {
     const advice = `To see what is damaged, and to start with the rest: ${typedForStopped({ app, loaded }, 'repair')}`;

@@ -1,4 +1,4 @@
-// Which nodes may be given up. Pure.
+// Decides which nodes may be declared lost. Pure.
 
 import { RuntimeError } from '@robustmq/node-runtime';
 
@@ -6,22 +6,21 @@ export interface Survey {
   readonly self: number;
   /** Whether this node runs. */
   readonly runs: boolean;
-  /** The nodes whose votes count in the metadata, this one included. */
+  /** The voting metadata members, including this node. */
   readonly voters: readonly number[];
   /**
-   * The other nodes that answer; `silent` are those that do not, and `addresses` has the address at which each was
-   * asked.
+   * The peers that responded. `silent` lists the other peers, and `addresses` has the address at which each was probed.
    */
   readonly answering: readonly number[];
   readonly silent: readonly number[];
   readonly addresses: ReadonlyMap<number, string>;
-  /** Nodes that answer and went on already, each as a cluster of its own. */
+  /** Responding nodes that have already recovered into separate clusters. */
   readonly goneOn: readonly number[];
-  /** The end of the metadata's log here; undefined when none of its members is lost. */
+  /** The end of the local Raft log; undefined if no metadata member is lost. */
   readonly last: { readonly index: number; readonly term: number } | undefined;
 }
 
-/** Advice where no node has to be given up: this node itself may be the one that is down. */
+/** Returns advice for the case that no node is lost. This node itself may be the one that is down. */
 export function nothingToRecover({ self, runs, answering }: Survey): string {
   const others = answering.length === 0 ? 'there is no other node' : `node ${answering.join(', ')} answers`;
   return runs
@@ -30,8 +29,8 @@ export function nothingToRecover({ self, runs, answering }: Survey): string {
 }
 
 /**
- * The silent nodes, as those that are lost. RuntimeError USAGE when there is a majority, another node went on already,
- * or other nodes were named.
+ * Returns the unreachable nodes as the lost nodes. Throws RuntimeError USAGE if a quorum is reachable, a peer has
+ * already recovered, or `wanted` names different nodes.
  */
 export function whoIsLost(
   { self, runs, voters, answering, silent, addresses, goneOn }: Survey,

@@ -2,13 +2,10 @@ import type { MetaError } from '@robustmq/meta-raft';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { CodedError } from '@robustmq/stdx/coded-error';
 
-/**
- * Turns the refusal of a metadata directory into an error of the data directory: it is in use, or has to be changed
- * first.
- */
+/** Converts an error from opening a metadata directory into the corresponding data directory error. */
 export function metaRefusal(error: unknown): unknown {
   if (!(error instanceof CodedError) || error instanceof RuntimeError) return error;
-  const { code, message } = error as MetaError; // whoever calls this works on metadata
+  const { code, message } = error as MetaError; // callers pass metadata errors
   const isInUse = code === 'DIRECTORY_MISMATCH' && message.includes('in use');
   if (isInUse) return new RuntimeError('DATA_PATH_IN_USE', message, { cause: error });
   return new RuntimeError(code === 'DAMAGED' ? 'DATA_PATH_CORRUPT' : 'DATA_PATH_MISMATCH', message, { cause: error });

@@ -5,8 +5,8 @@ import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { systemClock } from '@robustmq/stdx/clock';
 
 /**
- * The nodes at these addresses that left this cluster to go on: a recovery gives the cluster another id. One that does
- * not say its id is not among them.
+ * Returns the nodes that have already recovered without this one, detected by their new cluster id. Nodes that do not
+ * report an id are excluded.
  */
 export async function goneOnWithout(
   { grpc }: Config,
@@ -14,7 +14,7 @@ export async function goneOnWithout(
   addresses: ReadonlyMap<number, string>,
 ): Promise<readonly number[]> {
   const tls = await loadRpcTls(grpc.tls);
-  const members = [...addresses].filter(([node]) => lost.includes(node)); // others may have no metadata
+  const members = [...addresses].filter(([node]) => lost.includes(node)); // other nodes may have no metadata
   const asked = members.map(async ([node, address]) => {
     const there = { address, secret: grpc.secret, credentials: tls?.client };
     const id = await clusterIdAt(there, { clock: systemClock });

@@ -1,9 +1,8 @@
-// The order that `recover` leaves in a data directory for its node: which nodes are given up.
+// The recovery request that `recover` writes to a data directory. It lists the nodes that are declared lost.
 //
-// recover.json is one JSON object: format (1), lost (node ids) and addresses (by node id, where each was asked;
-// absent in earlier versions), or restoring (true) while a restore fills the directory. It is written aside, synced
-// and renamed, and goes when all of it is done. After a crash in between the next start goes on with a recovery, and
-// refuses what was restored in part.
+// recover.json is one JSON object with `format` (1), `lost` (node ids) and `addresses` (the probed address by node id;
+// absent in earlier versions). During a restore it has `restoring: true` instead. The file is written atomically, and
+// deleted on completion. After a crash, the next start resumes a recovery but rejects a partial restore.
 
 import { join } from 'node:path';
 import { RuntimeError } from '@robustmq/node-runtime';
@@ -13,13 +12,13 @@ import { writeJsonFile } from '../data-directory/json-file.js';
 
 const FORMAT = 1;
 const FILE = 'recover.json';
-/** How soon a running node sees an order, in milliseconds. */
+/** The interval at which a running node checks for a request. */
 const LOOK_EVERY_MS = 1_000;
 
 export interface RecoveryOrder {
-  /** Nodes that are gone for good, with their disks. */
+  /** Nodes that are permanently lost, including their disks. */
   readonly lost: readonly number[];
-  /** The addresses of these nodes, as far as they are known: a node that answers there again is not lost. */
+  /** The known addresses of these nodes. A node that responds at its address is not lost. */
   readonly addresses: ReadonlyMap<number, string>;
 }
 
@@ -62,7 +61,7 @@ async function parsed(disk: Disk, path: string): Promise<Partial<WrittenOrder>> 
   try {
     const bytes = Buffer.alloc(await file.size());
     await file.read(bytes, 0);
-    return JSON.parse(bytes.toString()) as Partial<WrittenOrder>; // every field is looked at before use
+    return JSON.parse(bytes.toString()) as Partial<WrittenOrder>; // fields are validated before use
   } catch (cause) {
     throw unreadable(path, cause);
   } finally {
@@ -76,8 +75,8 @@ export async function removeOrder(disk: Disk, dataPath: string): Promise<void> {
 }
 
 /**
- * Aborts when an order is there. A node in trouble hears nothing else: no port, and no signal that could mean another
- * thing.
+ * Aborts `given` when a request file appears. A file is used because a failing node may not serve its ports, and a
+ * signal would be ambiguous.
  */
 export class OrderWatch implements Disposable {
   readonly #given = new AbortController();

@@ -1,7 +1,7 @@
-// Finds what is damaged in the data directory of a stopped node, says what would be lost, and repairs the rest.
+// Finds damage in the data directory of a stopped node, reports the data loss, and repairs the rest.
 //
-// A copy of the metadata is mended first, whatever comes of it: it says which shards there are, and which disks. Then
-// the journal is read. A repair does the same to the directory itself.
+// A copy of the metadata is always repaired first, because the metadata lists the shards and disks. Then the journal is
+// scanned. A real repair also applies the changes to the directory itself.
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -35,19 +35,19 @@ interface DamagedIdentity extends DamagedFile {
 }
 
 export interface DirectoryDamage {
-  /** Damaged files, each with what is wrong with it. */
+  /** The damaged files, each with a reason. */
   readonly files: readonly DamagedFile[];
   readonly lostMessages: readonly LostRecords[];
-  /** Changes of the metadata that are lost, and the keys of those that can be read. */
+  /** The number of lost metadata changes, and their keys where readable. */
   readonly lostChanges: number;
   readonly lostKeys: readonly string[];
-  /** Whether more changes may be lost, of the last second before the node stopped. */
+  /** Whether further changes from the last second before the node stopped may be lost. */
   readonly mayLackChanges: boolean;
-  /** Directories of the journal that begin anew, and get what they had from other nodes. */
+  /** Journal directories that are reset and then refilled from replicas on other nodes. */
   readonly refilled: readonly string[];
-  /** Why the node is to be replaced instead; undefined when a repair helps. */
+  /** The reason why the node must be replaced; undefined if it can be repaired. */
   readonly refusal: string | undefined;
-  /** False: a start takes the directory as it is. */
+  /** False if the node can start without a repair. */
   readonly needsRepair: boolean;
 }
 
@@ -60,8 +60,8 @@ const NOTHING: RepairedMetadata = {
 };
 
 /**
- * Looks at a directory, or repairs it: `look` changes nothing there. To be called while no process has the directory.
- * RuntimeError DATA_PATH_IN_USE, DATA_PATH_MISMATCH; MetaError and JournalError for files that cannot be read.
+ * Inspects (`look`, a dry run) or repairs a data directory that no process is using. Errors: RuntimeError
+ * DATA_PATH_IN_USE or DATA_PATH_MISMATCH; MetaError or JournalError for unreadable files.
  */
 export async function repairDirectory(config: Config, disk: Disk, what: 'look' | 'repair'): Promise<DirectoryDamage> {
   const { data_path: path } = config;
@@ -109,14 +109,14 @@ class DirectoryRepair {
     }
     const mended = await this.#mend(this.#place.copy);
     const isNamed = !mended.files.some((file) => file.path.endsWith('/meta.json'));
-    // Two files that name different nodes are no damage: the settings name another node.
+    // If both identity files disagree with the settings, the settings are wrong and nothing is damaged.
     if (identity?.error && !isNamed) throw identity.error;
     if (mended.refusal !== undefined) return damageOf(this.#filesOf(identity, mended), mended, []);
     await using alone = await openAlone(this.#config, { directory: this.#place.copy, disk: this.#disk });
     return await this.#goOn(identity, mended, alone.meta.client);
   }
 
-  /** The metadata can be read now: it says what the journal should have. */
+  /** Checks the journal against the metadata, which is now readable, and applies the repair if requested. */
   async #goOn(
     identity: DamagedIdentity | undefined,
     mended: RepairedMetadata,
@@ -139,7 +139,7 @@ class DirectoryRepair {
     return identity ? [identity, ...here] : here;
   }
 
-  /** The damage of identity.json; undefined when it is whole, and agrees with the settings. */
+  /** Returns the damage of identity.json, or undefined if the file is intact and matches the settings. */
   async #identity(): Promise<DamagedIdentity | undefined> {
     const { data_path: path, cluster_name: clusterName, node_id: nodeId, meta } = this.#config;
     try {
@@ -179,7 +179,7 @@ class DirectoryRepair {
     return await repairJournal({ ...options, stamp: this.#place.stamp }, deps);
   }
 
-  /** Writes identity.json anew with its former id, by which others know the directory. */
+  /** Rewrites identity.json with its previous id, by which peers identify the directory. */
   async #renewIdentity(meta: MetaClient): Promise<void> {
     const { data_path: path, cluster_name: clusterName, node_id: nodeId, meta: settings } = this.#config;
     const registered = (await listNodes(meta)).find((node) => node.nodeId === nodeId);
@@ -193,7 +193,7 @@ class DirectoryRepair {
   }
 }
 
-/** Whether the metadata lies in the directory. */
+/** Whether the data directory contains the metadata. */
 function hasMetadata({ roles, meta }: Config): boolean {
   return roles.includes('meta') && meta.backend !== 'etcd';
 }

@@ -1,5 +1,5 @@
-// The metadata of a node whose majority is lost, opened as a cluster of its own: to carry a recovery out, or to try one
-// on a copy.
+// Opens the metadata of a node that has lost its quorum as a single-node cluster, for a recovery or for a dry run on a
+// copy.
 
 import { type MetaService, planRepair, type RepairPlan, repairQuorum, startMeta } from '@robustmq/meta-raft';
 import { MetaError } from '@robustmq/meta-raft/client';
@@ -10,12 +10,12 @@ import { createPrng } from '@robustmq/stdx/prng';
 import type { Disk } from '@robustmq/wal';
 import { randomSeed } from '../rpc-clients/random-seed.js';
 
-/** Alone it elects itself within a second; what takes longer is the replay of its log. */
+/** A single node elects itself within a second, but replaying its log can take much longer. */
 const START_MS_MAX = 120_000;
 
 export interface LoneMetadata extends AsyncDisposable {
   readonly meta: MetaService;
-  /** The plan of the repair; undefined: the node was alone before. */
+  /** The repair plan; undefined if the node was already the only member. */
   readonly plan: RepairPlan | undefined;
 }
 
@@ -23,11 +23,11 @@ export interface LoneMetadataOptions {
   readonly directory: string;
   readonly disk: Disk;
   readonly log?: Logger;
-  /** Called before other members are given up, and not when there are none; what it throws keeps all as it is. */
+  /** Called before other members are removed, if there are any. If it throws, nothing is changed. */
   readonly beforeRepair?: () => Promise<void>;
 }
 
-/** Gives up all other members first. May be repeated. Errors as repairQuorum() and startMeta(). */
+/** Removes all other members, then starts the metadata. Idempotent. Errors: those of repairQuorum() and startMeta(). */
 export async function openAlone(
   { node_id: nodeId, cluster_name: clusterName, meta: { groups } }: Config,
   { directory: dataDirectory, disk, log = nullLogger, beforeRepair }: LoneMetadataOptions,
@@ -35,7 +35,7 @@ export async function openAlone(
   const options = { nodeId, clusterName, dataDirectory };
   const deps = { disk, clock: systemClock, prng: createPrng(randomSeed()), logger: log };
   const plan = await planRepair(options, deps).catch((error: unknown) => {
-    if (error instanceof MetaError && error.code === 'INVALID') return undefined; // there is nobody to give up
+    if (error instanceof MetaError && error.code === 'INVALID') return undefined; // there are no other members
     throw error;
   });
   if (plan) {

@@ -1,4 +1,4 @@
-// A client of the metadata that a configuration describes: of the nodes with the role meta, or of an etcd.
+// Creates a client for the configured metadata backend: the nodes with the meta role, or etcd.
 
 import {
   type ConnectEtcdOptions,
@@ -14,7 +14,7 @@ import { readKnownMembers } from '../data-directory/known-members.js';
 import { reachable } from './local-address.js';
 
 /**
- * Connects when first used; of the group `metadata` by default. Rejects with CONFIG_UNREADABLE, CONFIG_INVALID or
+ * The client connects on first use. `group` defaults to `metadata`. Errors: CONFIG_UNREADABLE, CONFIG_INVALID,
  * MetaError INVALID.
  */
 export async function metaClientFor(config: Config, deps: ConnectMetaDeps, group?: GroupName): Promise<MetaClient> {

@@ -1,9 +1,9 @@
 import { connect } from 'node:net';
 
-/** A machine that is gone says nothing at all; one that lives answers within milliseconds. */
+/** The connect timeout. A live host responds within milliseconds, and a dead host never responds. */
 const ANSWER_MS_MAX = 2_000;
 
-/** The nodes at whose address something listens. */
+/** Returns the nodes whose address accepts a TCP connection. */
 export async function answeringNodes(addresses: ReadonlyMap<number, string>): Promise<ReadonlySet<number>> {
   const asked = [...addresses].map(async ([node, address]) => ((await listens(address)) ? [node] : []));
   return new Set((await Promise.all(asked)).flat());

@@ -1,4 +1,4 @@
 import { randomUUID } from 'node:crypto';
 
-/** A seed that no other process has: the one place where real chance comes in. */
+/** Returns a seed that is unique to this process. All seeded generators get their real randomness from here. */
 export const randomSeed = (): string => randomUUID();

@@ -4,20 +4,17 @@ import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 
-/** How soon what is not there is looked for again, in milliseconds. */
+/** The retry delay. */
 const AGAIN_MS = 500;
 
 export interface WaitingNode {
   readonly clock: Clock;
   readonly log: Pick<Logger, 'warn'>;
-  /** Told what a start waits for. */
+  /** Receives a description of what startup is waiting for. */
   readonly steps: { note(waiting: string): void };
 }
 
-/**
- * Opens what stands on others, again and again while those are not there yet; the signal is the limit. To do it twice
- * must be harmless.
- */
+/** Retries `open` while a dependency is unavailable, until the signal aborts. `open` must be idempotent. */
 export async function whenThere<Result>(
   { clock, log, steps }: WaitingNode,
   what: string,
@@ -38,7 +35,10 @@ export async function whenThere<Result>(
   }
 }
 
-/** Storage that says `unknown` has failed for good; metadata has lost its leader, and finds another one. */
+/**
+ * Whether an error is retryable. An `unknown` outcome is permanent for storage, but for the metadata it means a leader
+ * change.
+ */
 export function mayComeUp(error: unknown): boolean {
   return error instanceof MetaError ? error.next !== 'never' : error instanceof CodedError && error.next === 'later';
 }

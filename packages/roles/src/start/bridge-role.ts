@@ -1,4 +1,4 @@
-// The bridges of a node. Their code is loaded only where one is configured.
+// Starts the bridges of a node. The bridge code is loaded only if a bridge is configured.
 
 import type { StartBridgesDeps } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -13,15 +13,15 @@ import { orphanInWords, orphansAmong, sessionNamesAt } from '../node/orphaned-qu
 
 const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
-/** The stream of dead letters, which outlasts the last bridge until its queue is deleted. */
+/** Returns the dead-letter stream, which exists as long as any bridge or bridge queue does. */
 export const streamsOfBridges = (config: Config, hasQueues = false): readonly string[] =>
   hasQueues || hasBridges(config) ? ['refused keep=30d bytes=64MiB $refused/#'] : [];
 
-/** Whether the metadata has the queue of a bridge, configured or not. */
+/** Whether the metadata has any bridge queue, including orphaned queues. */
 export const hasBridgeQueues = async (meta: MetaClient): Promise<boolean> =>
   (await new BridgeRecords(meta).names().catch(() => [])).length > 0;
 
-/** Finds what is wrong with bridges, without connecting. Errors: CONFIG_INVALID. */
+/** Validates the bridge settings without connecting. Errors: CONFIG_INVALID. */
 export async function checkBridges(config: Config): Promise<void> {
   if (!hasBridges(config)) return;
   const { checkBridge } = await import('@robustmq/bridges');
@@ -36,19 +36,22 @@ export async function checkBridges(config: Config): Promise<void> {
 
 type BridgeNode = Pick<Node, 'config' | 'clock' | 'prng' | 'log' | 'metrics' | 'facts'>;
 
-/** A search for the sessions of bridges visits all sessions, and a dashboard asks every two seconds. */
+/**
+ * How long the list of bridge sessions is cached. Building it scans all sessions, and a dashboard polls every two
+ * seconds.
+ */
 const SEARCH_AGAIN_MS = 10_000;
 
 /**
- * Brings the queues in line with the configuration. To be awaited before the listeners open: a message that is
- * acknowledged earlier would miss a new bridge. Errors: CONFIG_INVALID.
+ * Reconciles the bridge queues with the configuration. Must complete before the listeners open; otherwise a new bridge
+ * would miss acknowledged messages. Errors: CONFIG_INVALID.
  */
 export async function prepareBridges(node: BridgeNode, broker: RunningBroker, meta: MetaClient): Promise<void> {
   const { config, clock, prng, log } = node;
   const records = new BridgeRecords(meta);
   await checkBridges(config);
   const names = Object.keys(config.bridges);
-  // a node with a full disk starts for reading
+  // A failure is tolerated, so that a node with a full disk can start read-only.
   await records
     .configure(config.node_id, names)
     .catch((error: unknown) => log.warn(`the names of the bridges could not be stored: ${errorMessage(error)}`));
@@ -59,31 +62,32 @@ export async function prepareBridges(node: BridgeNode, broker: RunningBroker, me
   await prepareQueues({ configured: config.bridges, removed }, deps);
 }
 
-/** In a cluster a queue is closed only where it is certain that no node has its bridge, serving or not. */
+/** In a cluster, a queue is closed only if its bridge is not configured on any node, including nodes that are down. */
 async function closableQueues(broker: RunningBroker, records: BridgeRecords): Promise<string[]> {
   if (broker.cluster === undefined) return await sessionNamesAt(broker);
   try {
     const used = [...(await records.configured()).values()].flat();
     return (await records.names()).filter((name) => !used.includes(name));
   } catch {
-    return []; // they are reported as growing, and the next start closes them
+    return []; // the queues are reported as growing, and the next start closes them
   }
 }
 
-/** Names the queues that no bridge reads in the log, and from now on for `bridges list`. */
+/** Logs the orphaned queues, and exposes them to `bridges list`. */
 async function reportOrphans(node: BridgeNode, broker: RunningBroker, records: BridgeRecords): Promise<void> {
   const { config, clock, log, facts } = node;
   let search = { atMs: clock.now(), names: sessionNamesAt(broker) };
   facts.orphanedQueues = async () => {
     if (clock.now() - search.atMs > SEARCH_AGAIN_MS) search = { atMs: clock.now(), names: sessionNamesAt(broker) };
     const others = (await search.names).filter((name) => !Object.hasOwn(config.bridges, name));
-    return await orphansAmong(others, { broker, records, clock }).catch(() => []); // other answers do not depend on it
+    // must not fail the rest of the response
+    return await orphansAmong(others, { broker, records, clock }).catch(() => []);
   };
   for (const queue of await facts.orphanedQueues())
     log.warn({ bridge: queue.name }, `the bridge ${queue.name} is not configured, and ${orphanInWords(queue)}`);
 }
 
-/** Starts the bridges of this node; undefined where none is configured. Errors: MetaError. */
+/** Starts the bridges of this node. Returns undefined if none is configured. Errors: MetaError. */
 export async function startBridgeRole(
   node: BridgeNode,
   broker: RunningBroker,
@@ -109,7 +113,7 @@ export async function startBridgeRole(
   facts.bridges = () => bridgeReports(bridges, { broker, clock });
   const behindMs = new Map<string, number>();
   registerBridgeMetrics(metrics, bridges, ({ name }) => {
-    // The answer takes a moment: the next scrape has it.
+    // The lag is computed asynchronously, so the next scrape reports it.
     void behindMsOf(name, { broker, clock }).then((found) => behindMs.set(name, found));
     return (behindMs.get(name) ?? 0) / 1000;
   });
@@ -120,7 +124,7 @@ export async function startBridgeRole(
   };
 }
 
-/** All nodes see one list of brokers, and so agree. */
+/** Returns the node that runs a bridge. All nodes agree because they use the same broker list. */
 function ownerOf(
   name: string,
   { cluster }: RunningBroker,

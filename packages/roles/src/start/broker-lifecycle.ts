@@ -127,8 +127,8 @@ async function startInstance(
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
       startBrokerRole(instance, { claim, meta, storages }, signal),
     );
-    // Registered after the broker's own listener: it sends no more responses, but would wait for appends to an
-    // unreachable journal.
+    // Registered after the broker's own abort listener. The broker sends no more responses by then, but would wait for
+    // appends to an unreachable journal.
     onAbort(lost, () => void storages[Symbol.asyncDispose]().then(undefined, () => {})); // the teardown awaits it
   } catch (error) {
     if (!lost.aborted && !wasReplaced(error)) throw error;
@@ -137,7 +137,7 @@ async function startInstance(
   return { lost, epoch };
 }
 
-/** Whether the start failed because the metadata or storage has fenced this instance. */
+/** Whether startup failed because the metadata or storage has fenced this instance. */
 export function wasReplaced(error: unknown): boolean {
   return fencedBy(error) !== undefined;
 }

@@ -143,7 +143,7 @@ export async function startBrokerRole(
     throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
   });
   if (signal.aborted) {
-    // The next instance may have started: this one must not register its state with the node.
+    // The next instance may have started, so this instance must not register its state with the node.
     await broker.close();
     throw signal.reason;
   }
@@ -173,8 +173,8 @@ export async function startBrokerRole(
 /** Adds the health checks and operator commands of a broker that has peers. */
 function addClusterControls(node: Node, broker: RunningBroker): SharedBroker {
   const shared = new SharedBroker(node, broker);
-  // While it reaches peers, they have lost the metadata too. A broker that is partitioned alone is removed from the
-  // list, and then reaches none.
+  // If this broker still reaches peers, they have lost the metadata too. A broker that is partitioned on its own is
+  // removed from the broker list, and then reaches no peer.
   node.health.spare(['metadata', 'registration'], () => {
     const { nodes = [], silent = [] } = broker.cluster ?? {};
     return silent.length < nodes.length - 1;
@@ -270,7 +270,10 @@ function withReloaded(config: Config, { mqtt: next }: Config): Config {
   return { ...config, mqtt: { ...mqtt, acl, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } } };
 }
 
-/** Validates only the reloadable settings, because files that others name may be gone. Errors: CONFIG_INVALID. */
+/**
+ * Validates only the reloadable settings, because files named by other settings may have been deleted. Errors:
+ * CONFIG_INVALID.
+ */
 async function validateReloaded(node: Node, next: Config): Promise<void> {
   const options = brokerOptions({ ...node, config: withReloaded(node.config, next), log: nullLogger });
   const { auth: { acl = {} } = {}, limits = {} } = options;
@@ -281,7 +284,7 @@ async function validateReloaded(node: Node, next: Config): Promise<void> {
   if (problems.length > 0) throw new RuntimeError('CONFIG_INVALID', problems.join('; '));
 }
 
-/** The broker knows the storage of storage.type only as `default`. */
+/** Renames the storage of storage.type to `default`, which is the broker's name for it. */
 function rulesOf({ storage: { type, rules } }: Config): string[] {
   return rules.filter((rule) => rule.includes(' ')).map((rule) => rule.replace(new RegExp(`^${type} `), 'default '));
 }
@@ -372,7 +375,7 @@ function tlsOf({
 
 const allOff = (config: Config): boolean => listenersOf(config).length === 0;
 
-/** The configured limit. A default above the file descriptor limit is lowered, with a log message. */
+/** Returns the connection limit. A default above the file descriptor limit is lowered, with a log message. */
 function connectionLimit({ config, loaded, log }: ConfiguredNode): number {
   const { processes, here } = processCount(config.mqtt.processes, thisMachine());
   const verdict = checkFileDescriptors({

@@ -1,15 +1,15 @@
-// A server with one process that has more to do than one core can, on a machine that has more of them: the log says so.
+// Detects that a single-process server saturates its CPU core, so that the log can recommend more processes.
 
 import type { Clock } from '@robustmq/stdx/clock';
 
 const LOOK_EVERY_MS = 10_000;
-/** The core was busy at so many looks in a row: a burst is over by then. */
+/** The number of consecutive busy samples that distinguishes sustained load from a burst. */
 const BUSY_LOOKS = 6;
 const BUSY_SHARE = 0.9;
 
 export interface BusyCoreDeps {
   readonly clock: Clock;
-  /** The processor time of this process so far, in milliseconds. */
+  /** The total CPU time of this process. */
   readonly cpuMs: () => number;
   /** Called once. */
   readonly onBusy: () => void;

@@ -1,17 +1,17 @@
-// Settings that are in force, and probably do not do what their author intended. A start and `config check` report the
-// same ones.
+// Warnings for valid settings that probably do not work as intended. Startup and `config check` report the same
+// warnings.
 
 import type { CheckResult, Config } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTlsFiles, type TlsFiles } from '@robustmq/stdx/tls-files';
 import type { Node } from '../node/node.js';
 
-/** What a field value cannot contain (RFC 9110, section 5.5). */
+/** Characters that are not allowed in a header value (RFC 9110, section 5.5). */
 const NOT_IN_HEADER = /[^\t -~\x80-\xff]/;
 
 /**
- * Returns a sentence for each route that is ambiguous or never applies, and for TLS files that cannot be used: those
- * are read at each connection, so they do not stop a start. Invalid routes are left to checkBridges().
+ * Returns warnings for ambiguous or unreachable routes and for unusable TLS files. TLS files are read on each
+ * connection, so they do not prevent startup. checkBridges() reports invalid routes.
  */
 export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Promise<readonly string[]> {
   const warnings: string[] = [];
@@ -34,14 +34,14 @@ export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Prom
   return warnings;
 }
 
-/** The TLS files that the URL of a PostgreSQL server names. */
+/** Returns the TLS files named in a PostgreSQL URL. */
 export function filesInUrl(url = ''): TlsFiles {
   const query = new URLSearchParams(url.startsWith('postgres') ? url.split('?')[1] : '');
   const [ca, cert, key] = ['sslrootcert', 'sslcert', 'sslkey'].map((name) => query.get(name) ?? undefined);
   return { ca, cert, key };
 }
 
-/** Logs the warnings of bridges, and reports them in `status`. Returns the receiver for those of the broker. */
+/** Logs the bridge warnings and reports them in `status`. Returns a callback that receives the broker's warnings. */
 export async function reportWarnings({
   app,
   config,
@@ -59,7 +59,7 @@ export async function reportWarnings({
   };
 }
 
-/** Only counts the warnings: health needs no login, and they quote access rules. */
+/** Reports only a count, because warnings quote access rules and the health endpoint is unauthenticated. */
 function warningsCheck(count: number, program: string): CheckResult {
   if (count === 0) return { ok: true };
   const [warnings, them] = count === 1 ? ['1 warning', 'it'] : [`${count} warnings`, 'them'];

@@ -1,4 +1,4 @@
-// The commands of stock clients that a person can try once the broker listens.
+// Example commands for standard MQTT clients, shown in the startup banner.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
@@ -7,8 +7,8 @@ import { programOnPath } from '../cli-parser/typed-command.js';
 import type { Node } from '../node/node.js';
 
 /**
- * A subscription and a message, as two commands. None where access rules decide: who wrote them knows what they allow,
- * and a first try that is refused helps nobody.
+ * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the
+ * examples.
  */
 export async function firstSteps(
   node: Pick<Node, 'app' | 'loaded' | 'config' | 'addresses'>,
@@ -27,7 +27,7 @@ export async function firstSteps(
   return [`${subscribe}${flags} -t 'hello/#' -v`, `${publish}${flags} -t hello/world -m 'it works'`];
 }
 
-/** Both clients have the same flags, and connect to port 1883 of this machine without any. */
+/** Both clients accept the same flags, and default to localhost:1883. */
 function flagsOf({ host, port }: Address, needsUser: boolean): string {
   const isUsual = isWildcard(host) || host === '127.0.0.1' || host === 'localhost';
   return [

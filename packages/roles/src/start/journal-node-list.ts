@@ -3,15 +3,12 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/**
- * Nodes that were found less than this long ago, in milliseconds, are not looked for again: a thousand shards may move
- * at one time.
- */
+/** How long the node list is cached, because a thousand shards may fail over at once. */
 const FRESH_MS = 250;
 
 /**
- * `registered`: with the role journal; for ten seconds also one that died. `alive`: of these, those that say so to the
- * other journal nodes, which take over from it after three.
+ * `registered` selects nodes with the journal role, including a dead node for up to 10 s. `alive` also requires the
+ * journal's liveness key, which expires after 3 s and triggers failover.
  */
 type Wanted = 'registered' | 'alive';
 
@@ -47,7 +44,7 @@ export class JournalNodeList {
     if (this.#wanted === 'registered') return found;
     const { kvs } = await this.#meta.range({ prefix: JOURNAL_KEYS.live });
     const live = new Set(kvs.map(({ key }) => key));
-    // A single journal node does not say that it is alive, because no other one listens.
+    // A single-node journal writes no liveness key.
     return live.size === 0 ? found : found.filter(({ node }) => live.has(JOURNAL_KEYS.liveNode(node)));
   }
 }

@@ -1,4 +1,4 @@
-// The journal of this node: its part of the cluster's, or all of it.
+// Starts the journal of this node, standalone or as a member of a cluster.
 
 import { GrpcReplicaTransport, mountJournalService, REPLICA_SERVICE, startJournal } from '@robustmq/journal-engine';
 import { isRecovered, mostCopiesOfShards } from '@robustmq/journal-engine/client';
@@ -17,13 +17,13 @@ export interface JournalRole extends AsyncDisposable {
   readonly storage: ShardStorage;
   /** See Journal.handOver(). */
   handOver(removed: () => readonly number[]): Promise<void>;
-  /** Whether every shard is on this node, so that no other node has to be asked for one. */
+  /** Whether all shards are local, so that no request goes to another node. */
   readonly isAlone: boolean;
 }
 
 /**
- * The journal recovers its disk, registers what it found, and serves the brokers of other nodes. `leftAlone`: what it
- * does when the other one of two nodes is gone.
+ * Recovers the journal's disks, registers their contents, and serves remote brokers. `leftAlone` is the behavior of a
+ * two-node cluster when the other node is down.
  */
 export async function startJournalRole(
   node: Node,
@@ -51,7 +51,8 @@ export async function startJournalRole(
     tierCacheBytes: config.journal.tier.cache_bytes,
   };
   const objects = await openTier(node);
-  // Shards with copies are taken over from others, whatever the settings say now. What is left of a cluster has such.
+  // Replicated shards need the replica transport regardless of the current settings. A recovered cluster has such
+  // shards too.
   const hasShared = (await mostCopiesOfShards(meta.client)) > 1 || (await isRecovered(meta.client));
   const alone = isAlone(node) && !hasShared;
   const transport = alone ? undefined : replicaTransport(node, meta.client, rpc);
@@ -87,8 +88,8 @@ export async function startJournalRole(
 }
 
 /**
- * Whether the settings name no other node with the journal. What is left of a lost cluster also has shards of others:
- * JournalRole.isAlone knows.
+ * Whether the settings name no other journal node. A recovered node may still have shards of other nodes;
+ * JournalRole.isAlone accounts for that.
  */
 export function isAlone({ config: { meta, journal } }: Node): boolean {
   return meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;

@@ -1,4 +1,4 @@
-// The object store that old segments of the journal go to, from the table journal.tier.
+// Opens the object store for tiered storage (journal.tier).
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
@@ -6,12 +6,13 @@ import { S3Objects } from '@robustmq/storage-adapter/external';
 import type { Node } from '../node/node.js';
 import { withSetting } from './storage-role.js';
 
-/** A start waits so long for the store, in milliseconds: one that is up answers within a second. */
+/** How long startup waits for the object store. A healthy store responds within a second. */
 const PATIENCE_MS = 5_000;
 
 /**
- * Undefined when none is configured. StorageError CLIENT_MISSING or ENGINE_UNFIT, RuntimeError CONFIG_INVALID: what is
- * configured cannot work. A store that is away is waited for while the node runs: messages are kept without it.
+ * Returns undefined if no store is configured. An unreachable store does not block startup, because segments stay on
+ * local disk meanwhile. Errors for an unusable configuration: StorageError CLIENT_MISSING or ENGINE_UNFIT, RuntimeError
+ * CONFIG_INVALID.
  */
 export async function openTier(node: Node): Promise<S3Objects | undefined> {
   const { bucket, endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = node.config.journal.tier;
@@ -24,7 +25,7 @@ export async function openTier(node: Node): Promise<S3Objects | undefined> {
     objects = await S3Objects.load({
       ...place,
       ...(endpoint === undefined ? {} : { endpoint }),
-      ...(node.loaded.given.has('journal.tier.region') && { region }), // otherwise the SDK looks for it
+      ...(node.loaded.given.has('journal.tier.region') && { region }), // otherwise the SDK resolves it
     });
     await probe(objects, node);
     return objects;
@@ -34,7 +35,7 @@ export async function openTier(node: Node): Promise<S3Objects | undefined> {
   }
 }
 
-/** Rejects only when waiting cannot help. */
+/** Rejects only on a permanent error. */
 async function probe(objects: S3Objects, { clock, log }: Node): Promise<void> {
   let stopWaiting = () => {};
   const silence = new Promise<never>((_, reject) => {

@@ -1,7 +1,7 @@
-// Where messages lie when brokers run apart from the metadata: on nodes with the role journal, where the cluster has
-// such, and else on the disks of the brokers themselves.
+// Decides where messages are stored when brokers run separately from the metadata: on dedicated journal nodes if the
+// cluster has any, and otherwise on the brokers' own disks.
 //
-//   brokers-with-journal/<node>   →   {}     a broker that keeps messages because no other node does
+//   brokers-with-journal/<node>   →   {}     a broker that stores messages because no other node does
 
 import { type JournalNodeHoldings, listJournalNodes } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -12,15 +12,15 @@ import { whenThere } from '../rpc-clients/retry-until-ready.js';
 
 const BROKERS = 'brokers-with-journal/';
 /**
- * So long a broker that has never kept messages waits for the nodes of meta.peers to say which roles they have: one of
- * them may be starting its journal.
+ * How long a broker that has never stored messages waits for the nodes of meta.peers to register their roles. One of
+ * them may still be starting its journal.
  */
 const ROLES_MS_MAX = 15_000;
 const LOOK_MS = 100;
 
 /**
- * Whether the broker of this node also keeps messages. Where other nodes do, this node drops the role journal. Waits
- * for the metadata; the step's deadline is the limit.
+ * Whether this broker also stores messages. If not, the node drops the journal role. Waits for the metadata until the
+ * step's deadline.
  */
 export async function keepsMessages(node: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
   const here = node.config.node_id;
@@ -38,7 +38,7 @@ async function decide({ config, clock }: Node, meta: MetaClient, signal: AbortSi
   const untilMs = clock.now() + ROLES_MS_MAX;
   for (;;) {
     const registered = new Set((await listNodes(meta)).map(({ nodeId }) => nodeId));
-    const found = await messageNodes(meta); // a node registers when its journal is on the list
+    const found = await messageNodes(meta); // a node registers after its journal is listed
     const haveAllSaid = [...config.meta.peers.keys()].every((peer) => peer === here || registered.has(peer));
     const isKnown = found.nodes.some(({ node }) => node === here);
     if (!hasToKeep(here, found) || isKnown || haveAllSaid || clock.now() >= untilMs) return hasToKeep(here, found);
@@ -47,12 +47,11 @@ async function decide({ config, clock }: Node, meta: MetaClient, signal: AbortSi
   }
 }
 
-/**
- * Warns when messages lie on the disk of a node that has become meta-only: other nodes cannot read them there.
- */
+/** Warns if a node that is now meta-only still stores messages, because other nodes cannot read them. */
 export async function warnOfMessages({ config, log }: Pick<Node, 'config' | 'log'>, meta: MetaClient): Promise<void> {
   const here = config.node_id;
-  const nodes = await listJournalNodes(meta).catch(() => []); // health says that the metadata is away
+  // the health check reports an unavailable metadata service
+  const nodes = await listJournalNodes(meta).catch(() => []);
   const own = nodes.find(({ node }) => node === here);
   if (own === undefined || own.segments + own.shards === 0 || (own.mode === 'drains' && own.isSpare)) return;
   log.warn(
@@ -62,7 +61,7 @@ export async function warnOfMessages({ config, log }: Pick<Node, 'config' | 'log
 
 interface MessageNodes {
   readonly nodes: readonly JournalNodeHoldings[];
-  /** Brokers that keep messages only because no other node does. */
+  /** Brokers that store messages only because no other node does. */
   readonly brokers: ReadonlySet<number>;
 }
 
@@ -73,8 +72,8 @@ async function messageNodes(meta: MetaClient): Promise<MessageNodes> {
 }
 
 /**
- * A broker that has messages goes on keeping them until `journal drain` has moved them. Nodes that are drained do not
- * count: an operator who drains all nodes with the role journal hands their part to the brokers.
+ * A broker that has messages continues to store them until `journal drain` has moved them. Drained nodes are ignored,
+ * so draining all journal nodes moves storage to the brokers.
  */
 export function hasToKeep(here: number, { nodes, brokers }: MessageNodes): boolean {
   const own = nodes.find(({ node }) => node === here);

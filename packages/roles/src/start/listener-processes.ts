@@ -1,4 +1,4 @@
-// The processes that hold clients' connections for this server (mqtt.processes).
+// Starts the listener processes that handle client connections (mqtt.processes).
 
 import type { ListenerProcesses } from '@robustmq/mqtt-broker/processes';
 import type { Config } from '@robustmq/node-runtime';
@@ -8,10 +8,7 @@ import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { socketsWithin } from '@robustmq/stdx/open-files';
 import { processCount, thisMachine } from './process-count.js';
 
-/**
- * Starts the processes; undefined while the server has its own one alone, and then nothing of this is loaded. Errors:
- * CONFIG_INVALID.
- */
+/** Returns undefined for a single-process server, without loading the multi-process code. Errors: CONFIG_INVALID. */
 export async function startListenerProcesses(
   { mqtt }: Config,
   deps: { readonly clock: Clock; readonly logger: Logger; readonly metrics: MetricsRegistry },

@@ -1,4 +1,5 @@
-// The two servers of every node, and what it tells the cluster and its operators of itself.
+// Startup steps that every node runs: starting the gRPC and HTTP servers, registering with the cluster, and reporting
+// readiness.
 
 import { JOURNAL_SERVICES, REPLICA_SERVICES } from '@robustmq/journal-engine';
 import { META_OPEN_METHODS, META_SERVICES } from '@robustmq/meta-raft';
@@ -42,13 +43,12 @@ import { dashboardLink, firstScreen, hasDashboard, showScreen, terminalScreen, t
 import { withAllTakenPorts } from './taken-ports.js';
 
 /**
- * Until a node that is started has to be ready, in milliseconds. An election takes a second or two, a busy machine
- * more.
+ * How long a started node may take to become ready. An election takes one or two seconds, or longer on a busy machine.
  */
 const READY_MS_MAX = 30_000;
 const LOOK_MS = 100;
 
-/** Peers reach this node from here on; what is not mounted yet answers UNAVAILABLE. */
+/** Starts the gRPC server. Services that are not mounted yet respond with UNAVAILABLE. */
 export async function startGrpc(node: Node): Promise<RpcServer> {
   const { config, log, clock, health, steps } = node;
   const history = new History(node);
@@ -79,8 +79,8 @@ export async function startGrpc(node: Node): Promise<RpcServer> {
 }
 
 /**
- * Health, status and metrics, from before anything else is started to after everything is closed. On a port that nobody
- * chose another program may listen, which is no reason to serve no messages.
+ * Serves health, status and metrics for the whole lifetime of the node. If the default port is in use, falls back to a
+ * free port instead of failing startup.
  */
 export async function startHttp(node: Node): Promise<AsyncDisposable | undefined> {
   const { config, loaded, log, clock, health, metrics } = node;
@@ -89,7 +89,8 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     await noteServer(node);
     return undefined;
   }
-  const allNodes = () => node.facts.allNodes ?? new AllNodes(node, ownAnswers(node)); // before the metadata is there
+  // before the metadata is available
+  const allNodes = () => node.facts.allNodes ?? new AllNodes(node, ownAnswers(node));
   const dashboard = serveDashboard(node, allNodes);
   const token = await writeAdminToken(config.data_path).catch((error: unknown) => {
     log.debug(`admin.token was not written: ${errorMessage(error)}`);
@@ -106,7 +107,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
         node.facts.silentNodes?.list() ?? [],
         isBridging && allNodes().ask('bridges', () => ({}), { whom: 'brokers', without: [] }),
       ]);
-      const hasAnswered = new Set(all.answers.map((answer) => answer.node)); // it is cut off from the metadata only
+      const hasAnswered = new Set(all.answers.map((answer) => answer.node)); // such a node has only lost the metadata
       const silentNodes = silent.filter((one) => !hasAnswered.has(one.node));
       return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
     },
@@ -166,7 +167,7 @@ async function statusOf(node: Node): Promise<object> {
   };
 }
 
-/** Returns the addresses for other nodes: that of gRPC has the advertised host in place of "every interface". */
+/** Returns the addresses to register. The gRPC address uses the advertised host. */
 function advertised({ config, addresses }: Node): Record<string, string> {
   const grpc = addresses.get('grpc')?.split(':').at(-1);
   const reached =
@@ -174,7 +175,10 @@ function advertised({ config, addresses }: Node): Record<string, string> {
   return { ...Object.fromEntries(addresses), ...reached };
 }
 
-/** The cluster knows this node, and notices when it is gone. A journal hands its shards over before the node leaves. */
+/**
+ * Registers the node, so that the cluster can detect its failure. On shutdown the journal hands over its shards before
+ * the node deregisters.
+ */
 export async function startRegistration(
   node: Node,
   meta: MetaClient,
@@ -204,7 +208,7 @@ export async function startRegistration(
       onReplaced: (error) => context.fail(error),
       note: steps.note,
       beforeLeaving: async () => {
-        const isOrdered = context.stopSignal.reason?.kind === 'signal'; // and no part of it has failed
+        const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
         await Promise.all([journal?.handOver(removed), isOrdered ? node.facts.silentNodes?.leave(config) : undefined]);
       },
     },
@@ -221,7 +225,7 @@ export async function startRegistration(
   return registration;
 }
 
-/** Registers the node and its addresses. Clients are served while this waits for the metadata. */
+/** Updates the registered addresses. Clients are served while this waits for the metadata. */
 async function tellAddresses(node: Node, registration: NodeRegistration): Promise<void> {
   const signal = AbortSignal.any([node.context.stopSignal, node.recalled]);
   const open = async () => {
@@ -231,22 +235,24 @@ async function tellAddresses(node: Node, registration: NodeRegistration): Promis
   await whenThere(node, 'the metadata', { signal, open });
 }
 
-/** The broker of this node has ended in between, and listens again. */
+/** Reports that the broker has restarted and is listening again. */
 export async function reportServingAgain(node: Node, registration: NodeRegistration): Promise<void> {
   await tellAddresses(node, registration);
   node.steps.note(undefined);
-  if (node.health.standsBy !== undefined) return; // it was replaced once more
+  if (node.health.standsBy !== undefined) return; // the broker was replaced again
   await noteServer(node);
   node.log.info(Object.fromEntries(node.addresses), 'this node serves clients again');
 }
 
 interface Missing {
   readonly why: string;
-  /** `unknown`: the machine is too busy to tell. */
+  /** `unknown` means that the machine is too busy to complete the checks. */
   readonly serves: 'reads' | 'nothing' | 'unknown';
 }
 
-/** Returns undefined when the node is ready. Repeats failed checks for a while: other nodes may just be electing. */
+/**
+ * Returns undefined when the node is ready. Retries failed checks for a while, because an election may be in progress.
+ */
 async function whatIsMissing({ health, clock, steps }: Node): Promise<Missing | undefined> {
   const untilMs = clock.now() + READY_MS_MAX;
   for (;;) {
@@ -263,8 +269,9 @@ async function whatIsMissing({ health, clock, steps }: Node): Promise<Missing | 
 }
 
 /**
- * Everything listens: tell the cluster where, and people what they have. Ready is said only when health says so, when
- * nothing but space is missing, or when the machine is too busy to tell: a node that ended for that would serve nobody.
+ * Registers the listener addresses and shows the startup banner. Startup succeeds if the health checks pass, if only
+ * disk space is lacking, or if the machine is too busy to check. Exiting in the last two cases would not help any
+ * client.
  */
 export async function reportReady(node: Node, registration: NodeRegistration): Promise<void> {
   returnMemory(node.clock, node.recalled);
@@ -274,7 +281,7 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
   adviseCores(node);
   await tellAddresses(node, registration);
   const missing = await whatIsMissing(node);
-  if (node.health.standsBy !== undefined) return; // others have taken over meanwhile: it says so when it serves again
+  if (node.health.standsBy !== undefined) return; // another broker took over; reportServingAgain() reports later
   if (missing?.serves === 'nothing')
     throw new RuntimeError('START_FAILED', `everything is started, and not ready: ${missing.why}`);
   const state = missing?.serves === 'reads' ? 'started for reading only' : 'started, and not ready';
@@ -300,5 +307,5 @@ function adviseCores({ facts, clock, log, context, recalled }: Node): void {
   watchCore({ clock, cpuMs, onBusy: () => log.warn(advice) }, AbortSignal.any([context.stopSignal, recalled]));
 }
 
-/** With the roles that the node has, which may be fewer than those of its settings. */
+/** Returns the node with its effective roles, which may be fewer than the configured roles. */
 const asItServes = (node: Node): Node => ({ ...node, config: { ...node.config, roles: [...node.roles] } });

@@ -1,4 +1,5 @@
-// Messages that were lost with nodes given up: every journal node reports them until an operator takes note.
+// Reports messages that were lost with nodes declared lost. Every journal node reports them until an operator confirms
+// the loss.
 
 import { lostRanges } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -6,7 +7,7 @@ import type { CheckResult } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 
-/** Health may be asked for many times a second. */
+/** How long the result is cached, because health may be polled many times a second. */
 const FRESH_MS = 10_000;
 
 export class LostRecords {
@@ -16,7 +17,7 @@ export class LostRecords {
   #text: string | undefined;
   #lookedMs = Number.NEGATIVE_INFINITY;
 
-  /** `program`: has the command that confirms losses. */
+  /** `program` is the executable that has the `losses confirm` command. */
   constructor(meta: MetaClient, clock: Clock, program: string) {
     this.#meta = meta;
     this.#clock = clock;
@@ -35,8 +36,8 @@ export class LostRecords {
   }
 
   /**
-   * Adds lost records to the result of a check, unless the journal itself has a problem. The metadata may have no
-   * leader, so the check does not wait for it: the next caller is told what has changed.
+   * Adds lost records to a passing health check. The list is refreshed in the background, because the metadata may have
+   * no leader. A later caller sees the change.
    */
   besides(result: CheckResult): CheckResult {
     if (!result.ok) return result;
@@ -47,7 +48,7 @@ export class LostRecords {
         (ranges) => {
           this.#text = this.#textOf(ranges);
         },
-        () => {}, // that the metadata is away is said by its own check
+        () => {}, // the metadata has its own health check
       );
     }
     if (this.#text === undefined) return result;

@@ -1,4 +1,4 @@
-// The metadata of a node: the service itself, or a client of who keeps it.
+// Starts the metadata service of a node, or connects to a remote one.
 
 import { type MetaService, startMeta } from '@robustmq/meta-raft';
 import { type GroupName, type KnownMembers, type MetaClient, MetaError } from '@robustmq/meta-raft/client';
@@ -23,19 +23,19 @@ import { RestoreWatch } from './restore-watch.js';
 
 export interface MetaRole extends AsyncDisposable {
   readonly client: MetaClient;
-  /** The client of the group, where the cluster has that; else `client`, which has everything then. */
+  /** Returns the client of a Raft group, or `client` if the cluster has no such group. */
   clientOf(group: GroupName): MetaClient;
-  /** With etcd: a signal that aborts when it is next restored from a snapshot. */
+  /** With etcd, returns a signal that aborts at the next restore from a snapshot. */
   nextRestore?(): AbortSignal;
 }
 
-/** Milliseconds a look at the metadata may take before health says that it cannot be reached. */
+/** The timeout of the metadata health probe. */
 const LOOK_MS_MAX = 800;
 
 /** The largest timeout that startMeta accepts; the start step has a deadline of its own. */
 const START_TIMEOUT_MS_MAX = 600_000;
 
-/** Raft ticks every so many parts of a heartbeat: fine enough for the draw between one and two election timeouts. */
+/** Raft ticks per heartbeat. This resolution suffices to randomize between one and two election timeouts. */
 const TICKS_PER_HEARTBEAT = 2;
 
 /** Recovers the log, finds the peers, waits for a leader. */
@@ -44,7 +44,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const { heartbeat_ms: heartbeatMs, election_ms: electionMs } = config.meta;
   const tickMs = Math.max(1, Math.round(heartbeatMs / TICKS_PER_HEARTBEAT));
   const peers = [...config.meta.peers].map(([id, address]) => [String(id), formatAddress(address)] as const);
-  // A node that is alone names its address too: for etcdctl, and for nodes that join later.
+  // A single node also advertises its address, for etcdctl and for nodes that join later.
   const own = { [config.node_id]: formatAddress({ host: config.advertise_host, port: rpc.address.port }) };
   if (peers.length > 1) await refuseCopy(node, peers.find(([id]) => id === String(config.node_id))?.[1]);
   using _missing = watchMissingPeers(node);
@@ -102,7 +102,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   };
 }
 
-/** The error of a node that is alone and has no space: the next steps of its start must write. */
+/** Returns the error for a single node that is low on disk. The remaining startup steps need to write. */
 function noSpace({ config }: Node, meta: MetaService): MetaError {
   const setting = 'meta.disk_reserve_bytes';
   const reserveMiB = Math.ceil(config.meta.disk_reserve_bytes / MiB);
@@ -110,7 +110,7 @@ function noSpace({ config }: Node, meta: MetaService): MetaError {
   return new MetaError('NO_SPACE', `${meta.warnings().join(' ')} ${advice}`);
 }
 
-/** A full disk does not make a node unready: it reads on, and another node could do no better. */
+/** A full disk does not make a node unready, because it still serves reads and another node could do no better. */
 async function standingOf(meta: MetaService, writes: MetadataWrites): Promise<CheckResult> {
   if (!meta.isReady()) return { ok: false, reason: meta.whyLeaderless() ?? NO_QUORUM };
   const warnings = meta.warnings();
@@ -122,9 +122,7 @@ async function standingOf(meta: MetaService, writes: MetadataWrites): Promise<Ch
 const NO_QUORUM =
   'no leader with a quorum behind it is known. Start the metadata nodes that are offline, or check the network between them';
 
-/**
- * What to look at when the metadata does not come up in time. Nothing for a node that is alone: its log has said it.
- */
+/** Returns advice for a metadata startup timeout. Empty for a single node, whose log already has the cause. */
 export function metaHint({ config }: Pick<Node, 'config'>): string {
   if (config.meta.backend === 'etcd') {
     return `The metadata is in etcd at ${config.meta.etcd.endpoints.join(', ')} (meta.etcd.endpoints): is it started, and can it be reached?`;
@@ -137,8 +135,8 @@ export function metaHint({ config }: Pick<Node, 'config'>): string {
 }
 
 /**
- * Says that nodes on other machines are to reach this one, which listens for its own only. It is no fault where a
- * tunnel leads here.
+ * Returns a warning if gRPC is bound to loopback but peers are on other machines. This is not an error, because a
+ * tunnel may be in use.
  */
 export function whyUnreached({ node_id: here, grpc, meta }: Config): string | undefined {
   if (!isLoopback(grpc.bind.host)) return undefined;
@@ -149,7 +147,7 @@ export function whyUnreached({ node_id: here, grpc, meta }: Config): string | un
   return `grpc.bind is ${formatAddress(grpc.bind)}, which only this machine reaches, and not ${who}. ${todo}`;
 }
 
-/** Waits until a node with the role meta, or etcd, answers; the step's deadline is the limit. */
+/** Waits until a metadata node or etcd responds, up to the step's deadline. */
 export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<MetaRole> {
   const { config, clock, prng, log } = node;
   const deps = { clock, logger: log.child({ part: 'meta' }) };
@@ -175,7 +173,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   };
   node.health.bind('metadata', lastLook(check, clock));
   const restores = config.meta.backend === 'etcd' ? new RestoreWatch({ ...deps, meta: client }) : undefined;
-  // A journal cannot restart within the process, and must not go on with segments that the metadata no longer has.
+  // A journal cannot restart within the process, and must not continue with segments that the metadata no longer has.
   const first = restores?.next;
   first?.addEventListener('abort', () => {
     if (takesPart(node, 'journal')) node.context.fail(first.reason);
@@ -191,7 +189,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   };
 }
 
-/** Writes down where the metadata nodes are, for the next start. */
+/** Persists the addresses of the metadata nodes for the next start. */
 async function remember({ disk, config, log }: Node, members: KnownMembers): Promise<void> {
   const { addresses } = members;
   try {
@@ -202,7 +200,7 @@ async function remember({ disk, config, log }: Node, members: KnownMembers): Pro
   }
 }
 
-/** Calls until a node answers; each call tries every node. Throws errors that waiting does not mend. */
+/** Retries until a node responds. Each attempt tries every node. Throws permanent errors. */
 async function firstAnswer(
   { config, log }: Node,
   { client, signal }: { readonly client: MetaClient; readonly signal: AbortSignal },
@@ -214,13 +212,13 @@ async function firstAnswer(
     } catch (error) {
       const mayComeUp = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
       if (!mayComeUp || signal.aborted) throw error;
-      // watchMissingPeers() names metadata nodes that do not answer.
+      // watchMissingPeers() logs unreachable metadata nodes.
       if (config.meta.backend === 'etcd' && attempt === 1) log.warn(`waiting for the metadata: ${errorMessage(error)}`);
     }
   }
 }
 
-/** Any key will do: what counts is whether a linearizable read is answered. */
+/** The key is arbitrary. The probe only checks that a linearizable read succeeds. */
 const WELL_KNOWN_KEY = 'nodes/';
 
 async function lookAt({ config, clock }: Node, client: MetaClient): Promise<CheckResult> {

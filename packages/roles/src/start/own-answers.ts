@@ -1,4 +1,4 @@
-// A node's answers about its own broker, from which any node puts together those about all brokers.
+// Handles requests about the local broker. Any node can merge these responses into a cluster-wide view.
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';

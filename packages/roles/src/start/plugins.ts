@@ -16,7 +16,7 @@ const PARAMETERS = {
   published: 3,
 } as const;
 
-/** Called for every broker of a node, before it accepts clients. Errors: CONFIG_INVALID. */
+/** Called for every broker instance before it accepts clients. Errors: CONFIG_INVALID. */
 export async function startPlugins(
   { loaded, clock, log }: Pick<Node, 'loaded' | 'clock'> & { readonly log: Logger },
   broker: RunningBroker,
@@ -39,7 +39,7 @@ export async function startPlugins(
   await installPlugins(aedes, installers);
 }
 
-/** Runs the plug-ins on a broker in memory that has no listener. Errors: CONFIG_INVALID. */
+/** Runs the plug-ins on an in-memory broker without listeners. Errors: CONFIG_INVALID. */
 export async function checkPlugins(loaded: LoadedConfig, log: Logger): Promise<void> {
   if (loaded.config.mqtt.plugins.length === 0) return;
   await using broker = await createBroker({ logger: nullLogger });

@@ -1,20 +1,20 @@
-// How many processes this server has (mqtt.processes).
+// Determines the number of server processes (mqtt.processes).
 
 import { availableParallelism } from 'node:os';
 import { RuntimeError } from '@robustmq/node-runtime';
 
-/** More than one server process can feed: further cores are for further nodes. */
+/** The limit for `auto`. The main process cannot keep more processes busy, so further cores need further nodes. */
 const AUTO_MAX = 8;
-/** The first version of Node whose processes can share a port. */
+/** The first Node.js version in which processes can share a port. */
 const NODE_MIN = [22, 12] as const;
 
-/** With fewer processes the server's own one listens as well: it has time for that. */
+/** Below this process count, the main process has enough capacity to accept connections as well. */
 const SERVES_ONLY_FROM = 4;
 
 export interface Machine {
   readonly cores: number;
   readonly platform: string;
-  /** Of Node, such as 22.12.0. */
+  /** The Node.js version, such as 22.12.0. */
   readonly version: string;
 }
 
@@ -25,15 +25,15 @@ export const thisMachine = (): Machine => ({
 });
 
 export interface ProcessPlan {
-  /** With the server's own one. */
+  /** The process count, including the main process. */
   readonly processes: number;
-  /** Whether the server's own process listens as well. */
+  /** Whether the main process also accepts connections. */
   readonly here: 'listens' | 'serves only';
-  /** The reason why `auto` is one process. */
+  /** The reason why `auto` resolved to one process. */
   readonly why?: string;
 }
 
-/** Errors: CONFIG_INVALID for a number above one where processes cannot share a port. */
+/** Errors: CONFIG_INVALID if several processes are requested but cannot share a port. */
 export function processCount(asked: number | 'auto', machine: Machine): ProcessPlan {
   const obstacle = asked === 1 ? undefined : obstacleOn(machine);
   if (obstacle === undefined) return planOf(asked === 'auto' ? Math.min(machine.cores, AUTO_MAX) : asked);
@@ -46,7 +46,7 @@ const planOf = (processes: number): ProcessPlan => ({
   here: processes < SERVES_ONLY_FROM ? 'listens' : 'serves only',
 });
 
-/** What a server with one process can do about a core that is busy; undefined where it can do nothing. */
+/** Returns advice for a single-process server with a saturated core, or undefined if more processes cannot help. */
 export function adviceFor(machine: Machine): string | undefined {
   if (machine.cores === 1 || machine.platform !== 'linux') return undefined;
   const needed = obstacleOn(machine) === undefined ? '' : ` and Node ${NODE_MIN.join('.')} or newer`;

@@ -1,11 +1,11 @@
-// Processes that cannot be in one cluster, or not both: each of them says so.
+// Startup checks for identity conflicts: a copied data directory, a duplicate node id, or the wrong cluster.
 
 import { type NodeRecord, PeerLiveness, RuntimeError } from '@robustmq/node-runtime';
 import type { Node } from '../node/node.js';
 
 /**
- * Two processes on copies of one data directory would each take the other's place. `grpc` is where the cluster has this
- * node: if another process answers there that has the same directory, this one does not start. Errors: NODE_ID_TAKEN.
+ * Fails startup if another process with the same data directory id responds at `grpc`, this node's registered address.
+ * Two processes on copies of one directory would keep replacing each other. Errors: NODE_ID_TAKEN.
  */
 export async function refuseCopy(node: Node, grpc: string | undefined): Promise<void> {
   const { config, directory, clock, tls, processId } = node;
@@ -21,13 +21,13 @@ export async function refuseCopy(node: Node, grpc: string | undefined): Promise<
 }
 
 /**
- * Introduces a node that keeps no metadata. It does not start when `meta.peers` are nodes of another cluster. A node
- * that has its id, and may be about to end, hears of it. Errors: CONFIG_INVALID.
+ * Checks a node without the meta role against the registered nodes. Fails if `meta.peers` belong to another cluster.
+ * Notifies a running node that has the same id, which may be about to stop. Errors: CONFIG_INVALID.
  */
 export async function introduce(node: Node, registered: readonly NodeRecord[]): Promise<void> {
   const { config, clock, tls, directory, processId } = node;
   const { cluster_name: clusterName, node_id: nodeId } = config;
-  // A node without metadata may itself be the one with the wrong cluster.
+  // Only metadata nodes are compared, because any other node may itself have the wrong cluster name.
   const keepers = registered.filter(({ roles }) => roles.includes('meta'));
   const stranger = keepers.find(({ cluster }) => cluster !== undefined && cluster !== clusterName);
   const twin = registered.find((one) => one.nodeId === nodeId && one.dataDirectoryId !== directory.id);

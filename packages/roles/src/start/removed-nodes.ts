@@ -1,5 +1,5 @@
-// Has the journal go on without nodes that were removed from the metadata, once they are gone. Otherwise it would wait
-// for their disks where the other nodes are too few to acknowledge.
+// Excludes nodes from the journal once they have been removed from the metadata and have stopped. Otherwise the journal
+// would wait for their disks if the remaining nodes are too few for a quorum.
 
 import { leaveJournalNodeOut } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -9,14 +9,14 @@ import { pause } from '@robustmq/stdx/pause';
 interface RemovedNodesDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
-  /** Nodes that were removed from the members of the metadata, as far as this node knows. */
+  /** The nodes known to have been removed from the metadata membership. */
   readonly removed: () => readonly number[];
 }
 
-/** Milliseconds. The metadata is asked only while a removed node may still run. */
+/** The poll interval. The metadata is queried only while a removed node may still be running. */
 const LOOK_EVERY_MS = 1_000;
 
-/** Goes on until the signal aborts. Every node may do this: the changes are the same. */
+/** Runs until the signal aborts. Every node may run this, because the changes are idempotent. */
 export async function followRemovedNodes(
   { meta, clock, removed }: RemovedNodesDeps,
   signal: AbortSignal,
@@ -24,7 +24,8 @@ export async function followRemovedNodes(
   const leftOut = new Set<number>();
   while (!signal.aborted) {
     for (const node of removed().filter((one) => !leftOut.has(one))) {
-      const outcome = await leaveJournalNodeOut(meta, node).catch(() => 'not asked'); // health says that the metadata is away
+      // the metadata has its own health check
+      const outcome = await leaveJournalNodeOut(meta, node).catch(() => 'not asked');
       if (outcome === 'left out') leftOut.add(node);
     }
     await pause(clock, LOOK_EVERY_MS, signal);

@@ -1,7 +1,7 @@
 // Detects that etcd was restored from a snapshot while this node runs.
 //
-// The revision alone does not tell: a restore may raise it (--bump-revision), and other programs advance it. So the
-// nodes also rewrite one key while anything changes, and the version of that key can only go down by a restore.
+// The revision alone is not enough, because a restore may raise it (--bump-revision) and other applications advance it.
+// So the nodes also rewrite a marker key while the store changes. Only a restore can lower that key's version.
 
 import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import { LossStore } from '@robustmq/mqtt-broker/access';
@@ -17,7 +17,7 @@ const MARK_EVERY_MS = 5_000;
 const WHAT_IS_LOST = 'changes of users, access rules, bans, sessions and subscriptions since its snapshot are lost';
 
 interface MarkerState {
-  /** Of the whole store. */
+  /** The revision of the whole store. */
   readonly revision: number;
   readonly version: number;
   readonly modRevision: number;

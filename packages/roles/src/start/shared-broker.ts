@@ -1,5 +1,5 @@
-// The broker of a node that serves beside others. It is emptied before it ends, and when an operator asks for it: its
-// clients go to the others little by little, and none of them has to come twice.
+// Drains a broker that has peers, before a graceful shutdown or on an operator's command. Clients move to the peers
+// gradually, and each client reconnects only once.
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
@@ -8,17 +8,17 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import type { Node } from '../node/node.js';
 
-/** Of the time that a stop may take; the rest is for closing everything. */
+/** The fraction of the shutdown deadline available for draining. The rest is reserved for closing. */
 const PART_OF_STOP = 0.75;
-/** So often a drained broker looks whether others take clients, in milliseconds. */
+/** The interval at which a drained broker checks whether any peer accepts clients. */
 const LOOK_MS = 1000;
-/** So many looks in a row must find nobody: another broker may only have been slow. */
+/** The number of consecutive checks that must find no such peer, because a peer may only have been slow. */
 const LOOKS_ALONE = 2;
 
 export class SharedBroker implements AsyncDisposable {
   readonly #node: Pick<Node, 'config' | 'context' | 'clock' | 'log' | 'health'>;
   readonly #broker: RunningBroker;
-  /** Ends the watch over the others; while nothing is drained there is none. */
+  /** Stops the peer check, which runs only while this broker is drained. */
   #drained = new AbortController();
   #isDrained = false;
 
@@ -27,14 +27,14 @@ export class SharedBroker implements AsyncDisposable {
     this.#broker = broker;
   }
 
-  /** An operator had this node send its clients away, and it takes none. */
+  /** Whether an operator has drained this node. */
   get isDrained(): boolean {
     return this.#isDrained;
   }
 
   /**
-   * Begins to do it. Errors: USAGE, when no other node takes clients; MqttError ADDRESS_IN_USE, when this one cannot
-   * take them again.
+   * Starts an operator command. Errors: USAGE if no peer accepts clients; MqttError ADDRESS_IN_USE if the listeners
+   * cannot be reopened.
    */
   async follow(order: BrokerOrder): Promise<void> {
     const { config, health, log } = this.#node;
@@ -63,7 +63,7 @@ export class SharedBroker implements AsyncDisposable {
     this.#node.health.standBy(undefined);
   }
 
-  /** A broker is drained because others take its clients. When none of them does any more, it takes clients again. */
+  /** Ends the drain if no peer accepts clients any more. */
   async #serveWhenNeeded(signal: AbortSignal): Promise<void> {
     const { config, clock, log } = this.#node;
     for (let alone = 0; ; ) {

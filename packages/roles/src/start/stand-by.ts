@@ -1,4 +1,4 @@
-// What a node tells while another one is the broker: to health, to those who ask for its status, and on its terminal.
+// Reports the standby state in the health check, in the status and on the terminal.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, listNodes, type NodeRecord, parseAddress } from '@robustmq/node-runtime';
@@ -6,7 +6,9 @@ import type { StandbyReason } from '../claim/claim-attempt.js';
 import type { Node } from '../node/node.js';
 import { showScreen, standByScreen } from './startup-banner.js';
 
-/** A broker that has just taken its place opens its listeners within a few looks, one a second. */
+/**
+ * The maximum number of lookups of the active broker's address. A new broker opens its listeners within a few seconds.
+ */
 const LOOKS_MAX = 5;
 const LOOK_EVERY_MS = 1_000;
 
@@ -21,7 +23,7 @@ export class StandBy {
     this.#meta = meta;
   }
 
-  /** To be called again and again while it lasts. */
+  /** Called repeatedly while the node is on standby. */
   because({ why, activeBroker }: StandbyReason): void {
     const { health, facts, clock } = this.#node;
     health.standBy(why);
@@ -35,13 +37,13 @@ export class StandBy {
     void this.#look(facts.activeBroker.node);
   }
 
-  /** It is this node's turn. */
+  /** Called when this node becomes the broker. */
   over(): void {
     this.#node.health.standBy(undefined);
     this.#node.facts.activeBroker = undefined;
   }
 
-  /** Says where clients find the broker, as soon as that is known or does not become known. */
+  /** Shows the standby banner once the active broker's address is known, or after the last lookup. */
   async #look(activeBroker: number): Promise<void> {
     const nodes = await listNodes(this.#meta).catch(() => []);
     const { facts } = this.#node;
@@ -54,7 +56,7 @@ export class StandBy {
   }
 }
 
-/** Other machines reach a node that listens on every address by the host it gives to the cluster. */
+/** Returns a node's client address. A wildcard host is replaced with the node's advertised host. */
 function whereClientsConnect(record: NodeRecord | undefined): string | undefined {
   const { mqtt, tls, ws, wss, grpc } = record?.addresses ?? {};
   const bound = parseAddress(mqtt ?? tls ?? ws ?? wss ?? '');

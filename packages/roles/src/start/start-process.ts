@@ -1,4 +1,4 @@
-// Starts a process that holds clients' connections for this server.
+// Spawns a listener process.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Duplex, PassThrough } from 'node:stream';
@@ -6,14 +6,14 @@ import { fileURLToPath } from 'node:url';
 import type { StartedProcess } from '@robustmq/mqtt-broker/processes';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
-/** A listener process keeps no messages: with a larger young generation it would only hold more memory. */
+/** A listener process stores no messages, so a larger young generation would only waste memory. */
 const NODE_OPTIONS = ['--max-semi-space-size=4', '--v8-pool-size=1'];
-/** Where a listener process has its stream to the server among its file descriptors. */
+/** The file descriptor of the IPC channel in the listener process. */
 const LINK = 3;
-/** The log quotes so many characters of what a process writes when it fails. */
+/** The maximum number of stderr characters logged when a process fails. */
 const QUOTED_CHARACTERS = 300;
 
-/** A process that cannot be started has ended with the reason: the system may be short of memory or open files. */
+/** Reports a spawn failure, such as a lack of memory or file descriptors, as an exited process with the reason. */
 export function startProcess(): StartedProcess {
   try {
     return spawned();
@@ -41,7 +41,7 @@ function spawned(): StartedProcess {
   return { stream, pid: child.pid, ended, kill: () => void child.kill('SIGKILL') };
 }
 
-/** Without a free file descriptor Node makes no pipes, and the process says so in an event. */
+/** Without a free file descriptor, Node.js creates no pipes and emits an `error` event. */
 function pipeTo({ stdio }: Partial<Pick<ChildProcess, 'stdio'>>): Duplex {
   const pipe = stdio?.[LINK];
   return pipe instanceof Duplex ? pipe : new PassThrough().destroy();

@@ -1,5 +1,5 @@
-// What a person sees when the server is ready: what listens where, how safe messages are, who may connect, what to try.
-// On a terminal it is one screen, elsewhere a line of the log for each.
+// The startup banner: listener addresses, message durability, who may connect, and example commands. A terminal gets
+// one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
 import { typedCommand } from '../cli-parser/typed-command.js';
@@ -13,7 +13,7 @@ import { fromHere } from '../rpc-clients/local-address.js';
 
 export type ShownNode = Pick<Node, 'app' | 'loaded' | 'config' | 'addresses' | 'firstSteps' | 'facts'>;
 
-/** Returns the first screen as lines for the log. */
+/** Returns the banner as log lines. */
 export function firstScreen(node: ShownNode, copies?: MessageCopies): string[] {
   const { config, addresses, firstSteps } = node;
   const listeners = listenersOf(node).map(
@@ -49,16 +49,16 @@ export function firstScreen(node: ShownNode, copies?: MessageCopies): string[] {
 }
 
 export interface ScreenOptions {
-  /** `is ready (0.4 s)`, or whom it stands by for. */
+  /** `is ready (0.4 s)`, or the standby state. */
   readonly state: string;
   readonly copies?: MessageCopies | undefined;
-  /** A link that logs in. */
+  /** A dashboard login URL. */
   readonly dashboard?: string | undefined;
   /** The width of the terminal. */
   readonly columns?: number | undefined;
 }
 
-/** Returns the first screen for a terminal, in few lines. */
+/** Returns the compact banner for a terminal. */
 export function terminalScreen(node: ShownNode, { state, copies, dashboard = '', columns }: ScreenOptions): string[] {
   const { app, config, addresses, firstSteps } = node;
   const title = `${app.name} ${app.version} ${state}`;
@@ -92,8 +92,8 @@ export const hasDashboard = ({ app, config }: Pick<Node, 'app' | 'config'>): boo
   app.pages !== undefined && config.http.login !== 'off';
 
 /**
- * A link that logs in, for the terminal alone: a log is read by more people. Undefined where there is no dashboard, and
- * while the metadata does not answer.
+ * Returns a dashboard login URL. It is shown only on the terminal, because logs have more readers. Returns undefined if
+ * there is no dashboard or the metadata is unavailable.
  */
 export async function dashboardLink(
   node: Pick<Node, 'app' | 'config' | 'addresses' | 'facts'>,
@@ -107,7 +107,7 @@ export async function dashboardLink(
   );
 }
 
-/** Returns the path as a person types it in the directory where the server was started. */
+/** Returns the path relative to the working directory, if it is inside that directory. */
 function shortPath(path: string): string {
   const short = relative('', path);
   return short === '' || short.startsWith('..') ? path : `./${short}`;
@@ -118,7 +118,7 @@ function addUserOf(node: Pick<Node, 'app' | 'loaded' | 'config'>): string {
   return node.config.mqtt.auth.anonymous === 'everywhere' ? '' : typedCommand(node, 'users add NAME');
 }
 
-/** Returns the screen of a node that stands by while another node is the broker. */
+/** Returns the banner of a standby node. */
 export function standByScreen({ app, facts }: Pick<Node, 'app' | 'facts'>, columns?: number): string[] {
   const { node, mqtt = '' } = facts.activeBroker ?? {};
   const shown: Row[] = [
@@ -128,7 +128,7 @@ export function standByScreen({ app, facts }: Pick<Node, 'app' | 'facts'>, colum
   return [`${app.name} ${app.version} stands by: node ${node} is the active broker`, '', ...rows(shown, columns)];
 }
 
-/** The title stands out where colours do. */
+/** Prints a banner. The title is bold if colors are enabled. */
 export function showScreen({ log, config, context }: Pick<Node, 'log' | 'config' | 'context'>, lines: string[]): void {
   if (!['trace', 'debug', 'info'].includes(config.log.level)) return;
   const [title = '', ...rest] = lines;
@@ -137,7 +137,7 @@ export function showScreen({ log, config, context }: Pick<Node, 'log' | 'config'
 
 const BOLD = '\x1b[1m';
 const PLAIN = '\x1b[22m';
-/** A node that stood by has not taken that long to start. */
+/** A longer startup time is not shown, because it means that the node was on standby. */
 const TOOK_MS_MAX = 60_000;
 
 export function tookInWords({ steps }: Pick<Node, 'steps'>): string {

@@ -1,5 +1,5 @@
-// Checkpoints the ends of the shards in Redis or PostgreSQL to the metadata, to notice when the storage goes back in
-// time. The loss is then recorded, and the shard continues after a gap, so that offsets are never reused.
+// Checkpoints the end offsets of shards in Redis or PostgreSQL to the metadata, to detect a storage rollback. The loss
+// is then recorded, and the shard continues after a gap, so that offsets are never reused.
 //
 //   mqtt/storage-ends/<storage type>    {"<shard>":{"end":110,"loss":{"from":10,"to":110,"resumeAt":100110}}}
 
@@ -37,7 +37,10 @@ export class StorageOffsets {
   readonly #deps: StorageOffsetsDeps;
   readonly #rounds: Rounds;
   readonly #closing = new AbortController();
-  /** As read before the storage was opened: a later checkpoint may be newer than an end that the storage reports. */
+  /**
+   * The checkpoints read before the storage was opened. A later checkpoint may be newer than an end offset that the
+   * storage reports.
+   */
   readonly #atStart: Checkpoints;
   #latest: Checkpoints;
   #storage: Observed | undefined;
@@ -56,7 +59,7 @@ export class StorageOffsets {
     return new StorageOffsets(type, deps, decode((await deps.meta.get(keyOf(type)))?.value));
   }
 
-  /** The offset at which a shard that ends at `end` must continue. Errors: MetaError. */
+  /** Returns the offset at which a shard that ends at `end` must continue. Errors: MetaError. */
   readonly resumeAt = async (shard: ShardId, end: number): Promise<number> => {
     const known = this.#atStart.get(nameOf(shard))?.end ?? 0;
     if (end < known) await this.#write({ confirmedEnds: new Map(), rollbacks: [{ shard, from: end, to: known }] });
@@ -90,7 +93,7 @@ export class StorageOffsets {
     const options = signal ? { signal } : {};
     const observed = { confirmedEnds, rollbacks };
     if (rollbacks.length === 0 && !merge(this.#latest, observed).isChanged) return;
-    // Repeated only when another writer has succeeded.
+    // Retried only if another writer's update succeeded first.
     for (let isWritten = false; !isWritten; ) {
       const found = await meta.get(key, options);
       const { checkpoints, losses, isChanged } = merge(decode(found?.value), observed);
@@ -116,7 +119,7 @@ export class StorageOffsets {
   }
 }
 
-/** One transaction takes 128 operations. Further shards are recorded when they are opened. */
+/** A transaction is limited to 128 operations. Further shards are recorded when they are opened. */
 const LOSSES_AT_ONCE_MAX = 100;
 
 function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
@@ -132,7 +135,7 @@ function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
     // Every broker reports the same rollback, each with the end that it had seen.
     const isSame = last !== undefined && to <= last.resumeAt;
     const known = isSame ? last : { from, to: from, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
-    // A shard that ended at resumeAt has lost the gap, which holds nothing. An older backup may lack more than before.
+    // A shard that ended at resumeAt has lost only the empty gap. Restoring an older backup may widen the loss.
     const loss = {
       ...known,
       from: Math.min(from, known.from),

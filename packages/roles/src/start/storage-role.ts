@@ -1,5 +1,4 @@
-// Where the broker of a node keeps messages: the storage that storage.type names, and those that rules and streams
-// name.
+// Opens the message storages of a broker: the storage of storage.type, and those named by rules and streams.
 
 import { chmod } from 'node:fs/promises';
 import { RemoteShardStorage } from '@robustmq/journal-engine/client';
@@ -32,24 +31,27 @@ type StorageType = Config['storage']['type'];
 
 export interface StorageRole extends AsyncDisposable {
   readonly storage: ShardStorage;
-  /** Further storages, each under the name that storage rules and streams give it. */
+  /** Additional storages, by the name used in storage rules and streams. */
   readonly others: Readonly<Partial<Record<StorageType, ShardStorage>>>;
 }
 
 export interface StorageRoleDeps {
   readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
-  /** The journal of this process, when no other node has a part in it. It is closed by whoever started it. */
+  /** The local journal, if it is standalone. The caller closes it. */
   readonly journal: ShardStorage | undefined;
-  /** Brokers that serve together each speak with the journal as one of several. */
+  /** A broker that has peers always uses the remote journal client. */
   readonly claim: BrokerClaim;
 }
 
-/** So long publishers are held while a shard takes nothing, in milliseconds; then they are refused. */
+/** How long publishers are blocked while a shard accepts no writes. After that, their messages are rejected. */
 const HELD_MS_MAX = 300_000;
-/** Offsets to a millisecond: more than a stream ever takes, so that each life begins above the one before. */
+/**
+ * Offsets reserved per millisecond. This exceeds any stream's rate, so each instance starts above the previous
+ * instance's offsets.
+ */
 const OFFSETS_PER_MS = 1000;
 
-/** Waits for those that are not there yet; the step's deadline is the limit. */
+/** Waits for unavailable storages until the step's deadline. */
 export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal: AbortSignal): Promise<StorageRole> {
   const { config } = node;
   const { type, rules } = config.storage;
@@ -76,14 +78,14 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     });
     if (offsets && storage instanceof ExternalShardStorage) {
       offsets.follow(storage);
-      opened.push(offsets); // closed after the storage, whose last appends count
+      opened.push(offsets); // closed after the storage, to include its last appends
     }
     opened.push(storage);
     return storage;
   };
   try {
     const main = await open(type);
-    // A node that carries the journal answers for its own part of it.
+    // A node with the journal role already has a health check for its local journal.
     if (!takesPart(node, 'journal') || type !== 'journal') {
       const health = new StorageHealth(type, main, node.clock);
       node.health.bind(
@@ -96,7 +98,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     }
     const others: Partial<Record<StorageType, ShardStorage>> = {};
     for (const name of otherStorages(config)) {
-      // `-`: what lies there is given up
+      // A `-` prefix discards the messages in that storage.
       const other = rules.includes(`-${name}`) ? fleetingStorage(node) : await open(name);
       others[name] = other;
       const health = new StorageHealth(name, other, node.clock);
@@ -112,7 +114,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
   }
 }
 
-/** Returns the error with the table of the settings that must change, where a driver refuses them. */
+/** Prefixes a permanent driver error with the configuration table that must be corrected. */
 export function withSetting(error: unknown, table: string): unknown {
   if (!(error instanceof StorageError) || error.next !== 'never') return error;
   const text = `${table}: ${error.message}`;
@@ -121,18 +123,20 @@ export function withSetting(error: unknown, table: string): unknown {
     : new StorageError(error.code, text, { cause: error });
 }
 
-/** Nothing of it is there after a restart, and readers that come back are told so: their offsets lie below. */
+/**
+ * Creates an in-memory storage. Its first offset rises with every restart, so that returning readers detect the loss.
+ */
 function fleetingStorage({ clock }: Node): MemoryShardStorage {
   return new MemoryShardStorage({ clock, firstOffset: parseOffset(Math.floor(clock.wallTime()) * OFFSETS_PER_MS) });
 }
 
-/** Streams with store=memory lie in this process, all else where it lay. */
+/** Routes streams with store=memory to an in-memory storage, and everything else to `storage`. */
 function withMemoryStreams(node: Node, storage: ShardStorage): ShardStorage {
   if (!node.config.mqtt.topics.streams.some((line) => / store=memory /.test(line))) return storage;
   return new RoutedShardStorage({ fallback: storage, memory: fleetingStorage(node) });
 }
 
-/** A cluster has a place of its own in an engine that others may use as well. */
+/** Each cluster uses its own prefix or schema, because the storage service may be shared. */
 async function openStorage(
   node: Node,
   type: StorageType,
@@ -148,26 +152,27 @@ async function openStorage(
       return fleetingStorage(node);
     case 'level': {
       const directory = pathOf(node, 'level');
-      // Earlier versions left it open to every account of the machine, with all messages.
-      await chmod(directory, 0o750).catch(() => {}); // it is not there yet, or another account has made it
+      // Earlier versions left the directory, and so all messages, world-readable.
+      await chmod(directory, 0o750).catch(() => {}); // it does not exist yet, or another user owns it
       return await LevelShardStorage.open({ directory }, deps);
     }
     case 'redis': {
-      const { url = '', prefix, settings_check: settingsCheck } = storage.redis; // without a url it was refused
+      const { url = '', prefix, settings_check: settingsCheck } = storage.redis; // validation requires a url
       const { sentinels: addresses, sentinel_username: username, sentinel_password: password } = storage.redis;
       const sentinel = addresses.length === 0 ? undefined : { addresses, username, password };
       return await openRedisStorage({ url, sentinel, prefix: `${prefix}${cluster}:`, settingsCheck }, deps);
     }
     case 's3': {
-      const { bucket = '', endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = storage.s3; // without a bucket it was refused
+      // validation requires a bucket
+      const { bucket = '', endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = storage.s3;
       const credentials =
         id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
       const place = { bucket, prefix: `${prefix}${cluster}/`, ...credentials };
-      const givenRegion = node.loaded.given.has('storage.s3.region') && { region }; // otherwise the SDK looks for it
+      const givenRegion = node.loaded.given.has('storage.s3.region') && { region }; // otherwise the SDK resolves it
       return await openS3Storage({ ...place, ...(endpoint === undefined ? {} : { endpoint }), ...givenRegion }, deps);
     }
     case 'postgres': {
-      const { url = '', schema } = storage.postgres; // without a url it was refused
+      const { url = '', schema } = storage.postgres; // validation requires a url
       return await openPostgresStorage({ url, schema }, deps);
     }
     default:
@@ -179,7 +184,7 @@ function openRemoteJournal(
   { config, clock, prng, metrics, tls, log }: Node,
   { client: meta, clientOf }: StorageRoleDeps['meta'],
 ): Promise<RemoteShardStorage> {
-  // A call to a node that stands still would wait for it, and others write its shards by then.
+  // Use only live nodes, because a call to a stalled node would hang while its shards have already failed over.
   const nodes = new JournalNodeList(meta, clock, 'alive');
   const findNodes = () => nodes.find();
   return RemoteShardStorage.open(
@@ -200,6 +205,6 @@ function openRemoteJournal(
   );
 }
 
-/** The topics of all other storages are served, so clients may be sent here. */
+/** Downgrades a failure to degraded, because topics in the other storages are still served. */
 const withoutHarm = (result: CheckResult): CheckResult =>
   result.ok ? result : { ok: true, degraded: true, detail: result.reason };

@@ -1,17 +1,17 @@
-// A server beside another one finds all ports taken. It names them at once, with what gives it ports of its own: one
-// start for each port would be four.
+// Reports all port conflicts in one error, with flags that select free ports. Otherwise a second server on a machine
+// would fail once per port.
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { type Address, bindFlag, type Config, formatAddress, RuntimeError } from '@robustmq/node-runtime';
 
 const PORT_MAX = 65_535;
-/** So many ports are tried above one that is taken. */
+/** The number of ports tried above a port that is in use. */
 const TRIED_MAX = 20;
 
 /**
- * Replaces the error of a listener whose port is taken by one that names every taken port of this node, and a free
- * one for each. `own` are the addresses at which this process already listens. Any other error is returned as it is.
+ * Replaces a PORT_IN_USE error with one that lists every conflicting port and a free alternative for each. `own` lists
+ * the addresses that this process has already bound. Other errors are returned unchanged.
  */
 export async function withAllTakenPorts(error: unknown, config: Config, own: Iterable<string> = []): Promise<unknown> {
   if (!(error instanceof RuntimeError) || error.code !== 'PORT_IN_USE') return error;
@@ -39,7 +39,7 @@ export async function withAllTakenPorts(error: unknown, config: Config, own: Ite
   return new RuntimeError('PORT_IN_USE', `the ports ${ports} are in use. ${todo}`, { cause: error });
 }
 
-/** QUIC uses UDP, and is left out. */
+/** QUIC is excluded because it uses UDP. */
 function bindsOf({ grpc, http, mqtt, roles }: Config): { readonly setting: string; readonly bind: Address }[] {
   const { quic: _ofUdp, ...listeners } = mqtt.listeners;
   const ofBroker = roles.includes('broker') ? Object.entries(listeners) : [];

@@ -1,4 +1,4 @@
-// A node that has died stays registered until its leases expire. Commands that need it offline wait for that.
+// Waits until a node is offline, for commands that require this. A dead node stays registered until its leases expire.
 
 import { listJournalNodes } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -6,7 +6,7 @@ import { type Config, listNodes } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 
-/** A lease lasts 10 seconds, and starts again when the metadata elects a new leader. */
+/** A lease lasts 10 seconds, and restarts when the metadata elects a new leader. */
 const WAIT_MS_MAX = 30_000;
 const POLL_MS = 500;
 

@@ -1,4 +1,4 @@
-// robust-server meta repair: what is left to do when a majority of the metadata nodes is lost for good.
+// `meta repair`: makes a surviving metadata node a single-node cluster after the quorum is permanently lost.
 
 import { join } from 'node:path';
 import { planRepair, type RepairPlan, repairQuorum } from '@robustmq/meta-raft';
@@ -10,7 +10,7 @@ import { metaRefusal } from '../../recovery/meta-directory-error.js';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RepairFlags } from './recovery-flags.js';
 
-/** Prints what it would do; with `--confirm` does it. Guide: docs/recovery.md. */
+/** Prints the plan, and applies it with `--confirm`. See docs/recovery.md. */
 export async function repairMeta(
   config: Config,
   { confirm }: RepairFlags,

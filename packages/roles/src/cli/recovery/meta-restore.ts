@@ -1,4 +1,4 @@
-// robust-server meta restore: a new cluster from a snapshot, when all disks of the old one are lost.
+// `meta restore`: creates a new cluster from a metadata snapshot after all disks are lost.
 
 import { type MetaError, restoreSnapshot } from '@robustmq/meta-raft';
 import { type Config, EXIT_CODES, type ExitCode, openDataDirectory, RuntimeError } from '@robustmq/node-runtime';
@@ -9,7 +9,7 @@ import { nodeDisk } from '@robustmq/wal';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RestoreFlags } from './recovery-flags.js';
 
-/** Fills the metadata of an empty data directory. Guide: docs/recovery.md. */
+/** Restores the metadata into an empty data directory. See docs/recovery.md. */
 export async function restoreMeta(
   config: Config,
   { from }: RestoreFlags,
@@ -31,7 +31,7 @@ export async function restoreMeta(
     return EXIT_CODES.ok;
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    const { code, message } = error as MetaError; // the only coded errors of restoring
+    const { code, message } = error as MetaError; // the only coded errors of a restore
     throw new RuntimeError(code === 'DIRECTORY_MISMATCH' ? 'DATA_PATH_MISMATCH' : 'DATA_PATH_CORRUPT', message, {
       cause: error,
     });

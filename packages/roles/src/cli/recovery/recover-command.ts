@@ -1,7 +1,8 @@
-// robust-server recover: most nodes are gone for good, and the others go on without them.
+// `recover`: lets a node continue after most nodes are permanently lost.
 //
-// It looks first, on a copy, and says what will be and what is lost. Who types the numbers of the lost nodes has it
-// done: by the node itself when it runs, which starts anew for it, and here when it does not.
+// The command first does a dry run on a copy, and prints the plan and the data loss. The operator confirms by typing
+// the ids of the lost nodes. A running node then restarts and applies the recovery itself. For a stopped node, this
+// process applies it.
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -41,22 +42,24 @@ export interface RecoverTerminal {
   readonly input: Readable & { readonly isTTY?: boolean };
 }
 
-/** Whether a majority answers is known after so many milliseconds: an election takes one or two seconds. */
+/** How long to wait for a quorum. An election takes one or two seconds. */
 const ANSWER_MS_MAX = 6_000;
-/** A node that runs looks for orders every second; then it closes what it has open, and opens it again. */
+/**
+ * How long to wait for a running node to apply the request. It polls every second, then closes and reopens everything.
+ */
 const TAKEN_MS_MAX = 60_000;
 const LOOK_EVERY_MS = 100;
-/** A copy of a running node may be torn. */
+/** The number of attempts to copy the metadata. A copy from a running node may be inconsistent. */
 const COPIES_MAX = 3;
 
-/** Guide: docs/recovery.md. */
+/** See docs/recovery.md. */
 export async function recoverCluster(
   loaded: LoadedConfig,
   flags: RecoverFlags,
   { print, input }: RecoverTerminal,
 ): Promise<ExitCode> {
   const running = await asRunning(loaded).catch((error: unknown) => {
-    if (error instanceof RuntimeError && error.code === 'NO_ANSWER') return undefined; // it is stopped, and alone
+    if (error instanceof RuntimeError && error.code === 'NO_ANSWER') return undefined; // a stopped single node
     throw error;
   });
   const config = running ?? loaded.config;
@@ -84,7 +87,7 @@ export async function recoverCluster(
   return EXIT_CODES.ok;
 }
 
-/** The result when all other nodes answer, or there are none. */
+/** The result if all peers respond, or there are none. */
 interface NobodyLost {
   readonly nobodyLost: Survey;
 }
@@ -96,8 +99,8 @@ interface Looked {
 }
 
 /**
- * Whether a majority of the configured nodes listens. Otherwise they need not be waited for. The look that follows
- * knows the true members.
+ * Whether the metadata has a quorum. Returns false without waiting if most configured nodes are unreachable. The survey
+ * that follows uses the actual membership.
  */
 async function hasMajority(config: Config): Promise<boolean> {
   const { peers } = config.meta;
@@ -114,8 +117,8 @@ async function hasMajority(config: Config): Promise<boolean> {
 }
 
 /**
- * The metadata is whole, and only journal nodes may be lost. Which, is for a person to say: one that is stopped is not
- * lost.
+ * Surveys a cluster whose metadata has a quorum, so that only journal nodes can be lost. The operator must name them,
+ * because a stopped node is not a lost node.
  */
 async function lookAtLiving(config: Config, wanted: readonly number[] | undefined): Promise<Looked | NobodyLost> {
   return await askMetadata(config, async (meta) => {
@@ -132,7 +135,7 @@ async function lookAtLiving(config: Config, wanted: readonly number[] | undefine
   });
 }
 
-/** Looks at a copy of this node's metadata that goes on alone, because no node can be asked about the others. */
+/** Surveys a standalone copy of this node's metadata, because the cluster has no quorum to serve reads. */
 function lookAtCopy(config: Config, wanted: readonly number[] | undefined): Promise<Looked | NobodyLost> {
   return onCopy(config, async ({ meta: { client }, plan }) =>
     lookAround(config, client, { survey: await surveyOf(config, client, plan), wanted }),
@@ -234,7 +237,7 @@ async function giveUpHere(config: Config, order: RecoveryOrder, print: RecoverTe
   print('done; `status` says when it is ready');
 }
 
-/** False when the node was started at this very moment: then it does it. */
+/** Returns false if the node has just started, in which case the node applies the recovery. */
 async function isDoneHere(config: Config, disk: Disk): Promise<boolean> {
   const { data_path: path, cluster_name: clusterName, node_id: nodeId } = config;
   try {

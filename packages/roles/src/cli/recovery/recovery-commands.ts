@@ -1,4 +1,4 @@
-// The commands for the day a disk or nodes are lost, as they are typed.
+// Defines the disaster recovery commands.
 
 import type { ExitCode } from '@robustmq/node-runtime';
 import { type Command, command } from '../../cli-parser/program.js';

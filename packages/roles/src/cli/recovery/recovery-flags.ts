@@ -1,4 +1,4 @@
-// The flags of the commands for the day a disk or nodes are lost.
+// The flags of the disaster recovery commands.
 
 import { CONFIG_FLAGS } from '../config-flags.js';
 

@@ -1,5 +1,5 @@
-// `brokers remove`: takes a lost node out of the metadata, out of the journal and off the list, in this order. Each
-// step can be repeated: after an error the command goes on where it was.
+// `brokers remove`: removes a lost node from the metadata membership, the journal and the broker list, in that order.
+// Every step is idempotent, so the command can be repeated after an error.
 
 import { forgetJournalNode, listJournalNodes, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import { type MetaClient, removeMember } from '@robustmq/meta-raft/client';
@@ -12,13 +12,13 @@ import { reachable } from '../../rpc-clients/local-address.js';
 import { changeMetadata } from '../ask-metadata.js';
 import { awaitOffline, respondsWith } from './await-offline.js';
 
-/** The command gives up when no further copy was made for this long. */
+/** The command fails if re-replication makes no progress for this long. */
 const STUCK_MS = 120_000;
 const LOOK_EVERY_MS = 2_000;
 
 type Print = (line: string) => unknown;
 
-/** `config` reaches the running cluster. Errors: USAGE, when the node is there; NOT_SAFE; MetaError. */
+/** `config` has the address of the running cluster. Errors: USAGE if the node is online; NOT_SAFE; MetaError. */
 export async function removeNode(config: Config, node: number, print: Print): Promise<ExitCode> {
   await changeMetadata(
     config,
@@ -44,7 +44,7 @@ async function removeFromMetadata({ grpc }: Config, node: number): Promise<'remo
   return removeMember(node, { address, secret: grpc.secret, credentials: tls?.client }, { clock: systemClock });
 }
 
-/** Has the others make the copies that the node had; returns whether the journal knew the node. */
+/** Drains the node and waits until its replicas are re-created elsewhere. Returns whether it was a journal node. */
 async function emptyInJournal(meta: MetaClient, node: number, print: Print): Promise<boolean> {
   if ((await setJournalNodeMode(meta, node, 'drains')) === 'unknown') return false;
   print('where too few nodes are left for all copies, start the node that replaces it meanwhile');

@@ -1,4 +1,4 @@
-// robust-server repair: a node that does not start because something in its data directory is damaged.
+// `repair`: repairs a damaged data directory that prevents a node from starting.
 
 import { createInterface } from 'node:readline/promises';
 import type { Readable } from 'node:stream';
@@ -12,11 +12,11 @@ import type { RepairDirectoryFlags } from './recovery-flags.js';
 export interface RepairTerminal {
   readonly print: (line: string) => unknown;
   readonly input: Readable & { readonly isTTY?: boolean };
-  /** Whether people read what is printed. */
+  /** Whether the output goes to a terminal. */
   readonly isRead: boolean;
 }
 
-/** Guide: docs/disks.md. The exit code is 0 when a start takes the directory. */
+/** The exit code is 0 if the node can start afterwards. See docs/disks.md. */
 export async function repairNode(
   { config }: LoadedConfig,
   { yes = false, json }: RepairDirectoryFlags,

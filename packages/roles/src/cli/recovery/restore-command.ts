@@ -1,4 +1,4 @@
-// robust-server restore: a new cluster from a snapshot of the metadata, and from the journals that are left.
+// `restore`: creates a new cluster from a metadata snapshot and the surviving journal directories.
 
 import { cp, lstat, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ import { openAlone } from '../../recovery/standalone-metadata.js';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RestoreClusterFlags } from './recovery-flags.js';
 
-/** Fills an empty data directory, whatever its node was called before. Guide: docs/recovery.md. */
+/** Restores into an empty data directory, under any node id. See docs/recovery.md. */
 export async function restoreCluster(
   loaded: LoadedConfig,
   { from, journal = [] }: RestoreClusterFlags,
@@ -40,7 +40,7 @@ export async function restoreCluster(
   const meta = data.within('meta');
   try {
     await assertEmpty(disk, meta);
-    await writeOrder(disk, path, 'restoring'); // until all is done the node does not start
+    await writeOrder(disk, path, 'restoring'); // blocks startup until the restore is complete
     const options = { file: from, directory: meta, clusterName, nodeId };
     const state = await restoreSnapshot(options, { disk, prng: createPrng(randomSeed()) });
     await using alone = await openAlone(config, { directory: meta, disk });
@@ -71,7 +71,7 @@ async function restoreMessages(config: Config, restoring: Restoring): Promise<Jo
   try {
     const from: OldDirectories[] = [];
     for (const { directory, wal } of copies) {
-      // The lock of a process that was killed is a socket, which cannot be copied.
+      // A killed process leaves its lock behind as a socket, which cannot be copied.
       await cp(join(directory, 'wal'), wal, {
         recursive: true,
         filter: async (file) => !(await lstat(file)).isSocket(),

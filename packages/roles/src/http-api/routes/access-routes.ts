@@ -1,4 +1,4 @@
-// Routes for users, rules and bans, and for the changes to them.
+// The routes for users, access rules, bans and the audit log.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { AccessStore, BanStore } from '@robustmq/mqtt-broker/access';
@@ -37,15 +37,15 @@ import { plural, rightInWords, rightsInWords } from '../words.js';
 
 const CHANGES_SHOWN = 200;
 
-/** Losses that `POST /rules/try` names, and as many gains. */
+/** The maximum number of lost permissions, and of gained permissions, that `POST /rules/try` lists. */
 const TRIED_MAX = 100;
 
 export interface AccessDeps {
   readonly cluster: Cluster;
   readonly clock: Clock;
-  /** The configuration in force. */
+  /** Returns the current configuration. */
   readonly config: () => Pick<Config, 'mqtt'>;
-  /** Errors: NOT_READY, while the metadata was not heard yet. */
+  /** Errors: NOT_READY until the metadata is available. */
   readonly meta: () => MetaClient;
   readonly changes: () => ChangeLog;
 }
@@ -161,7 +161,7 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
   ];
 }
 
-/** Asks each node for the clients that it has. */
+/** Evaluates the rules on every node against that node's clients. */
 async function tryRules(cluster: Cluster, given: SetRules): Promise<TriedRules> {
   const { answers, missing } = await cluster.ask('try rules', { ...given, limit: TRIED_MAX });
   const named = (change: 'lost' | 'gained') =>
@@ -218,7 +218,7 @@ function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
   ];
 }
 
-/** Turns the refusal of a store into a mistake in the caller's input. */
+/** Converts a store's validation error into WRONG_INPUT. */
 async function asInput(field: string, work: Promise<void>): Promise<void> {
   await work.catch((error: { readonly code?: unknown; readonly message?: unknown }) => {
     if (error.code !== 'INVALID_OPTION') throw error;

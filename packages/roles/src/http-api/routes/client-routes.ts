@@ -25,7 +25,7 @@ import type { Answer, Input } from '../questions.js';
 import { eventOf, stateInWords } from '../words.js';
 
 const EVENTS_OF_CLIENT_MAX = 20;
-/** The expiry interval of a session that never ends, as MQTT has it. */
+/** The MQTT session expiry interval that means "never". */
 const NEVER = 0xffff_ffff;
 
 export interface ClientDeps {
@@ -80,7 +80,7 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
         const { client, missing } = await findClient(cluster, id);
         if (client === undefined) throw noClient(id, missing);
         const isAway = client.state === 'away';
-        if (!isAway) await banShortly(id, meta(), clock); // most clients are back at once otherwise
+        if (!isAway) await banShortly(id, meta(), clock); // otherwise most clients reconnect at once
         await cluster.ask('end client', { id, session });
         const gone = session ? ' Its session is over, and what waited for it is gone.' : '';
         if (isAway) return { say: `${id} was away.${gone}` };
@@ -102,10 +102,7 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
 
 type FoundClient = NonNullable<Answer<'client'>['client']>;
 
-/**
- * Finds a client. Where several nodes have it, the one to which it is connected; it moves from one to another now and
- * then.
- */
+/** Finds a client. A migrating session may be on several nodes; the node with the connection is preferred. */
 export async function findClient(
   cluster: Cluster,
   id: string,
@@ -115,7 +112,7 @@ export async function findClient(
   return { ...(found.find(({ client }) => client.state !== 'away') ?? found[0]), missing };
 }
 
-/** The newest first. `next` is the time before which the older ones lie. `offline` nodes count as missing. */
+/** Returns events, newest first. `next` is the time from which to page backward. `offline` nodes count as missing. */
 export async function findEvents(
   cluster: Cluster,
   query: Input<'events'>,
@@ -131,7 +128,7 @@ export async function findEvents(
   );
   const oldestMs = Math.min(...items.map(({ atMs }) => atMs));
   const begins = answers.flatMap(({ node, sinceMs = 0 }) => (sinceMs > oldestMs ? [{ node, atMs: sinceMs }] : []));
-  // A node of an earlier version does not say how far back its events go.
+  // Nodes of earlier versions do not report how far back their events go.
   const completeSinceMs = Math.max(...answers.map((answer) => answer.completeSinceMs ?? Number.NaN));
   return {
     items,

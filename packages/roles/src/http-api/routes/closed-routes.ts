@@ -1,4 +1,4 @@
-// Health, metrics and the other routes below `/` that a login is needed for, because http.open does not name them.
+// Requires a login for health, metrics and the other top-level routes, unless http.open lists them.
 
 import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -9,7 +9,7 @@ import type { Identity } from '../logins.js';
 
 interface ClosedRoutesDeps {
   readonly config: Pick<Config, 'http'>;
-  /** Lets in the commands of this machine. */
+  /** The admin token, which authenticates local commands. */
   readonly token: string | undefined;
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }

@@ -16,14 +16,14 @@ export interface LoginDeps {
   readonly config: Pick<Config, 'cluster_name' | 'http'>;
   readonly version: string;
   readonly clock: Clock;
-  /** Errors: NOT_READY, while the metadata was not heard yet. */
+  /** Errors: NOT_READY until the metadata is available. */
   readonly logins: () => Logins;
 }
 
-/** Servers of several clusters may run on one machine, and browsers tell cookies apart by the host alone. */
+/** Includes the cluster name, because several clusters may run on one host and cookies are not scoped by port. */
 const cookieName = ({ cluster_name }: LoginDeps['config']): string => `robustmq-${cluster_name}`;
 
-/** A browser does not let plain HTTP replace a secure cookie (RFC 6265bis, 5.7), so that one has a name of its own. */
+/** Browsers do not let plain HTTP replace a secure cookie (RFC 6265bis, 5.7), so the secure cookie has its own name. */
 const SECURE_PREFIX = '__Host-';
 
 const isHttps = ({ socket, headers }: IncomingMessage): boolean =>
@@ -31,11 +31,11 @@ const isHttps = ({ socket, headers }: IncomingMessage): boolean =>
 
 interface OpenLogins {
   readonly routes: readonly ApiRoute[];
-  /** The user who sends the request; undefined when nobody is logged in. Errors: as of a login. */
+  /** Returns the authenticated user, or undefined if the request has no login. Errors: as for a login. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }
 
-/** People log in once and have a cookie, programs send a name and a password with each request (RFC 7617). */
+/** Browsers log in once and get a cookie. Other clients send Basic credentials with each request (RFC 7617). */
 export function openLogins(deps: LoginDeps): OpenLogins {
   const { config, version, clock, logins } = deps;
   const throttle = new LoginThrottle(clock);

@@ -1,4 +1,4 @@
-// Routes by which an operator changes nodes: which of them takes clients, and their settings.
+// The routes that drain a node, list its settings and reload its configuration.
 
 import { givenSettings, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import * as z from 'zod';
@@ -13,7 +13,7 @@ export interface NodeRoutesDeps {
   readonly node: number;
   readonly loaded: LoadedConfig;
   readonly allNodes: () => AllNodes;
-  /** Undefined in the first moments of a start. */
+  /** Returns undefined early in startup. */
   readonly reload: () => Reload | undefined;
 }
 

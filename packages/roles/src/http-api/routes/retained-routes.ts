@@ -1,4 +1,4 @@
-// GET /retained, DELETE /retained. Every broker has all retained messages: the node that is asked answers alone.
+// GET /retained, DELETE /retained. Every broker has all retained messages, so no peer is queried.
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { Done, RemoveRetainedQuery, RetainedList, RetainedQuery } from '../../api-schemas/index.js';
@@ -10,7 +10,7 @@ import { plural } from '../words.js';
 
 const VALUE_BYTES_MAX = 1024;
 
-/** `broker` fails with NOT_READY. */
+/** `broker` may throw NOT_READY. */
 export function retainedRoutes(broker: () => RunningBroker): ApiRoute[] {
   return [
     route({

@@ -18,7 +18,7 @@ import type { Cluster } from '../cluster.js';
 import type { Answer } from '../questions.js';
 import { OUTCOMES, plural, publishedInWords } from '../words.js';
 
-/** Named in the answer of a publish; all are counted. */
+/** The number of receivers listed in a publish response. All receivers are counted. */
 const RECEIVERS_MAX = 100;
 
 export interface TopicDeps {
@@ -107,7 +107,7 @@ export async function topicNow(cluster: Cluster, name: string): Promise<Topic> {
 
 type Row = Answer<'topics'>['rows'][number];
 
-/** Rows of several nodes, one for each name: rates are added, and the newest value counts. */
+/** Merges the rows of several nodes by path, summing the rates and keeping the newest value. */
 export function mergeRows(rows: readonly Row[]): Row[] {
   const byPath = new Map<string, Row[]>();
   for (const row of rows) {
@@ -129,14 +129,14 @@ export function mergeRows(rows: readonly Row[]): Row[] {
 }
 
 /**
- * How many different topics the nodes know together: their samples tell at how many nodes a topic is known on average.
- * Without samples, as from nodes of earlier versions, all are taken to know what one knows.
+ * Estimates the number of distinct topics across nodes. The hash samples show on how many nodes a topic occurs on
+ * average. Without samples, as from earlier versions, the largest count is used.
  */
 function knownTogether(nodes: readonly { readonly count: number; readonly sample?: readonly number[] | undefined }[]) {
   const all = nodes.reduce((sum, { count }) => sum + count, 0);
   const most = Math.max(0, ...nodes.map(({ count }) => count));
   if (nodes.some(({ count, sample }) => count > 0 && !sample?.length)) return most;
-  // up to the smallest of these hashes each sample has all topics of its node
+  // Up to the smallest of these hashes, each sample contains all topics of its node.
   const ends = nodes.map(({ count, sample = [] }) => (sample.length < count ? sample.at(-1) : undefined));
   const end = Math.min(...ends.map((hash) => hash ?? Number.POSITIVE_INFINITY));
   const seen = nodes.flatMap(({ sample = [] }) => sample.filter((hash) => hash <= end));
@@ -156,7 +156,7 @@ export function seenOf(answers: readonly Answer<'topics'>[]): Topics['seen'] {
   };
 }
 
-/** The role view sees no payloads. */
+/** Omits payloads for the view role. */
 export function rowFor(role: Role, { retained: _, sample: _sample, value, ...row }: Row): TopicRow {
   return role === 'view' || value === undefined ? row : { ...row, value };
 }

@@ -1,4 +1,4 @@
-// GET, POST and DELETE of /traces, GET /trace: a trace goes on at all nodes, because a client may come to any of them.
+// GET, POST and DELETE /traces, and GET /trace. A trace runs on all nodes, because a client may connect to any of them.
 
 import { randomBytes } from 'node:crypto';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -9,7 +9,7 @@ import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
 import type { Cluster } from '../cluster.js';
 
-/** Entries of each node in one answer. */
+/** The maximum entries per node in one response. */
 const ENTRIES_MAX = 1_000;
 
 export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
@@ -60,7 +60,7 @@ export function traceRoutes(cluster: Cluster, clock: Clock): ApiRoute[] {
   ];
 }
 
-/** Reads the entries behind those that were read; `places` has the number of the last one, by node, and moves on. */
+/** Reads new entries. `places` has the number of the last entry read from each node, and is advanced. */
 export async function readTrace(
   cluster: Cluster,
   id: string,
