@@ -431,6 +431,7 @@ describe('mistakes', () => {
     expect(() => load({ set: ['grpc.bind=localhost:1228'] })).not.toThrow();
   });
 
+  // [attack 53]
   it('never show a secret', () => {
     const error = refusal({ set: ['grpc.secret=hunter2'] });
     expect(error.message).toContain('must have at least 16 characters');
@@ -438,6 +439,7 @@ describe('mistakes', () => {
     expect(printConfig(load({ set: [`grpc.secret=${SECRET}`] }))).not.toContain(SECRET);
   });
 
+  // [attack 53]
   it('never show a password hash, and reject invalid hashes', () => {
     const hash = 'scrypt$16384$8$1$c2FsdA$a2V5';
     const loaded = load({ file: toml(`[mqtt.auth]\nanonymous = "nowhere"\nusers = { "Ann.Lee" = "${hash}" }\n`) });
