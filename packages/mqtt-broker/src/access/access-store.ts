@@ -1,7 +1,7 @@
-// Users and access rules in the metadata: they are alike on every node, and change while the cluster runs.
+// Stores users and access rules in the metadata, so that all nodes share them and they can change at run time.
 //
 //   mqtt/<tenant>/users/<name>   →   user-record.ts
-//   mqtt/<tenant>/acl/<name>     →   {"rules": ["allow all …", …]}      in the order of names, behind the configuration's
+//   mqtt/<tenant>/acl/<name>     →   {"rules": ["allow all …", …]}      evaluated by name, after the configured rules
 
 import { DEFAULT_REQUEST_LIMITS, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -22,38 +22,38 @@ import type { UserRole } from './user-role.js';
 
 export const usersPrefix = (tenant: string): string => `mqtt/${tenant}/users/`;
 const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
-/** As long as a user name of MQTT may be, and still a key of the meta service. */
+/** Limits a name so that it fits in a metadata key. */
 const NAME_BYTES_MAX = 1024;
-/** People and programs that use the dashboard. */
+/** Cache size for the verified passwords of dashboard and HTTP API users. */
 const PROVEN_MAX = 1000;
-/** Logins over HTTP. Each holds a connection, and must leave some of the 64 to health probes. */
+/** Queue for HTTP logins. Each login occupies one of the 64 connections, and health probes need some of them. */
 const httpLogins = new HashQueue(32);
 assert(2 * NAME_BYTES_MAX < DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key has room for a name and its prefix');
 
 export interface SetUserOptions {
-  /** Default: kept. */
+  /** Whether to store a SCRAM-SHA-256 verifier. Default: `kept`. */
   readonly scram?: 'kept' | 'none';
-  /** The role of the user in the dashboard. Default: as before; for a new user none. */
+  /** The user's dashboard role. Default: unchanged, or `none` for a new user. */
   readonly role?: UserRole | 'none';
 }
 
 export interface RemoveUserOptions {
-  /** Default: close. */
+  /** Whether to close the user's open connections. Default: `close`. */
   readonly connections?: 'close' | 'keep';
 }
 
 export interface User {
   readonly name: string;
   /**
-   * The stored verifier for SCRAM-SHA-256. `not yet`: the password is older than that, and the next login with it
-   * brings the verifier.
+   * Whether a SCRAM-SHA-256 verifier is stored. `not yet`: the password predates SCRAM support, and the next password
+   * login creates the verifier.
    */
   readonly scram: 'kept' | 'none' | 'not yet';
-  /** The role of the user in the dashboard. */
+  /** The user's dashboard role. */
   readonly role?: UserRole;
 }
 
-/** Adds, removes and lists users and rules, from any process that reaches the meta service. */
+/** Adds, removes and lists users and rules. Usable from any process that can reach the metadata service. */
 export class AccessStore {
   readonly #meta: MetaClient;
   readonly #tenant: string;
@@ -65,8 +65,8 @@ export class AccessStore {
   }
 
   /**
-   * Adds a user, or gives one another password. With `scram: 'none'` the user cannot log in by SCRAM-SHA-256, and a
-   * thief of the metadata has only the slower hash to try passwords on. Errors: INVALID_OPTION; MetaError.
+   * Adds a user or changes a user's password. With `scram: 'none'` the user cannot authenticate with SCRAM-SHA-256, and
+   * an attacker who steals the metadata can brute-force only the slower hash. Errors: INVALID_OPTION; MetaError.
    */
   async setUser(name: string, password: string, { scram = 'kept', role }: SetUserOptions = {}): Promise<void> {
     checkName(name);
@@ -76,25 +76,25 @@ export class AccessStore {
     await this.#meta.put(usersPrefix(this.#tenant) + name, record);
   }
 
-  /** Returns whether there is such a user. Errors: MetaError. */
+  /** Sets the user's dashboard role. Returns false if the user does not exist. Errors: MetaError. */
   async setRole(name: string, role: UserRole | 'none'): Promise<boolean> {
     const key = usersPrefix(this.#tenant) + name;
     const found = await this.#meta.get(key);
     if (found === undefined) return false;
     const value = withRole(found.value, role === 'none' ? undefined : role);
     const { succeeded } = await this.#meta.transact({ when: [unchanged(key, found)], then: [{ put: { key, value } }] });
-    return succeeded || this.setRole(name, role); // somebody has changed the user meanwhile
+    return succeeded || this.setRole(name, role); // retry after a concurrent update
   }
 
-  /** The present role of the user in the dashboard. Undefined for none, and for a name that no user has. */
+  /** Returns the user's dashboard role, or undefined if the user has no role or does not exist. */
   async roleOf(name: string): Promise<UserRole | undefined> {
     return (await this.#user(name))?.role;
   }
 
   /**
-   * Checks a password. This takes 50 ms and more, also for a name that no user has, so that names cannot be found out
-   * by timing. Only a password that was right before is recognized at once: programs send theirs with each request.
-   * Errors: QUOTA_EXCEEDED when too many checks are queued; MetaError.
+   * Verifies a password. This takes at least 50 ms, even for an unknown user, so that timing does not reveal user
+   * names. Previously verified passwords are accepted immediately, because API clients send their password with every
+   * request. Errors: QUOTA_EXCEEDED when too many checks are queued; MetaError.
    */
   async isPassword(name: string, password: string): Promise<boolean> {
     const hash = (await this.#user(name))?.hash;
@@ -106,7 +106,7 @@ export class AccessStore {
     return true;
   }
 
-  /** Every broker closes the user's connections, unless `connections` is 'keep'. Errors: MetaError. */
+  /** Removes a user. Every broker closes the user's connections, unless `connections` is 'keep'. Errors: MetaError. */
   async removeUser(name: string, { connections }: RemoveUserOptions = {}): Promise<'removed' | 'unknown'> {
     const key = usersPrefix(this.#tenant) + name;
     if (connections === 'keep') {
@@ -125,8 +125,8 @@ export class AccessStore {
   }
 
   /**
-   * An ambiguous rule is refused unless it is already stored, so that it does not block changes to the other rules of
-   * its set. Errors: INVALID_OPTION, for an invalid name or rule; MetaError.
+   * Validates a rule set. An ambiguous rule is rejected unless it is already stored, so that it does not block changes
+   * to the rest of its set. Errors: INVALID_OPTION, for an invalid name or rule; MetaError.
    */
   async checkRules(name: string, rules: readonly string[]): Promise<void> {
     checkName(name);
@@ -137,8 +137,9 @@ export class AccessStore {
   }
 
   /**
-   * Returns a sentence for each stored rule that is ambiguous or never applies. `configured` are the rules that come
-   * first. With `change`, only those that would involve its rules if they replaced the set of that name.
+   * Returns a warning for each stored rule that is ambiguous or never applies. The `configured` rules are evaluated
+   * first. With `change`, assumes that it replaces the set of that name and returns only the warnings that involve its
+   * rules.
    */
   async ruleWarnings(
     configured: readonly string[],
@@ -150,7 +151,7 @@ export class AccessStore {
     return ruleWarnings([...configured.flatMap(readableRule), ...stored], change ? byName.get(change.name) : stored);
   }
 
-  /** Replaces the rules under a name. Errors: as checkRules(); MetaError. */
+  /** Replaces the named rule set. Errors: as checkRules(); MetaError. */
   async setRules(name: string, rules: readonly string[]): Promise<void> {
     await this.checkRules(name, rules);
     await this.#meta.put(aclPrefix(this.#tenant) + name, Buffer.from(JSON.stringify({ rules })));
@@ -160,7 +161,7 @@ export class AccessStore {
     return this.#remove(aclPrefix(this.#tenant) + name);
   }
 
-  /** All rules as they were written, by name. */
+  /** Returns all rule sets as unparsed text, sorted by name. */
   async rules(): Promise<readonly { readonly name: string; readonly rules: readonly string[] }[]> {
     const { entries } = await entriesBelow(this.#meta, aclPrefix(this.#tenant));
     return Array.from(entries, ([name, value]) => ({ name, rules: rulesIn(value) ?? [] }));
@@ -185,16 +186,16 @@ export interface WatchDeps {
   readonly onProgress?: ((text: string) => void) | undefined;
 }
 
-/** Rules by the name under which they are kept. */
+/** Rule sets by name. */
 export type RuleSets = ReadonlyMap<string, readonly AclRule[]>;
 
-/** The order in which the rules are asked. */
+/** Returns all rules in evaluation order. */
 export const inOrderOfNames = (sets: RuleSets): readonly AclRule[] =>
   [...sets].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(([, rules]) => rules);
 
 /**
- * Calls `onRules` with the rules in the metadata, now and after every change. Many new rules are read in portions, so
- * that clients do not wait.
+ * Calls `onRules` with the stored rules, once initially and after every change. Large rule sets are parsed in batches,
+ * so that they do not block clients.
  */
 export async function watchRules(
   { tenant, ...deps }: WatchDeps,
@@ -210,7 +211,7 @@ export async function watchRules(
   };
   let inForce = Promise.resolve();
   const onChange = (changes: Changes): void => {
-    inForce = inForce.then(() => read(changes)); // one after the other
+    inForce = inForce.then(() => read(changes)); // serializes the changes
   };
   const watched = await WatchedPrefix.open(aclPrefix(tenant), { ...deps, onChange });
   await inForce;
@@ -219,7 +220,7 @@ export async function watchRules(
 
 interface ReadDeps extends Pick<WatchDeps, 'clock' | 'logger'> {
   readonly name: string;
-  /** The rules under this name until now: a line that stays is not read again. */
+  /** The previous rules of this set. Unchanged lines are not parsed again. */
   readonly before: readonly AclRule[];
 }
 
@@ -236,11 +237,11 @@ async function readRules(value: Buffer, { name, before, clock, logger }: ReadDep
       { name, error: errorMessage(error) },
       'access rules in the metadata cannot be read: they deny everything',
     );
-    return [DENY_ALL]; // a slip of the pen opens nothing
+    return [DENY_ALL]; // fail closed
   }
 }
 
-/** A rule that cannot be read is reported by the broker that loads it. */
+/** Skips an invalid rule, because the broker that loads the rule reports it. */
 function readableRule(line: string): readonly AclRule[] {
   try {
     return [parseStoredRule(line)];

@@ -1,4 +1,4 @@
-// Puts authentication, authorization and bans together from the options.
+// Builds the authenticators and the authorizer from the options.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -33,9 +33,9 @@ export interface AccessDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: MetricsRegistry;
-  /** Time limit for an answer whether a client may do something, in milliseconds. */
+  /** Timeout for an authorization decision, in milliseconds. */
   readonly permissionTimeoutMs: number;
-  /** Time limit from CONNECT to its answer, in milliseconds. */
+  /** Timeout from CONNECT to CONNACK, in milliseconds. */
   readonly admissionTimeoutMs: number;
 }
 
@@ -44,29 +44,29 @@ export interface Access {
   readonly enhanced: readonly EnhancedAuthenticator[];
   readonly removedUsers?: RemovedUsers;
   readonly acl: Acl;
-  /** The rules, and then the service over HTTP where there is one. */
+  /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
   /**
-   * Reads the password file now, and puts these rules in the place of those of the options. Errors: INVALID_OPTION;
-   * nothing has changed then.
+   * Replaces the configured rules and rereads the password file. Errors: INVALID_OPTION, in which case nothing has
+   * changed.
    */
   reload(rules: readonly string[]): Promise<void>;
   /**
-   * The rules that would be in force if these took the place of those of that name; without one none is left under it.
-   * `changed` are those that come or go. Errors: INVALID_OPTION.
+   * Returns the ACL that would result from replacing the named rule set with `rules`, which may be empty. `changed`
+   * lists the added and removed rules. Errors: INVALID_OPTION.
    */
   rulesWith(name: string, rules: readonly string[]): { readonly acl: Acl; readonly changed: readonly AclRule[] };
-  /** A sentence for each rule in force that is ambiguous or never applies. */
+  /** Returns a warning for each active rule that is ambiguous or never applies. */
   warnings(): readonly string[];
-  /** Calls back after every change of the rules. */
+  /** Registers a listener that is called after every rule change. */
   onRules(listener: () => void): void;
   close(): void;
 }
 
-/** Covers the pass over all connections after a removal. */
+/** Allows time for the scan of all connections that follows a user's removal. */
 const REMOVAL_MARGIN_MS = 60_000;
 
-/** Earlier versions took more than counts, so it is no error. */
+/** Caps `timeoutMs` at `atMostMs`. A larger value is only a warning, because earlier versions accepted it. */
 function withinTime<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   http: Http,
   { setting, atMostMs, logger }: { readonly setting: string; readonly atMostMs: number; readonly logger: Logger },
@@ -80,7 +80,7 @@ function withinTime<Http extends Pick<HttpAuthOptions, 'timeoutMs'>>(
   return { ...http, timeoutMs: atMostMs };
 }
 
-/** Errors: INVALID_OPTION, with what is wrong; MetaError. */
+/** Errors: INVALID_OPTION; MetaError. */
 export async function openAccess(options: AuthOptions, deps: AccessDeps): Promise<Access> {
   const { order, acl: aclOptions = {} } = options;
   const { rules = [], http } = aclOptions;
@@ -149,7 +149,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   }
 }
 
-/** Warns of users whose passwords are never checked. Earlier versions said nothing of them, so they are no error. */
+/** Warns about users whose passwords are never checked. This is not an error, because earlier versions accepted it. */
 export function warnOfUnaskedUsers({ order, users = {}, passwordFile }: AuthOptions, logger: Logger): void {
   const hasUsers = Object.keys(users).length > 0 || passwordFile !== undefined;
   if (hasUsers && order !== undefined && !order.includes('password'))
@@ -159,7 +159,10 @@ export function warnOfUnaskedUsers({ order, users = {}, passwordFile }: AuthOpti
     );
 }
 
-/** Methods that are configured, in the order of the options. One that is left out there would be a door left shut. */
+/**
+ * Returns the configured methods in the given order. Throws if `order` omits a configured method other than `password`,
+ * because that method would never be used.
+ */
 export function orderOf(order: readonly AuthMethod[] = AUTH_METHODS, options: AuthOptions = {}): readonly AuthMethod[] {
   const configured: Readonly<Record<AuthMethod, boolean>> = {
     certificate: options.certificate !== undefined || options.psk !== undefined,
@@ -180,7 +183,7 @@ interface Opening {
   readonly deps: AccessDeps;
   readonly closers: { close(): void }[];
   readonly files: PasswordFile[];
-  /** Authenticators by the method of the client, which are opened beside the others. */
+  /** Collects the MQTT 5 enhanced authenticators, which are created together with the ordinary ones. */
   readonly enhanced: EnhancedAuthenticator[];
   readonly removedUsers: RemovedUsers;
 }
@@ -203,7 +206,7 @@ async function open(method: AuthMethod, opening: Opening): Promise<Authenticator
   }
   const kept = await KeptUsers.open(deps);
   closers.push(kept);
-  // The configuration and the password file decide about their users, and the metadata do not.
+  // Users in the configuration or the password file take precedence over users in the metadata.
   const isElsewhere = (username: string): boolean => sources.some((source) => source.hashOf(username) !== undefined);
   for (const source of [...files, kept])
     source.onRemoved = (usernames) =>

@@ -1,4 +1,4 @@
-// One access rule as people write it:
+// Parses the text form of an access rule:
 //
 //   <allow|deny> <publish|subscribe|all> [user=NAME] [client=ID] <topic filter>
 //
@@ -7,12 +7,12 @@
 //
 //   deny  all user="living room" secret/#
 //
-// A name or a filter with a space is quoted, with double or single quotes. ${clientid} and ${username} stand for what
-// the client is.
+// A name or filter that contains a space must be in double or single quotes. ${clientid} and ${username} are replaced
+// with the client's id and user name.
 //
-// A rule that is written differently from what was meant would open or close something else, so a new rule that looks
-// like a mistake is refused. One that is already configured or stored stays in force, with a warning. Every rule that
-// is accepted here means the same to earlier versions, which read the same metadata during a rolling upgrade.
+// A mistyped rule would allow or deny the wrong topics, so a new rule that looks like a mistake is rejected. If such a
+// rule is already configured or stored, it stays in effect with a warning. Every rule accepted here has the same
+// meaning in earlier versions, which read the same metadata during a rolling upgrade.
 
 import { assert } from '@robustmq/stdx/assert';
 import { oddCharacterIn } from '@robustmq/stdx/odd-characters';
@@ -25,47 +25,44 @@ export interface AclRule {
   readonly line: string;
   readonly permission: 'allow' | 'deny';
   readonly action: 'publish' | 'subscribe' | 'all';
-  /** Undefined: the rule is for all clients, also for those without a name. */
+  /** Undefined if the rule applies to all clients, including anonymous ones. */
   readonly username: string | undefined;
   readonly clientId: string | undefined;
-  /** The filter as it was written, with placeholders. */
+  /** The filter as written, including placeholders. */
   readonly topicFilter: string;
-  /** The filter for each client: a text where all clients have the same one. */
+  /** A string if the filter has no placeholders, otherwise a per-client template. */
   readonly filter: string | OwnFilter;
-  /** Why the rule may not mean what its author intended, as a sentence. */
+  /** A warning that explains why the rule may not mean what its author intended. */
   readonly warning: string | undefined;
 }
 
 interface OwnFilter {
-  /** Undefined where the rule is not for this client. */
+  /** Returns the filter for a client, or undefined if the rule does not apply to that client. */
   for(names: PlainNames): string | undefined;
-  /**
-   * The filter with `+` in the place of every level with a placeholder. A topic that it does not match is matched for
-   * no client.
-   */
+  /** The filter with `+` in every level that has a placeholder. It covers the filters of all clients. */
   readonly widest: string;
 }
 
 const TOPIC_LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
-/** Parses a new rule, and refuses an ambiguous one. Errors: INVALID_OPTION, with the line and what is wrong with it. */
+/** Parses a new rule and rejects it if it is ambiguous. Errors: INVALID_OPTION, with the line and the reason. */
 export function parseAclRule(line: string): AclRule {
   const { rule, ambiguity } = parse(line);
   if (ambiguity !== undefined) throw wrong(line, ambiguity);
   return rule;
 }
 
-/** Parses a rule of the configuration. Refuses only what no release has started with. Errors: INVALID_OPTION. */
+/** Parses a configured rule. Rejects only rules that every release has rejected at startup. Errors: INVALID_OPTION. */
 export function parseConfiguredRule(line: string): AclRule {
   const { rule, ambiguity, slip } = parse(line);
   if (slip !== undefined) throw wrong(line, ambiguity ?? slip);
   return rule;
 }
 
-/** Parses a rule of the metadata, however ambiguous it is. Errors: INVALID_OPTION. */
+/** Parses a rule from the metadata, even an ambiguous one. Errors: INVALID_OPTION. */
 export const parseStoredRule = (line: string): AclRule => parse(line).rule;
 
-/** Writes the rule that allows one client one topic. */
+/** Returns the text of a rule that gives one client access to one topic. */
 export function allowRuleFor(clientId: string, action: AclRule['action'], topic: string): string {
   const quote = clientId.includes('"') ? "'" : '"';
   const client = /^[\w.:@/-]+(?<!:)$/.test(clientId) ? clientId : quote + clientId + quote;
@@ -81,7 +78,7 @@ function parse(line: string) {
   return { rule, ambiguity, slip };
 }
 
-/** The parts of a line, in their quotes. */
+/** The fields of a rule, with their quotes still in place. */
 interface WrittenRule {
   readonly permission: string;
   readonly action: string;
@@ -118,7 +115,7 @@ function unquoted(text: string): string {
   return double ?? single ?? text;
 }
 
-/** Mistakes in the place of one name, with the right way to write them. */
+/** Patterns that are mistakenly used instead of a single name, each with advice. */
 const MORE_THAN_A_NAME: readonly (readonly [RegExp, string])[] = [
   [/[*?]/, 'names have no wildcards: write a rule for each name'],
   [/,/, 'a rule is for one name: write a rule for each name'],
@@ -128,7 +125,7 @@ const MORE_THAN_A_NAME: readonly (readonly [RegExp, string])[] = [
 /** Punctuation, a negation, or a placeholder such as `<name>` or `$username`. */
 const STRAY_SIGN = /["'`;:]$|^[`=!]|^[<[{]+[a-z_]+[>\]}]+$|^\$(?:client|user)/i;
 
-/** Why an unquoted name may be a mistake. */
+/** Returns why an unquoted name may be a mistake, or undefined. */
 function signInName(key: 'user' | 'client', name: string | undefined): string | undefined {
   if (name === undefined || QUOTED.test(name)) return undefined;
   const sign = oddCharacterIn(name) ?? (STRAY_SIGN.test(name) ? 'a stray sign at its start or end' : undefined);
@@ -138,7 +135,7 @@ function signInName(key: 'user' | 'client', name: string | undefined): string | 
   return more && `${more[1]}, or ${exactly}`;
 }
 
-/** Finds the mistakes that are refused in the configuration as well. */
+/** Finds the mistakes that are rejected even in configured rules. */
 function slipIn({ permission, user, client, filter }: WrittenRule): string | undefined {
   const name = client ?? user;
   const key = client === undefined ? 'user' : 'client';
@@ -160,7 +157,7 @@ function slipIn({ permission, user, client, filter }: WrittenRule): string | und
   if (/(?:^|\/)%[cu](?:\/|$)/.test(filter)) return `%c and %u of Mosquitto are written \${clientid} and \${username}`;
   if (/(?:^|\/)\*+(?:\/|$)/.test(filter))
     return `* is no wildcard: + stands for one level, and # for all below. In quotes * stands for itself`;
-  // `allow publish $delayed/#` opens nothing and closes nothing, and stands in configurations
+  // `allow publish $delayed/#` has no effect, but is accepted because existing configurations contain it.
   const [prefix] = /^\$(?:delayed|queue)\//.exec(filter) ?? [];
   if (prefix !== undefined && permission === 'deny')
     return `rules judge the topic that stands behind ${prefix}…: leave ${prefix} out`;
@@ -195,7 +192,7 @@ type Part =
   | { readonly text: string; readonly placeholder?: never }
   | { readonly text?: never; readonly placeholder: string };
 
-/** A filter, cut at its placeholders. */
+/** Splits a filter at its placeholders. */
 function partsOf(filter: string): readonly Part[] {
   const parts: Part[] = [];
   let at = 0;
@@ -210,7 +207,7 @@ function partsOf(filter: string): readonly Part[] {
   return parts;
 }
 
-/** The names of a client for placeholders; undefined for a name that fits no level. */
+/** A client's placeholder values. A value is undefined if the name cannot be used in a topic level. */
 export interface PlainNames {
   readonly clientid: string | undefined;
   readonly username: string | undefined;
@@ -221,9 +218,9 @@ export function plainNamesOf(client: { readonly clientId: string; readonly usern
 }
 
 /**
- * The filter of a rule for each client. A name that a client gives itself must not become more than one part of one
- * level. A name that is missing, or empty, or holds `/`, `+` or `#`, or begins with `$`, fits no allow rule, and any
- * level in a deny rule.
+ * Builds the per-client filter of a rule. Clients choose their own names, so a name must never expand beyond one level.
+ * A name is unusable if it is missing or empty, contains `/`, `+` or `#`, or starts with `$`. An unusable name matches
+ * nothing in an allow rule and any level in a deny rule.
  */
 function ownFilter(topicFilter: string, permission: AclRule['permission']): OwnFilter {
   const levels = topicFilter.split('/').map((level) => {

@@ -1,15 +1,14 @@
-// Decides by rules who may publish and subscribe where.
+// Authorizes publishes and subscriptions against an ordered list of access rules.
 //
-//   - The first rule that concerns a request decides; where none does, the default.
-//   - All of a subscription is allowed by a rule whose filter covers it, unless one before overlaps any of it and denies.
-//     Where only a part is allowed, the subscription is granted, and each message is asked for by its topic: whoever
-//     may read `plant/#` gets that of `#`. Of a shared subscription all has to be allowed: what one member may not read
-//     would wait for another one that may.
-//   - Wildcards at the first level do not match topics that begin with `$` [MQTT-4.7.2-1], so `allow all #` does not
-//     open them; but `deny all #` closes them, all but `$SYS`.
-//   - A rule that cannot be read denies everything in its place, so that a slip of the pen opens nothing.
-//   - A change of rules is in force for the next question. What a client was answered before is kept with the
-//     generation of the rules, and dropped with it.
+//   - The first matching rule decides. If no rule matches, the default applies.
+//   - An allow rule that covers a subscription allows all of it, unless an earlier deny rule overlaps it. If only a
+//     part is allowed, the subscription is granted and each message is checked by topic: a client that may read
+//     `plant/#` and subscribes to `#` receives `plant/#`. A shared subscription must be allowed in full, because a
+//     message that one member may not read would have to wait for another member.
+//   - First-level wildcards do not match topics that start with `$` [MQTT-4.7.2-1], so `allow all #` does not allow
+//     them. However, `deny all #` denies them, except for `$SYS`.
+//   - An unparsable rule acts as `deny all #` at its position, so that a typo never grants access.
+//   - A rule change applies from the next check. Cached verdicts are valid for one generation of the rules.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionRequest } from '../protocol/packets.js';
@@ -21,25 +20,25 @@ import { whyNoLevel } from './client-placeholder.js';
 import { OrderedRules } from './ordered-rules.js';
 import { isOwnState, isReserved } from './reserved-topics.js';
 
-/** Answers kept of one client. A publisher has few topics; one that has more is asked again. */
+/** Maximum cached verdicts per client. Most publishers use few topics; the others cause cache misses. */
 const ANSWERS_MAX = 64;
-/** A longer topic name is asked for again: the answers of a client take a few kilobytes. */
+/** Verdicts for longer topic names are not cached, to limit the memory used per client. */
 const KEPT_NAME_CHARACTERS_MAX = 1024;
 
-/** A rule for one client: its verdict, and the topics that it is about. */
+/** A rule resolved for one client: its verdict and its topic filter. */
 type ClientRule = readonly [Verdict, topicFilter: string];
 
 type Action = 'publish' | 'subscribe';
 
-/** Answers that were given to one client, kept for its next questions. */
+/** The verdict cache of one client. */
 interface KeptAnswers {
-  /** The generation of the rules that gave these answers. */
+  /** The rule generation for which the cache is valid. */
   generation: number;
   readonly username: string | undefined;
   readonly names: PlainNames;
-  /** Verdicts for topic names. */
+  /** Publish verdicts by topic name. */
   readonly answers: Map<string, Verdict>;
-  /** Whether a subscription was granted of which it may read only a part. */
+  /** Whether the client has a subscription that is only partly readable. */
   readsPart: boolean;
 }
 
@@ -53,7 +52,7 @@ export class Acl implements Authorizer {
   #generation = 0;
   readonly #byClient = new WeakMap<ClientIdentity, KeptAnswers>();
 
-  /** `first` are the rules of the configuration: they come before those that set() brings. */
+  /** `first` holds the configured rules, which are evaluated before the rules passed to set(). */
   constructor(
     first: readonly AclRule[],
     { default: byDefault = 'deny-with-rules', subscriptions = 'part' }: Pick<AclOptions, 'default' | 'subscriptions'>,
@@ -65,26 +64,26 @@ export class Acl implements Authorizer {
     this.#grants = subscriptions;
   }
 
-  /** Rules of this configuration with others behind it, for people who ask what would change. */
+  /** Returns a copy with the same configured rules and different stored rules, to preview a change. */
   with(rules: readonly AclRule[]): Acl {
     const other = new Acl(this.#first, { default: this.#default, subscriptions: this.#grants });
     other.set(rules);
     return other;
   }
 
-  /** Replaces the rules behind those of the configuration. */
+  /** Replaces the stored rules, which follow the configured rules. */
   set(rules: readonly AclRule[]): void {
     this.#others = rules;
     this.#order();
   }
 
-  /** Replaces the rules of the configuration. */
+  /** Replaces the configured rules. */
   setFirst(first: readonly AclRule[]): void {
     this.#first = first;
     this.#order();
   }
 
-  /** All rules, in their order. */
+  /** All rules in evaluation order. */
   get rules(): readonly AclRule[] {
     return [...this.#first, ...this.#others];
   }
@@ -109,7 +108,7 @@ export class Acl implements Authorizer {
     return verdict;
   }
 
-  /** `request` says whether the filter is shared. Without one the answer is about all of the filter. */
+  /** `request` shows whether the subscription is shared. Without `request`, the entire filter must be readable. */
   maySubscribe(
     client: ClientIdentity,
     topicFilter: string,
@@ -122,17 +121,17 @@ export class Acl implements Authorizer {
     return 'allow';
   }
 
-  /** Topics to which the client has published, or wanted to, since the rules changed last: 64 at most. */
+  /** Returns up to 64 topics to which the client has tried to publish since the last rule change. */
   publishedBy(client: ClientIdentity): Iterable<string> {
     return this.#byClient.get(client)?.answers.keys() ?? [];
   }
 
-  /** Whether its messages are to be asked for, because it may read only a part of what it subscribes to. */
+  /** Returns whether the client has a partly readable subscription, so that each message must be checked. */
   readsPart(client: ClientIdentity): boolean {
     return this.#byClient.get(client)?.readsPart === true;
   }
 
-  /** Whether the client may read a message. */
+  /** Decides whether the client may receive a message on this topic. */
   mayRead(client: ClientIdentity, topicName: string): Verdict {
     return this.#mayReadAll(client, topicName);
   }
@@ -146,7 +145,7 @@ export class Acl implements Authorizer {
     return (decided?.[0] ?? this.#byDefault) === 'allow';
   }
 
-  /** The reason of a denial by the rules, for people; undefined when the rules allow the request. */
+  /** Returns a human-readable reason for a denial, or undefined if the rules allow the request. */
   whyDenied(client: ClientIdentity, action: 'publish' | 'subscribe', topic: string): string | undefined {
     const verdict = action === 'publish' ? this.mayPublish(client, topic) : this.#mayReadAll(client, topic);
     if (verdict === 'allow') return undefined;
@@ -157,7 +156,7 @@ export class Acl implements Authorizer {
     return name === undefined ? cause : `${cause}: ${name}`;
   }
 
-  /** Explains a denial that is due to a name of the client that a placeholder cannot stand for. */
+  /** Explains a denial that is caused by a client id or user name that cannot fill a placeholder. */
   #unusableName(client: ClientIdentity, action: Action, topic: string, decided?: ClientRule): string | undefined {
     const { names } = this.#keptOf(client);
     const literal = { clientid: client.clientId, username: client.username };
@@ -180,7 +179,7 @@ export class Acl implements Authorizer {
     return undefined;
   }
 
-  /** The first rule that concerns the request decides. */
+  /** Returns the first rule that applies to the request. */
   #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): ClientRule | undefined {
     const { names } = this.#keptOf(client);
     return this.#rules[action].firstOf(topic, client, ({ permission, username, filter }) => {
@@ -206,7 +205,7 @@ export class Acl implements Authorizer {
     }
     if (kept.generation !== generation) {
       kept.generation = generation;
-      kept.readsPart = false; // all of its subscriptions are asked for again
+      kept.readsPart = false; // all of its subscriptions are rechecked
       if (kept.answers.size > 0) kept.answers.clear();
     }
     return kept;
@@ -218,20 +217,20 @@ const byAction = (rules: readonly AclRule[]) => ({
   subscribe: new OrderedRules(rules.filter(({ action }) => action !== 'publish')),
 });
 
-/** Whether a rule with this filter and verdict concerns a topic name, or a topic filter. */
+/** Tests whether a rule with this filter and verdict applies to a topic name or topic filter. */
 type Concerns = (filter: string, verdict: Verdict, topic: string) => boolean;
 
-/** Whether a rule concerns a publication. */
+/** Whether a rule applies to a publish. */
 const concernsName: Concerns = (filter, verdict, topicName) =>
   covers(filter, topicName) || (verdict === 'deny' && closesHidden(filter, topicName));
 
-/** Whether a rule concerns all of a subscription: a rule that denies does where it overlaps any of it. */
+/** Whether a rule applies to a subscription as a whole. A deny rule applies if it overlaps any part. */
 const concernsFilter: Concerns = (filter, verdict, topicFilter) =>
   verdict === 'allow'
     ? covers(filter, topicFilter)
     : overlaps(filter, topicFilter) || closesHidden(filter, topicFilter);
 
-/** Whether a rule concerns any part of a subscription: a rule that denies does where it leaves nothing. */
+/** Whether a rule applies to any part of a subscription. A deny rule applies only if it leaves nothing readable. */
 const concernsPart: Concerns = (filter, verdict, topicFilter) =>
   verdict === 'allow'
     ? overlaps(filter, topicFilter)
@@ -239,7 +238,7 @@ const concernsPart: Concerns = (filter, verdict, topicFilter) =>
 
 const hasWildcard = (topicFilter: string): boolean => /[+#]/.test(topicFilter);
 
-/** Whether a denial with a wildcard at its first level concerns a topic, or a filter, that begins with `$`. */
+/** Returns whether a deny rule with a first-level wildcard applies to a topic or filter that starts with `$`. */
 function closesHidden(filter: string, topic: string): boolean {
   if (!topic.startsWith('$') || isReserved(topic)) return false;
   return (filter.startsWith('+') || filter.startsWith('#')) && overlaps(filter, topic.slice(1));

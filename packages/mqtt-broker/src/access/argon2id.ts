@@ -1,5 +1,5 @@
-// Argon2id (RFC 9106). Node has it since 24.7, and derives it on threads of its own; for older ones it is computed
-// here, in slices of a few milliseconds, so that other clients are served meanwhile.
+// Argon2id (RFC 9106). Node.js 24.7 and later compute it natively on the thread pool. On older versions it is computed
+// in JavaScript, in slices of a few milliseconds, so that it does not block other clients.
 
 import crypto from 'node:crypto';
 import { argon2idAsync } from '@noble/hashes/argon2.js';
@@ -12,7 +12,7 @@ export interface Argon2Costs {
   readonly keyBytes: number;
 }
 
-/** crypto.argon2() of Node, which the types of Node 20 do not name. */
+/** The type of crypto.argon2(), which the Node.js 20 typings lack. */
 type NodeArgon2 = (
   algorithm: 'argon2id',
   parameters: Readonly<
@@ -27,10 +27,10 @@ export async function argon2id(password: Buffer, costs: Argon2Costs): Promise<Bu
   const ofNode: unknown = Reflect.get(crypto, 'argon2');
   if (typeof ofNode === 'function') {
     try {
-      return await derive(ofNode as NodeArgon2, password, costs); // this Node has it
+      return await derive(ofNode as NodeArgon2, password, costs); // provided by this Node.js
     } catch (error) {
-      // Node was built with an OpenSSL that has none.
-      if ((error as { code?: unknown }).code !== 'ERR_CRYPTO_ARGON2_NOT_SUPPORTED') throw error; // of any kind
+      // This code means that Node.js was built with an OpenSSL that lacks Argon2.
+      if ((error as { code?: unknown }).code !== 'ERR_CRYPTO_ARGON2_NOT_SUPPORTED') throw error; // any error
     }
   }
   const { salt, memoryKiB, passes, lanes, keyBytes } = costs;

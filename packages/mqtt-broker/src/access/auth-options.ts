@@ -1,4 +1,4 @@
-// Options that decide which clients are let in and what they may do; resolved by openAccess().
+// Authentication and authorization options, resolved by openAccess().
 
 import type { AccessAdvice, AnonymousPolicy } from './authenticator.js';
 import type { CertificateName } from './certificate-users.js';
@@ -6,7 +6,7 @@ import type { HttpAuthOptions } from './http-authenticator.js';
 import type { HttpAuthorizerOptions } from './http-authorizer.js';
 import type { JwtOptions } from './jwt-authenticator.js';
 
-/** Ways to prove who one is, in the order in which they are asked unless another is configured. */
+/** The authentication methods, in their default order. */
 export const AUTH_METHODS = ['certificate', 'jwt', 'password', 'http'] as const;
 export type AuthMethod = (typeof AUTH_METHODS)[number];
 
@@ -16,42 +16,46 @@ export const ADVICE_FOR_PROGRAMS: AccessAdvice = {
 };
 
 export interface AuthOptions {
-  /** Where clients may connect from that prove nothing. Default `loopback`: safe on a machine with an address. */
+  /** Where anonymous clients may connect from. Default `loopback`, which is safe on a networked machine. */
   readonly anonymous?: AnonymousPolicy;
-  /** Advice in the log when a client without proof is refused. Default: the calls of an embedding program. */
+  /** Advice that is logged when an anonymous client is refused. Default: the API calls for an embedding application. */
   readonly advice?: AccessAdvice;
-  /** User name to `scrypt$N$r$p$salt$key`, as hashPassword() makes it. Default: no users. */
+  /** Maps user names to `scrypt$N$r$p$salt$key` hashes from hashPassword(). Default: no users. */
   readonly users?: Readonly<Record<string, string>>;
-  /** A file of `name:hash` lines, read every 30 seconds. Default: none. Users in the metadata come after it. */
+  /** A file of `name:hash` lines, read every 30 seconds. It takes precedence over the metadata. Default: none. */
   readonly passwordFile?: string | undefined;
-  /** Which name of a verified client certificate is a user name. Default: none, it opens the listener and no more. */
+  /**
+   * The field of a verified client certificate to use as the user name. Default: none, so the certificate only grants
+   * access to the listener.
+   */
   readonly certificate?: CertificateName | undefined;
-  /** `identity`: the identity of a pre-shared key is a user name. Part of `certificate` in `order`. */
+  /** `identity` uses the identity of a pre-shared key as the user name. Belongs to `certificate` in `order`. */
   readonly psk?: 'identity' | undefined;
-  /** Default: tokens are passwords like any other. */
+  /** JWT authentication. Default: tokens are treated as ordinary passwords. */
   readonly jwt?: JwtOptions | undefined;
-  /** A service that is asked. Default: none. */
+  /** An external HTTP authentication service. Default: none. */
   readonly http?: HttpAuthOptions | undefined;
   /**
-   * The methods in the order in which they are asked; the first that knows the client decides. Default certificate,
-   * jwt, password, http: what costs nothing to check comes first.
+   * The order in which the methods are tried. The first method that recognizes the client decides. Default:
+   * certificate, jwt, password, http (cheapest first).
    */
   readonly order?: readonly AuthMethod[];
   readonly acl?: AclOptions;
 }
 
 export interface AclOptions {
-  /** `allow publish devices/${clientid}/#`; the first that concerns a request decides. Those in the metadata follow. */
-  readonly rules?: readonly string[];
   /**
-   * The verdict where no rule decides. Default `deny-with-rules`: everything is allowed until there is a first rule.
+   * Rules such as `allow publish devices/${clientid}/#`. The first match decides. The rules in the metadata are
+   * evaluated after these.
    */
+  readonly rules?: readonly string[];
+  /** The verdict if no rule matches. Default `deny-with-rules`: allow if there are no rules at all, otherwise deny. */
   readonly default?: 'allow' | 'deny' | 'deny-with-rules';
   /**
-   * The answer to a subscription to more than the rules let the client read. Default `part`: it gets the messages that
-   * it may read; `whole`: the subscription is refused. A shared subscription is always refused then.
+   * How to handle a subscription that is only partly readable. `part` (default) delivers the readable messages, and
+   * `whole` rejects the subscription. A partly readable shared subscription is always rejected.
    */
   readonly subscriptions?: 'part' | 'whole';
-  /** A service that is asked for what the rules allow. Default: none. */
+  /** An external HTTP service that must also approve each request that the rules allow. Default: none. */
   readonly http?: HttpAuthorizerOptions | undefined;
 }

@@ -1,4 +1,4 @@
-// Finds out who a client is.
+// The Authenticator interface, and the chain that tries several authenticators in order.
 
 import type { ConnectPacket, ProtocolVersion } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -6,7 +6,7 @@ import type { PeerAddress } from '../transport/transport.js';
 import { claimedInLog } from './claimed-name.js';
 import { isThenable } from './foreign-code.js';
 
-/** The names and proofs that a client shows in CONNECT, and its address. */
+/** The credentials from a CONNECT packet, and the client's address. */
 export interface Credentials {
   readonly clientId: string;
   readonly username: string | undefined;
@@ -21,11 +21,11 @@ export function credentialsOf(connect: ConnectPacket, peer: PeerAddress): Creden
 }
 
 export type Authentication =
-  /** `username` is what the client proved; undefined for an anonymous one. */
+  /** `username` is the authenticated name, or undefined for an anonymous client. */
   | {
       readonly kind: 'accepted';
       readonly username: string | undefined;
-      /** When the proof ends, in milliseconds since 1970. The connection ends with it (0xA0). Default: never. */
+      /** When the credentials expire and the client is disconnected (0xA0), in Unix milliseconds. Default: never. */
       readonly expiresAtMs?: number | undefined;
     }
   | {
@@ -33,30 +33,27 @@ export type Authentication =
       readonly reasonCode: ReasonCode;
       readonly why: string;
       /**
-       * `open`: whom it asks did not answer, and a later one may accept the client. `fallback`: the refusal stands if
-       * no later one knows the client. Default `final`.
+       * `open`: the backend did not respond, and a later authenticator may accept the client. `fallback`: the refusal
+       * applies if no later authenticator recognizes the client. Default `final`.
        */
       readonly decision?: 'final' | 'open' | 'fallback';
     }
-  /** The authenticator does not know the client: the next one is asked. `why` is for the log. */
+  /** The authenticator does not recognize the client, so the next one is tried. `why` is for the log. */
   | { readonly kind: 'unknown'; readonly why?: string };
 
-/** Callers treat a throw, a rejection and a promise that does not settle in time as a refusal. */
+/** Callers treat an exception, a rejection or a timeout as a refusal. */
 export interface Authenticator {
   authenticate(credentials: Credentials): Authentication | Promise<Authentication>;
-  /**
-   * True while the authenticator can let no client in, because it has no users: then it cannot check a user name
-   * either.
-   */
+  /** True while the authenticator has no users, so that it can neither accept a client nor check a user name. */
   readonly knowsNobody?: boolean;
-  /** True once it has had a user: the last one that is removed must not get in as an anonymous client. */
+  /** True once it has had a user. Prevents the last removed user from connecting as an anonymous client. */
   readonly hasHadUsers?: boolean;
 }
 
-/** Where clients may connect from that prove nothing. */
+/** Where anonymous clients may connect from. */
 export type AnonymousPolicy = 'loopback' | 'everywhere' | 'nowhere';
 
-/** Commands or calls that let in a client which was refused, for the log. */
+/** Commands or API calls that would admit a refused client. They are included in the log message. */
 export interface AccessAdvice {
   readonly addUser: string;
   readonly allowAnonymous: string;
@@ -68,9 +65,9 @@ export interface AnonymousRule {
 }
 
 /**
- * Asks the authenticators in order: the first that knows the client decides. A client that none of them knows is
- * anonymous or refused. While one cannot say whether it knows the client, the next may accept it, and the client is not
- * refused for good.
+ * Tries the authenticators in order. The first one that recognizes the client decides, and an unrecognized client is
+ * anonymous or refused. If an authenticator is unavailable, a later one may accept the client, but any refusal is
+ * reported as temporary.
  */
 export function authenticateInOrder(
   authenticators: readonly Authenticator[],
@@ -82,7 +79,7 @@ export function authenticateInOrder(
     let hint = '';
     for (const authenticator of authenticators) {
       const answer = authenticator.authenticate(credentials);
-      const result = isThenable(answer) ? await answer : answer; // what was answered at once takes no turn
+      const result = isThenable(answer) ? await answer : answer; // no await for a synchronous result
       if (result.kind === 'unknown') {
         if (result.why !== undefined) hint = `; ${result.why}`;
         continue;
@@ -93,7 +90,7 @@ export function authenticateInOrder(
     }
     if (open !== undefined) return open;
     if (fallback !== undefined) return fallback;
-    // A name that no authenticator can check proves nothing. A name that one could check and does not know is wrong.
+    // The user name is ignored if no authenticator can check it. Otherwise an unknown name is refused.
     const anonymous = acceptAnonymous(credentials, rule);
     const checksNames = ({ knowsNobody, hasHadUsers }: Authenticator) =>
       knowsNobody !== true || (hasHadUsers === true && anonymous.kind !== 'refused');

@@ -1,67 +1,66 @@
-// Decides who may publish and subscribe where.
+// The Authorizer interface, which decides who may publish and subscribe to which topics.
 
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { isThenable } from './foreign-code.js';
 import { isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
 
-/** A connected client, as an authorizer sees it. */
+/** The client information that is passed to an authorizer. */
 export interface ClientIdentity {
   readonly clientId: string;
-  /** The user name that the client has proved; undefined for an anonymous client. */
+  /** The authenticated user name, or undefined for an anonymous client. */
   readonly username: string | undefined;
-  /** The name that an anonymous client sent. It was not checked, and no rule for it holds. */
+  /** The unverified user name that an anonymous client sent. Rules for that user do not apply. */
   readonly claimedName?: string | undefined;
   readonly peer: PeerAddress;
   /** 3 is MQTT 3.1, 4 is 3.1.1, 5 is 5.0. */
   readonly version: 3 | 4 | 5;
-  /** Set when a message that was accepted earlier comes due. The client may be offline then. */
+  /** Set when a previously accepted message becomes due. The client may be offline by then. */
   readonly due?: 'will' | 'delayed message';
 }
 
 export type Verdict = 'allow' | 'deny';
 
-/** `undecided`: the authorizer did not answer. Nothing is let through, and nothing is refused for good. */
+/** `undecided` means that the authorizer did not respond. The request is neither allowed nor permanently denied. */
 export type Decision = Verdict | 'undecided';
 
 /**
- * Decides about every PUBLISH and every filter of a SUBSCRIBE. An answer at once keeps the message on the fast path; a
- * promise holds back the client's next packets, so that their order is kept. Callers treat a throw, and a promise that
- * rejects or does not settle in time, as no answer: the client keeps its message and sends it again, and a
- * subscription is refused.
+ * Authorizes every PUBLISH and every filter of a SUBSCRIBE. A synchronous verdict keeps the message on the fast path. A
+ * promise blocks the client's later packets, to preserve their order. An exception, a rejection or a timeout leaves the
+ * request undecided: the client must resend its message, and a subscription is rejected.
  */
 export interface Authorizer {
   /**
-   * `topicName` is final: aliases and rewrites are resolved. Also asked for a will and a delayed message, when they are
-   * accepted and when they are due; where the answer is a promise the first one stands.
+   * `topicName` has aliases and rewrites resolved. For wills and delayed messages this is called on acceptance and
+   * again when they are due. If the second call returns a promise, the first verdict applies.
    */
   mayPublish(client: ClientIdentity, topicName: string, packet: PublishPacket): Verdict | Promise<Verdict>;
   /**
-   * `topicFilter` is without `$share/<group>/`. Also asked for a subscription that stands, when its client comes back
-   * and in `broker.recheckPermissions()`; where the answer is a promise the first one stands.
+   * `topicFilter` excludes `$share/<group>/`. Also called for existing subscriptions, on reconnect and by
+   * `broker.recheckPermissions()`. If such a recheck returns a promise, the first verdict applies.
    */
   maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Verdict | Promise<Verdict>;
 }
 
-/** The rule that always holds, before any other: what is the broker's own is read, and not published to. */
+/** The built-in rule that precedes all others: reserved topics are read-only. */
 export const reservedTopicsAuthorizer: Authorizer = {
   mayPublish: ({ clientId }, topicName) =>
     isReserved(topicName) && !isOwnState(clientId, topicName) ? 'deny' : 'allow',
-  maySubscribe: () => 'allow', // what is written behind a prefix in vain is refused where it is parsed
+  maySubscribe: () => 'allow', // the filter parser rejects invalid uses of reserved prefixes
 };
 
-/** The only rule for bridges of this broker. */
+/** The only authorizer that applies to this broker's bridges. */
 export const bridgeAuthorizer: Authorizer = {
   mayPublish: (_, topicName) => (isReserved(topicName) && !isRefusedMessage(topicName) ? 'deny' : 'allow'),
   maySubscribe: () => 'allow',
 };
 
-/** Asks `first`, and `then` only when it allows. */
+/** Combines two authorizers. `then` is called only if `first` allows the request. */
 export function both(first: Authorizer, then: Authorizer): Authorizer {
   return {
     mayPublish: (client, topicName, packet) => {
       const verdict = first.mayPublish(client, topicName, packet);
-      if (verdict === 'allow') return then.mayPublish(client, topicName, packet); // nearly all: it costs no closure
+      if (verdict === 'allow') return then.mayPublish(client, topicName, packet); // common case: no closure
       return afterwards(verdict, () => then.mayPublish(client, topicName, packet));
     },
     maySubscribe: (client, topicFilter, request) => {
@@ -72,12 +71,12 @@ export function both(first: Authorizer, then: Authorizer): Authorizer {
   };
 }
 
-/** Asks the next authorizer after an answer that is a refusal or takes time. */
+/** Handles a denial or an asynchronous verdict. Calls `next` only if the verdict resolves to 'allow'. */
 function afterwards(
   verdict: 'deny' | Promise<Verdict>,
   next: () => Verdict | Promise<Verdict>,
 ): Verdict | Promise<Verdict> {
-  // An answer that is no verdict goes to the caller as it is, and the caller refuses it.
+  // An invalid verdict is passed on unchanged, and the caller treats it as a denial.
   return isThenable(verdict)
     ? Promise.resolve(verdict).then((settled) => (settled === 'allow' ? next() : settled))
     : verdict;

@@ -1,4 +1,4 @@
-// Keeps in memory who may not connect. Every CONNECT is checked against it.
+// The in-memory ban list, against which every CONNECT is checked.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,13 +14,13 @@ export interface Suspect {
   readonly address: string;
 }
 
-/** Bans of this node's own at one time; the oldest goes for the next. */
+/** Maximum number of local bans. When it is reached, the oldest ban is evicted. */
 export const OWN_MAX = 16_384;
 
 /**
- *   - What is over bans nobody, whether it is still kept or not.
- *   - Bans of this node's own hold until they are over, whatever happens to the metadata; an operator lifts one by
- *     removing it from there.
+ *   - An expired ban has no effect, even if it is still stored.
+ *   - A local ban (one created by this node) applies until it expires, even if the metadata is unavailable. An operator
+ *     lifts it by removing it from the metadata.
  */
 export class BanList {
   readonly #clock: Clock;
@@ -35,18 +35,18 @@ export class BanList {
     this.#logger = logger;
   }
 
-  /** Known here, those included that are over and not yet removed. */
+  /** The number of known bans, including expired bans that have not been removed yet. */
   get size(): number {
     return this.#exact.size + this.#networks.size + this.#own.size;
   }
 
-  /** Applies changes of the metadata, by key below the prefix. */
+  /** Applies metadata changes. Keys are relative to the prefix. */
   change(changes: Changes, from: ChangesFrom): void {
     for (const [key, value] of changes) {
       const wasKept = this.#exact.delete(key);
       this.#networks.delete(key);
       if (value === undefined) {
-        if (wasKept) this.#own.delete(key); // an operator has lifted it
+        if (wasKept) this.#own.delete(key); // lifted by an operator
         continue;
       }
       const record = decodeBan(key, value);
@@ -61,8 +61,8 @@ export class BanList {
   }
 
   /**
-   * The end of a ban by the clock of this node. A ban that a watch reports was just written, and holds for its time
-   * from now on. A ban that was read may have been there for long: only its end says how much of its time is left.
+   * Returns a ban's expiry time on this node's clock. A ban from a watch event was just written, so its full duration
+   * starts now. A ban from a read may be old, so only its stored expiry time shows how much time remains.
    */
   #endOf({ untilMs, forMs }: BanRecord, from: ChangesFrom): number | undefined {
     if (untilMs === undefined || forMs === undefined) return untilMs;
@@ -70,7 +70,7 @@ export class BanList {
     return from === 'watch' ? latestMs : Math.min(untilMs, latestMs);
   }
 
-  /** A ban of this node's own, in force at once. */
+  /** Adds a local ban, which takes effect immediately. */
   addOwn(ban: Ban): void {
     const { done, value: oldest } = this.#own.keys().next();
     if (this.#own.size >= OWN_MAX && done !== true) this.#own.delete(oldest);
@@ -78,13 +78,13 @@ export class BanList {
     assert(this.#own.size <= OWN_MAX, 'so many bans of its own are kept');
   }
 
-  /** Whether the metadata have this ban for at least as long. */
+  /** Returns whether the metadata holds this ban with the same or a later expiry time. */
   isKept(ban: Ban): boolean {
     const kept = this.#exact.get(banKey(ban));
     return kept !== undefined && endOf(kept) >= endOf(ban);
   }
 
-  /** The ban that keeps a client out; undefined lets it in. */
+  /** Returns the active ban that matches the client, if any. */
   find({ clientId, username, address }: Suspect): Ban | undefined {
     if (this.size === 0) return undefined;
     const byName =

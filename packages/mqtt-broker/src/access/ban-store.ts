@@ -4,10 +4,13 @@ import { entriesBelow } from '../metadata/entries-below.js';
 import { MqttError } from '../protocol/errors.js';
 import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban.js';
 
-/** A ban that is over stays so long in the metadata: clocks of nodes differ. */
+/** How long an expired ban stays in the metadata, to allow for clock skew. */
 const KEPT_AFTER_MS = 60_000;
 
-/** Adds, removes and lists bans, from any process that reaches the meta service. In force on every node at once. */
+/**
+ * Adds, removes and lists bans from any process that can reach the metadata service. Changes apply to all nodes
+ * immediately.
+ */
 export class BanStore {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
@@ -19,7 +22,7 @@ export class BanStore {
     this.#prefix = bansPrefix(tenant);
   }
 
-  /** Adds a ban, or replaces the one of this kind and value. Errors: INVALID_OPTION; MetaError. */
+  /** Adds a ban, replacing any ban of the same kind and value. Errors: INVALID_OPTION; MetaError. */
   async add(ban: Ban): Promise<void> {
     checkBan(ban);
     const key = this.#prefix + banKey(ban);
@@ -38,15 +41,15 @@ export class BanStore {
     return deleted > 0 ? 'removed' : 'unknown';
   }
 
-  /** Bans in force by the clock of this process, by kind and value. */
+  /** Returns the bans that are active by this process's clock, sorted by kind and value. */
   async list(): Promise<readonly Ban[]> {
     const nowMs = this.#clock.wallTime();
     return (await this.listKept()).filter(({ untilMs = Number.POSITIVE_INFINITY }) => untilMs > nowMs);
   }
 
   /**
-   * Like `list()`, but with bans that have ended by the clock of this process: if that clock is ahead, other nodes
-   * still apply them.
+   * Like `list()`, but includes bans that have expired by this process's clock. If that clock is ahead, other nodes
+   * still enforce them.
    */
   async listKept(): Promise<readonly Ban[]> {
     const { entries } = await entriesBelow(this.#meta, this.#prefix);

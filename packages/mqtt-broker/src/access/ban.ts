@@ -1,11 +1,11 @@
-// A ban, as the metadata keep it:
+// The format of a ban in the metadata:
 //
 //   mqtt/<tenant>/bans/<kind>/<value>   →   {"until": 1767225600000 | null, "forMs": 3000, "reason": "…"}
 //
-// `until` is in milliseconds since 1970, by the clock of who wrote it; null is for good. `forMs` is how long a ban that
-// ends was to hold when it was written, so that a node whose clock differs can count by its own; nodes of earlier
-// versions neither write nor read it. A ban that ends is also bound to a lease, which removes it some time after its
-// end: what is over is ignored before that.
+// `until` is in Unix milliseconds on the writer's clock, or null for a permanent ban. `forMs` is the duration at the
+// time of writing, so that a node with a skewed clock can compute its own expiry time. Earlier versions neither write
+// nor read `forMs`. A temporary ban is attached to a lease, which deletes it some time after it expires. Until then,
+// the expired ban is ignored.
 
 import { MqttError } from '../protocol/errors.js';
 import { TrustedAddresses } from '../transport/trusted-addresses.js';
@@ -17,30 +17,28 @@ export interface Ban {
   readonly kind: BanKind;
   /** A client id, a user name, or an address or network such as `192.0.2.7` or `10.0.0.0/8`. */
   readonly value: string;
-  /** Milliseconds since 1970; undefined for good. */
+  /** Expiry time in Unix milliseconds, or undefined for a permanent ban. */
   readonly untilMs: number | undefined;
-  /** The reason for people: it is shown in lists and in the log, not to the client. */
+  /** A human-readable reason. It is shown in listings and in the log, but not sent to the client. */
   readonly reason: string;
 }
 
-/** A ban as the metadata has it. */
+/** A ban as stored in the metadata. */
 export interface BanRecord extends Ban {
-  /**
-   * How long the ban holds from when it was written; undefined for one for good, and where an earlier version wrote it.
-   */
+  /** The duration from the time of writing. Undefined if the ban is permanent or was written by an earlier version. */
   readonly forMs: number | undefined;
 }
 
-/** Words for the log. */
+/** Formats a ban for the log. */
 export const bannedBecause = ({ kind, reason }: Ban): string => `banned by ${kind}: ${reason}`;
 
-/** As long as a key of the metadata may hold. */
+/** Limits a value so that it fits in a metadata key. */
 const VALUE_BYTES_MAX = 1024;
 const REASON_CHARACTERS_MAX = 1000;
 
 export const bansPrefix = (tenant: string): string => `mqtt/${tenant}/bans/`;
 
-/** The key below the prefix. */
+/** Returns the ban's key, relative to the prefix. */
 export const banKey = ({ kind, value }: Pick<Ban, 'kind' | 'value'>): string => `${kind}/${value}`;
 
 export function encodeBan({ untilMs, forMs, reason }: BanRecord): Buffer {
@@ -48,8 +46,8 @@ export function encodeBan({ untilMs, forMs, reason }: BanRecord): Buffer {
 }
 
 /**
- * Reads a ban. Undefined for a key or an address that can match no client. A value that cannot be read is a ban for
- * good, so that a slip of the pen lets nobody in.
+ * Decodes a ban. Returns undefined if the key or address cannot match any client. An unparsable value is treated as a
+ * permanent ban, so that a typo never admits a client.
  */
 export function decodeBan(key: string, bytes: Buffer): BanRecord | undefined {
   const slash = key.indexOf('/');
@@ -66,7 +64,7 @@ export function decodeBan(key: string, bytes: Buffer): BanRecord | undefined {
   };
 }
 
-/** Errors: INVALID_OPTION for a ban that can match no client. */
+/** Errors: INVALID_OPTION if the ban is malformed or cannot match any client. */
 export function checkBan({ kind, value, reason }: Ban): void {
   if (value === '' || Buffer.byteLength(value) > VALUE_BYTES_MAX || /\p{Cc}/u.test(value)) {
     throw new MqttError('INVALID_OPTION', `a ${kind} has 1 to ${VALUE_BYTES_MAX} bytes, and no control characters`);

@@ -1,4 +1,4 @@
-// Bans at work: what the metadata says, what flapping adds, and who must go when either changes.
+// Enforces bans: watches the metadata, bans flapping clients, and signals when connected clients must be rechecked.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -24,9 +24,9 @@ export interface BansDeps {
   readonly metrics: MetricsRegistry;
 }
 
-/** Bans of flapping clients that are written to the metadata at the same time; the next ones wait. */
+/** Maximum concurrent metadata writes for flapping bans. Further bans are queued. */
 const WRITES_AT_ONCE = 8;
-/** Delay after the metadata refused a ban, or did not answer. */
+/** Retry delay after a failed metadata write. */
 const AGAIN_MS = 5_000;
 
 export class Bans {
@@ -52,7 +52,7 @@ export class Bans {
     this.#store = new BanStore(deps.meta, deps.clock, deps.tenant);
   }
 
-  /** Resolves when the bans are known. Errors: MetaError. */
+  /** Resolves once the stored bans are loaded. Errors: MetaError. */
   static async open(flapping: ResolvedFlappingOptions, deps: BansDeps): Promise<Bans> {
     const bans = new Bans(flapping, deps);
     const onChange = (changes: Changes, from: ChangesFrom): void => {
@@ -64,7 +64,7 @@ export class Bans {
     return bans;
   }
 
-  /** Calls back when a connected client may have been banned. */
+  /** Sets the listener that is called when a connected client may have been banned. */
   onChange(listener: () => void): void {
     this.#listener = listener;
   }
@@ -78,7 +78,7 @@ export class Bans {
     this.#list.refused[kind]++;
   }
 
-  /** The connection of a client that was let in is over. */
+  /** Records that an admitted client has disconnected, and bans the client if it is flapping. */
   ended(clientId: string): void {
     const { clock, logger } = this.#deps;
     if (this.#detector.ended(clientId, clock.now()) === 'calm') return;
@@ -97,9 +97,9 @@ export class Bans {
     this.#watched?.close();
   }
 
-  /** Keeps the ban in the metadata, so that other nodes apply it, and people can list and lift it. */
+  /** Persists the ban, so that other nodes enforce it and operators can list and lift it. */
   #keep(ban: Ban): void {
-    if (this.#unwritten.isFull) this.#unwritten.shift(); // the oldest one does not hold here any more either
+    if (this.#unwritten.isFull) this.#unwritten.shift(); // the local list has evicted this ban too
     this.#unwritten.push(ban);
     if (this.#writes < WRITES_AT_ONCE) void this.#writeAll();
   }
@@ -112,7 +112,7 @@ export class Bans {
     this.#writes--;
   }
 
-  /** Writes the ban until the metadata has it, or its time is over. */
+  /** Writes the ban, retrying until the write succeeds or the ban expires. */
   async #write(ban: Ban): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#closing;
@@ -121,13 +121,13 @@ export class Bans {
     const isRetryable = (error: unknown) => {
       const fields = { clientId: ban.value, error: errorMessage(error) };
       this.#troubles.say(fields, 'a ban holds on this node only: the metadata did not take it');
-      return !(error instanceof MqttError); // no ban can name this client
+      return !(error instanceof MqttError); // invalid ban: do not retry
     };
     const delays = { nextDelayMs: () => AGAIN_MS };
     const deadlineMs = clock.now() + leftMs;
-    // an operator may have banned the client for longer meanwhile
+    // An operator may have added a longer ban in the meantime.
     const add = () => (this.#list.isKept(ban) ? Promise.resolve() : this.#store.add(ban));
-    await retry(add, { clock, delays, isRetryable, deadlineMs, signal }).catch(() => {}); // said
+    await retry(add, { clock, delays, isRetryable, deadlineMs, signal }).catch(() => {}); // already logged
   }
 
   #registerMetrics(): void {

@@ -1,8 +1,8 @@
-// Names that belong to the bridges of this broker.
+// Client ids that are reserved for this broker's bridges.
 
 const BRIDGE = '$bridge/';
 
-/** The client id of a bridge. No other client may connect with one. */
+/** Returns a bridge's client id. Ordinary clients may not use such an id. */
 export const bridgeClientId = (name: string): string => `${BRIDGE}${name}`;
 
 export const isBridge = (clientId: string): boolean => clientId.charCodeAt(0) === DOLLAR && clientId.startsWith(BRIDGE);

@@ -1,13 +1,13 @@
 import { quoted } from '../protocol/quoted.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
 
-/** Which of its names a client with a verified certificate goes by. */
+/** The certificate field that is used as the user name. */
 export type CertificateName = 'common_name' | 'alternative_name';
 
 /**
- * Takes the name in a verified client certificate, or the identity of a pre-shared key, for the user name. A name in
- * CONNECT must be the same: a device may not go by another's. A certificate without a name, or with several, says
- * nothing.
+ * Authenticates a client by the name in its verified certificate, or by the identity of its pre-shared key. A user name
+ * in CONNECT must match, so that one device cannot impersonate another. A certificate with no name or with several
+ * names is ignored.
  */
 export class CertificateUsers implements Authenticator {
   readonly #name: CertificateName | undefined;

@@ -14,8 +14,8 @@ import { configuredUsers } from './password-users.js';
 import { ruleWarnings } from './rule-warnings.js';
 
 /**
- * Returns a sentence for each mistake that openAccess() would refuse; the logger gets its warnings. Files are read, and
- * services over HTTP are not asked.
+ * Validates the options without starting a broker. Returns a message for each error that openAccess() would throw, and
+ * logs the warnings. Reads files, but does not contact HTTP services.
  */
 export async function checkAuth(
   options: AuthOptions,

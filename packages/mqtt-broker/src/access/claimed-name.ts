@@ -1,9 +1,6 @@
 import { shortText } from '@robustmq/stdx/limited-log';
 
-/**
- * Shortens a user name that was not checked, for the log. It may be a token, which would let in everybody who reads it
- * there.
- */
+/** Formats an unverified user name for the log. A token is redacted, because any reader of the log could use it. */
 export function claimedInLog(name: string): string {
   const isToken = name.startsWith('eyJ') && name.split('.').length === 3;
   return isToken ? 'a token' : JSON.stringify(shortText(name));

@@ -1,4 +1,4 @@
-// The names of a client as parts of a topic.
+// Substitutes a client's id and user name for placeholders in topics.
 
 export interface ClientNames {
   readonly clientId: string;
@@ -7,8 +7,8 @@ export interface ClientNames {
 }
 
 /**
- * The name of a client as one level of a topic; undefined when it is missing or is no plain text of one level. It is
- * taken literally: a client id with a wildcard stands for nobody else's topics, and so for none.
+ * Returns the client id or user name as a topic level, or undefined if it is missing or not a plain level. This
+ * prevents a client id that contains a wildcard from matching other clients' topics.
  */
 export function levelOf(placeholder: 'clientid' | 'username', names: ClientNames): string | undefined {
   const value = placeholder === 'clientid' ? names.clientId : names.username;
@@ -16,14 +16,14 @@ export function levelOf(placeholder: 'clientid' | 'username', names: ClientNames
 }
 
 /**
- * Whether the value may be a level of a topic. A value that begins with `$` may not: as a first level it would name a
- * topic of the server's.
+ * Returns whether the value can be used as a topic level. A leading `$` is not allowed, because in the first level it
+ * would name a server topic.
  */
 export function isPlainLevel(value: string): boolean {
   return /^[^$/+#][^/+#]*$/s.test(value);
 }
 
-/** Says why a name is no plain level, and what follows for an access rule with its placeholder. */
+/** Explains why a name is not a plain level, and how that affects an access rule with its placeholder. */
 export function whyNoLevel(placeholder: 'clientid' | 'username', name: string, permission: 'allow' | 'deny'): string {
   const sign = /^\$|[/+#]/.exec(name)?.[0];
   const cause = sign === undefined ? 'is empty' : `contains ${sign === '/' ? 'a slash' : sign}`;

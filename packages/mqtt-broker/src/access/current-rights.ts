@@ -1,14 +1,12 @@
-// Checks again what a client was allowed before: it may have lost the right since, and the check cannot wait for an
-// answer.
+// Rechecks permissions that were granted earlier and may since have been revoked. All rechecks are synchronous.
 //
-//   - The access rules count, and the authorizer of the program where it answers at once. Where an answer takes time
-//     the first one stands: a will fires when it is due, in the order of what else happens. The service over HTTP is
-//     never asked again.
-//   - An unknown answer is 'deny'. A throw decides nothing: a due message is published, as it was allowed when it was
+//   - The access rules apply, and so does the application's authorizer if it returns synchronously. If it returns a
+//     promise, the original verdict applies, because a will must be published on time and in order. The HTTP authorizer
+//     is not called again.
+//   - An invalid verdict is 'deny'. After an exception, a due message is published, because it was allowed when it was
 //     accepted, and a subscription is 'undecided'.
-//   - What waits for a client, or is sent again, is judged by the access rules alone. An authorizer is asked about
-//     filters, and may know them by heart: a topic it has never heard of must not cost a message that was subscribed
-//     to.
+//   - Queued and redelivered messages are checked against the access rules only. An authorizer approves filters and may
+//     compare them literally, so it could wrongly deny a topic that matches an approved filter.
 
 import type { SubscriptionRequest, Will } from '../protocol/packets.js';
 import type { Acl } from './acl.js';
@@ -24,20 +22,20 @@ import {
 import { isBridge } from './bridge-names.js';
 import { isThenable } from './foreign-code.js';
 
-/** A publisher need not be connected when its message comes due: it has no address then, and speaks no version. */
+/** Placeholder address and protocol version for a publisher that may be offline when its message becomes due. */
 const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 
-/** Checks again what was allowed before, because a client may have lost the right since. */
+/** Rechecks permissions that may have been revoked since they were granted. */
 export interface CurrentRights {
-  /** How often rights have changed: an answer that was given before the last time may be out of date. */
+  /** The number of permission changes. A verdict from before the latest change may be stale. */
   readonly changes: number;
-  /** Whether a will or a delayed message that comes due may be published. */
+  /** Decides whether a will or delayed message that is now due may be published. */
   mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username' | 'due'>, message: Will): Verdict;
-  /** Whether a client may keep a subscription; `topicFilter` is without its prefix. */
+  /** Decides whether a client may keep a subscription. `topicFilter` excludes the prefix. */
   maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Decision;
-  /** Whether a message that waits for a client, or is sent again, may still be sent. */
+  /** Decides whether a queued or redelivered message may still be sent. */
   mayRead(client: ClientIdentity, topicName: string): Verdict;
-  /** Whether the client has a subscription of which it may read only a part: mayRead() decides for each message. */
+  /** Returns whether the client has a partly readable subscription. If so, mayRead() must check each message. */
   readsPart(client: ClientIdentity): boolean;
 }
 
@@ -54,17 +52,17 @@ export class PolicyRights implements CurrentRights {
     this.#authorizer = program === undefined ? ruled : both(ruled, program);
   }
 
-  /** Adds an authorizer that is asked last. */
+  /** Appends an authorizer to the chain. */
   add(authorizer: Authorizer): void {
     this.#authorizer = both(this.#authorizer, authorizer);
   }
 
-  /** The rights that clients would have under other rules. */
+  /** Returns the permissions that clients would have under another ACL. */
   under(acl: Acl): PolicyRights {
     return new PolicyRights(acl, this.#program);
   }
 
-  /** The reason where the access rules deny a request. */
+  /** Returns the reason if the access rules deny the request. */
   whyDenied(client: ClientIdentity, action: 'publish' | 'subscribe', topic: string): string | undefined {
     return this.#acl.whyDenied(client, action, topic);
   }
@@ -77,7 +75,7 @@ export class PolicyRights implements CurrentRights {
     return this.#changes;
   }
 
-  /** Rights have changed. Who calls it has the engine ask again for the subscriptions that are held. */
+  /** Records a permission change. The caller must make the engine recheck existing subscriptions. */
   changed(): void {
     this.#changes++;
   }
@@ -92,7 +90,7 @@ export class PolicyRights implements CurrentRights {
     return atOnce(() => this.#authorizerFor(client).maySubscribe(client, topicFilter, request));
   }
 
-  /** Access rules of the operator are for clients: one of them would stop a bridge. */
+  /** Bridges bypass the operator's access rules, which are meant for clients and could block a bridge. */
   #authorizerFor({ clientId }: Pick<ClientIdentity, 'clientId'>): Authorizer {
     return isBridge(clientId) ? bridgeAuthorizer : this.#authorizer;
   }
@@ -110,8 +108,8 @@ function atOnce(question: () => unknown): Decision {
   try {
     const answer = question();
     if (!isThenable(answer)) return answer === 'allow' ? answer : 'deny';
-    answer.then(undefined, () => {}); // it comes too late either way
-    return 'allow'; // the answer of the first time stands
+    answer.then(undefined, () => {}); // a late rejection is ignored
+    return 'allow'; // the original verdict applies
   } catch {
     return 'undecided';
   }

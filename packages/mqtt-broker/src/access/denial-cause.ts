@@ -1,5 +1,5 @@
-// Finds the reason of a denial for the log. The authorizer gave none, so the rules are asked again: that costs only for
-// lines that are written.
+// Determines the reason for a denial, for the log. Authorizers return no reason, so the rules are evaluated again, but
+// only for log lines that are actually written.
 
 import type { Acl } from './acl.js';
 import { type ClientIdentity, reservedTopicsAuthorizer } from './authorizer.js';

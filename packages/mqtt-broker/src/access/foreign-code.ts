@@ -1,8 +1,8 @@
-// Calls of code that is not ours, so that nothing it does ends the process or waits for ever.
+// Helpers for calling application-supplied callbacks, so that a callback cannot crash the process or hang its caller.
 
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** Whether an answer is still to come: whatever `await` would wait for, not only a native promise. */
+/** Returns whether `await` would wait for the value, which need not be a native promise. */
 export function isThenable(answer: unknown): answer is PromiseLike<unknown> {
   return (
     ((typeof answer === 'object' && answer !== null) || typeof answer === 'function') &&
@@ -11,13 +11,13 @@ export function isThenable(answer: unknown): answer is PromiseLike<unknown> {
 }
 
 export interface Judgement<Outcome> {
-  /** Turns an answer into an outcome. If it throws, `failed` is called. */
+  /** Converts the callback's result to an outcome. If it throws, `failed` is called. */
   readonly read: (answer: unknown) => Outcome;
-  /** The outcome of a rejection, and of no answer in time. */
+  /** Returns the outcome for a rejection or a timeout. */
   readonly failed: (error: unknown) => Outcome;
 }
 
-/** Never rejects, and settles within `timeoutMs`. */
+/** Waits at most `timeoutMs` for a callback's result. Never rejects. */
 export function settledInTime<Outcome>(
   answer: PromiseLike<unknown>,
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
@@ -35,7 +35,7 @@ export function settledInTime<Outcome>(
   });
 }
 
-/** Calls what has nothing to answer: what it throws, and what a promise of it rejects with, goes to `failed`. */
+/** Invokes a callback whose result is not needed. Exceptions and rejections are passed to `failed`. */
 export function tell(call: () => unknown, failed: (error: unknown) => void): void {
   try {
     const answer = call();

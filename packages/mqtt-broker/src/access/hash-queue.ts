@@ -1,18 +1,18 @@
-// Schedules all password hashing of a process. Hashes are derived on the thread pool of Node, which also syncs the
-// journal: if logins took all of its threads, no message would be acknowledged.
+// Schedules all password hashing in the process. Hashes are computed on the Node.js thread pool, which also runs the
+// journal's fsyncs. If authentication occupied every thread, no message could be acknowledged.
 //
-// Each entry point has a bounded queue, and the queues take turns: a flood fills its own queue and no other.
+// Each entry point has its own bounded queue, and the queues are served round-robin, so a flood fills only one queue.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MqttError } from '../protocol/errors.js';
 
-/** Half of the pool that Node has by default. */
+/** Half of the default Node.js thread pool. */
 export const HASHES_AT_ONCE = 2;
 
 type Jobs = BoundedQueue<() => Promise<void>>;
 
-/** The queues that have jobs, in the order of their turns. Module state, because a process has one thread pool. */
+/** The non-empty queues in round-robin order. This is module state because a process has one thread pool. */
 const turns = new Set<Jobs>();
 let running = 0;
 
@@ -28,7 +28,7 @@ export class HashQueue {
   }
 
   /**
-   * Runs `work` in its turn. It derives one hash at a time, and must not wait for another job of any queue. Errors:
+   * Queues `work`, which must compute one hash at a time and must not wait for another job in any queue. Errors:
    * QUOTA_EXCEEDED when the queue is full.
    */
   run<Result>(work: () => Promise<Result>): Promise<Result> {
@@ -41,7 +41,7 @@ export class HashQueue {
   }
 }
 
-/** Passwords that are being set. A program may import a whole fleet in one go. */
+/** Queue for hashing new passwords. It is large because an application may import a whole fleet at once. */
 export const newPasswords = new HashQueue(1_000_000);
 
 function startNext(): void {

@@ -1,15 +1,15 @@
-// Asks a service over HTTP who a client is.
+// Authenticates clients through an external HTTP service.
 //
 //   POST url        {"clientId", "username", "password", "address", "protocolVersion", "certificateCommonName"}
 //   200 and JSON    {"result": "allow" | "deny" | "ignore", "username"?: "…"}
 //
-// `password` is text where it is UTF-8; what is absent in CONNECT is null. `ignore` leaves the client to the next
+// `password` is decoded as UTF-8. Fields that are absent from CONNECT are null. `ignore` passes the client to the next
 // authenticator.
 //
-//   - Status 401 and 403 refuse the client with a CONNACK, unless a later authenticator accepts it.
-//   - Anything else is a refusal: another status, another form, a redirect, no answer in time, none at all. It leaves the
-//     next authenticators to accept the client: who is known here logs in while the service is away.
-//   - Only `allow` is remembered, under a keyed hash of all that was asked, for a short while.
+//   - Status 401 or 403 refuses the client with a CONNACK, unless a later authenticator accepts it.
+//   - Any other status, a malformed response, a redirect, a timeout or a connection error is also a refusal. Later
+//     authenticators may still accept the client, so local users can connect while the service is down.
+//   - Only `allow` is cached, for a short time, under an HMAC of the whole request.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -23,16 +23,15 @@ import { DeniedByStatus, fieldOf, HttpQuestions } from './http-questions.js';
 
 export interface HttpAuthOptions {
   readonly url: string;
-  /** Time limit for one answer, in milliseconds, 1 to 60,000. Default 5,000, below the admission timeout. */
+  /** Request timeout in milliseconds, 1 to 60,000. Default 5,000, which is below the admission timeout. */
   readonly timeoutMs?: number | undefined;
-  /** How long `allow` is remembered, in milliseconds, up to an hour. Default 0: a ban is in force at once. */
+  /** How long `allow` is cached, in milliseconds, up to an hour. Default 0, so that revocations apply immediately. */
   readonly cacheMs?: number | undefined;
 }
 
-/** The default of `timeoutMs`. */
 const TIMEOUT_MS = 5000;
 assert(TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears that the service is away');
-/** Questions under way at one time; more clients are told that the server is busy. */
+/** Maximum concurrent requests. Further clients are refused with "server busy". */
 const AT_ONCE_MAX = 256;
 const REMEMBERED_MAX = 10_000;
 
@@ -107,7 +106,7 @@ function questionOf({ clientId, username, password, peer, version }: Credentials
 
 function read(answer: unknown, { username }: Credentials): Authentication {
   const result = fieldOf(answer, 'result');
-  const given = fieldOf(answer, 'username') ?? undefined; // null stands for none, as in the question
+  const given = fieldOf(answer, 'username') ?? undefined; // null means absent, as in the request
   if (result === 'ignore') return { kind: 'unknown' };
   if (result === 'deny') {
     return { kind: 'refused', reasonCode: ReasonCode.notAuthorized, why: 'the HTTP authenticator says deny' };

@@ -1,16 +1,16 @@
-// Asks a service over HTTP what a client may do.
+// Authorizes publishes and subscriptions through an external HTTP service.
 //
 //   POST url        {"action": "publish" | "subscribe", "topic", "clientId", "username", "address"}
 //   200 and JSON    {"result": "allow" | "deny" | "ignore"}
 //
-// `topic` is a topic name, or a filter without `$share/<group>/`; `username` is null for an anonymous client. `ignore`
-// says that the access rules alone decide: they have been asked before.
+// `topic` is a topic name, or a filter without `$share/<group>/`. `username` is null for an anonymous client. `ignore`
+// defers to the access rules, which have already allowed the request.
 //
-//   - An answer of another form or status is a no, which is not remembered.
-//   - No answer is no decision, and so are too many questions at once: the promise rejects, and the client keeps its
-//     message (permission.ts). A service that cannot be reached is asked again before, RETRY_PAUSES_MS apart.
-//   - An answer is remembered with the connection, for `cacheMs`: a publisher asks once and stays on the fast path.
-//   - At most `atOnceMax` questions are under way, and WAITING_MAX wait; the same question of one client is asked once.
+//   - A malformed response or an unexpected status is a denial, and is not cached.
+//   - If the service is unavailable or the queue is full, the promise rejects and the request is undecided, so the
+//     client must resend its message (permission.ts). An unavailable service is first retried after RETRY_PAUSES_MS.
+//   - Verdicts are cached per connection for `cacheMs`, so that a publisher stays on the fast path.
+//   - At most `atOnceMax` requests are in flight and WAITING_MAX are queued. Identical requests of a client are merged.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
@@ -27,17 +27,18 @@ import { fieldOf, HttpQuestions, isNoAnswer } from './http-questions.js';
 export interface HttpAuthorizerOptions {
   readonly url: string;
   /**
-   * Time limit for one answer, in milliseconds, 1 to 60,000. Default 2,000: with the wait before it, below the
-   * permission timeout.
+   * Request timeout in milliseconds, 1 to 60,000. Default 2,000, which leaves time for queueing within the permission
+   * timeout.
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long an answer is remembered, in milliseconds, up to an hour. Default 10,000: a sensor is asked about six times
-   * a minute, and what the service takes back is over within ten seconds.
+   * How long a verdict is cached, in milliseconds, up to an hour. Default 10,000: a sensor causes about six requests a
+   * minute, and a revocation applies within ten seconds.
    */
   readonly cacheMs?: number | undefined;
   /**
-   * Questions under way at one time, 1 to 4,096. Default 64: enough for thousands a second, and a service survives it.
+   * Maximum concurrent requests, 1 to 4,096. Default 64, which allows thousands of requests a second without
+   * overloading the service.
    */
   readonly atOnceMax?: number | undefined;
 }
@@ -55,14 +56,13 @@ interface Answer {
   readonly untilMs: number;
 }
 
-/** The default of `timeoutMs`. */
 const TIMEOUT_MS = 2000;
-/** A service that starts anew is away for a moment. It is asked again while the time for one answer is not over. */
+/** Retry delays that cover a brief restart of the service. Retries start only within `timeoutMs`. */
 const RETRY_PAUSES_MS = [100, 400];
 assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'the last question is answered in time');
-/** Questions that wait for their turn; the next has no answer. */
+/** Maximum queued requests. Further requests are undecided. */
 const WAITING_MAX = 4096;
-/** Answers kept of one connection and action. A publisher has few topics; one that has more asks again. */
+/** Maximum cached verdicts per connection and action. Most publishers use few topics. */
 const ANSWERS_MAX = 64;
 
 export class HttpAuthorizer implements Authorizer {
@@ -108,7 +108,7 @@ export class HttpAuthorizer implements Authorizer {
     const answers = this.#answersOf(client, action);
     const known = answers.get(topic);
     const nowMs = this.#deps.clock.now();
-    // remembered, or asked just now
+    // Reuse a cached verdict or an in-flight request.
     if (known !== undefined && (typeof known.verdict !== 'string' || known.untilMs > nowMs)) return known.verdict;
     const verdict = this.#decide(client, { action, topic, answers });
     if (answers.size >= ANSWERS_MAX) answers.clear();
@@ -139,7 +139,7 @@ export class HttpAuthorizer implements Authorizer {
       if (answers.size < ANSWERS_MAX || answers.has(topic)) answers.set(topic, { verdict, untilMs });
       return verdict;
     } catch (error) {
-      answers.delete(topic); // it may do better the next time
+      answers.delete(topic); // failures are not cached
       const busy = error instanceof MqttError && error.code === 'QUOTA_EXCEEDED';
       this.#outcomes[busy ? 'busy' : 'failed']++;
       const why = errorMessage(error);
@@ -167,7 +167,7 @@ export class HttpAuthorizer implements Authorizer {
 
   async #inTurn(question: string): Promise<Verdict> {
     if (this.#underWay < this.#atOnceMax) this.#underWay++;
-    else await this.#wait(); // the place is handed over
+    else await this.#wait(); // a finished request hands over its slot
     assert(this.#underWay > 0 && this.#underWay <= this.#atOnceMax, 'who asks has a place, and there are so many');
     try {
       return read(await this.#questions.ask(question));

@@ -1,9 +1,9 @@
-// Questions to a service over HTTP: POST with JSON, answered with JSON.
+// The JSON-over-POST client shared by the HTTP authenticator and the HTTP authorizer.
 //
-//   - Whatever is not an answer of status 200 in JSON, within the time and the size, is an error. A redirect is another
-//     status: to follow it would carry elsewhere what was asked.
-//   - The reason code of the error says whether the service has spoken: 0x87 for an answer of another form, 0x88 for
-//     none, which are no connection, no answer in time, and a status that says "later".
+//   - Anything other than a 200 response with a JSON body, within the time and size limits, is an error. Redirects are
+//     not followed, because that would send the request body elsewhere.
+//   - The error's reason code is 0x87 for an unexpected response. It is 0x88 if the service is unavailable: a
+//     connection error, a timeout or a retryable status.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -14,7 +14,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 const ANSWER_BYTES_MAX = 64 * 1024;
 export const TIMEOUT_MS_MAX = 60_000;
 
-/** Status 401 or 403, with which many services deny. */
+/** Status 401 or 403, which many services use to signal a denial. */
 export class DeniedByStatus extends MqttError {
   constructor(status: 401 | 403) {
     const reasonCode = status === 401 ? ReasonCode.badUserNameOrPassword : ReasonCode.notAuthorized;
@@ -27,10 +27,7 @@ export class HttpQuestions {
   readonly #timeoutMs: number;
   readonly #clock: Clock;
 
-  /**
-   * `setting` is how the options are called. Errors: INVALID_OPTION for what is no URL, and for a time that is not
-   * legal.
-   */
+  /** `setting` names the option in error messages. Errors: INVALID_OPTION for an invalid URL or timeout. */
   constructor(options: { readonly setting: string; readonly url: string; readonly timeoutMs: number }, clock: Clock) {
     const { setting, url, timeoutMs } = options;
     const { protocol } = URL.canParse(url) ? new URL(url) : { protocol: '' };
@@ -46,8 +43,7 @@ export class HttpQuestions {
   }
 
   /**
-   * Asks the service, and resolves with its answer, whose form was not checked. Errors: NOT_AUTHORIZED, where the
-   * service gave none.
+   * Sends a request and resolves with the parsed, unvalidated response. Errors: NOT_AUTHORIZED if the request fails.
    */
   async ask(question: string): Promise<unknown> {
     const abort = new AbortController();
@@ -70,12 +66,12 @@ export class HttpQuestions {
   }
 }
 
-/** A field of an answer; undefined where the answer has no fields, or not this one. */
+/** Returns a field of a response, or undefined if the response is not an object or lacks the field. */
 export function fieldOf(answer: unknown, name: string): unknown {
   return typeof answer === 'object' && answer !== null ? Reflect.get(answer, name) : undefined;
 }
 
-/** Whether the service did not speak at all: later it may. */
+/** Returns whether the error means that the service is unavailable, so that a retry may succeed. */
 export function isNoAnswer(error: unknown): boolean {
   return error instanceof MqttError && error.reasonCode === ReasonCode.serverUnavailable;
 }
@@ -92,13 +88,13 @@ function parse(text: string): unknown {
   }
 }
 
-/** Request Timeout, Too Many Requests, and all faults of the server (RFC 9110, 15.5.9 and 15.6; RFC 6585, 4). */
+/** Retryable statuses: Request Timeout, Too Many Requests and 5xx (RFC 9110, 15.5.9 and 15.6; RFC 6585, 4). */
 const saysLater = (status: number): boolean => status === 408 || status === 429 || status >= 500;
 
 async function textOf(response: Response): Promise<string> {
   const { status } = response;
   if (status !== 200) {
-    await response.body?.cancel(); // a body that nobody reads holds its socket until garbage is collected
+    await response.body?.cancel(); // an unread body holds its socket until garbage collection
     if (status === 401 || status === 403) throw new DeniedByStatus(status);
     throw saysLater(status) ? noAnswer(`status ${status}`) : new MqttError('NOT_AUTHORIZED', `status ${status}`);
   }
@@ -109,5 +105,5 @@ async function textOf(response: Response): Promise<string> {
     if (bytes > ANSWER_BYTES_MAX) throw new MqttError('NOT_AUTHORIZED', `more than ${ANSWER_BYTES_MAX} bytes`);
     chunks.push(chunk);
   }
-  return new TextDecoder().decode(Buffer.concat(chunks)); // without a byte-order mark
+  return new TextDecoder().decode(Buffer.concat(chunks)); // strips a byte-order mark
 }

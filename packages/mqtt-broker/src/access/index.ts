@@ -1,5 +1,5 @@
-// For programs that administer a running cluster (users, access rules and bans, in its metadata), and for those that
-// bring a method of enhanced authentication of their own.
+// Public API for administering the users, access rules and bans of a running cluster, and for implementing custom
+// enhanced authentication methods.
 
 export type { Loss } from '../losses/loss.js';
 export { LossStore } from '../losses/loss-store.js';

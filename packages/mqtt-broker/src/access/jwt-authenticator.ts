@@ -1,12 +1,12 @@
-// Clients that show a JSON Web Token as their password, or as their user name.
+// Authenticates clients that send a JSON Web Token as their password or user name.
 //
-//   - Algorithms are pinned by the configuration: never what the token says of itself. A shared secret and a
-//     public key are never taken for one another.
-//   - A token has an end. The connection ends with it, with 0xA0.
-//   - What cannot be verified, for whatever reason, is refused. Only what is no token at all is another's to judge: a
-//     password may have two dots as well, and no header.
-//   - Who cannot be judged because the keys are out of reach, or may be newer than what we have, hears that the server
-//     is unavailable, and comes again; "not authorized" is for good.
+//   - Only the configured algorithms are accepted, regardless of the token's header. A public key is never used as a
+//     shared secret, or vice versa.
+//   - A token must have an expiry time. When it expires, the client is disconnected with 0xA0.
+//   - A token that fails verification is refused. Only a value that is not a token is passed to the next authenticator,
+//     such as a password that has two dots but no JWT header.
+//   - If the keys are unreachable or the cached keys may be stale, the client is refused with "server unavailable" so
+//     that it retries. Clients treat "not authorized" as permanent.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -29,34 +29,31 @@ import type { Authentication, Authenticator, Credentials } from './authenticator
 import { readKeyFile } from './jwt-key-file.js';
 
 export interface JwtOptions {
-  /** The address of the issuer's keys; https, or http on this machine. Either this or `keyFile`. */
+  /** The URL of the issuer's keys: https, or http on loopback. Set either this or `keyFile`. */
   readonly jwksUrl?: string | undefined;
   /** A file with a public key in PEM, with a JWKS, or with a secret for HS256, HS384 and HS512. */
   readonly keyFile?: string | undefined;
-  /** Algorithms by which tokens may be signed, such as RS256 or ES256. Required: a token must not choose. */
+  /** Accepted signature algorithms, such as RS256 or ES256. Required, so that a token cannot choose its own. */
   readonly algorithms: readonly string[];
-  /** The values that `iss` and `aud` must have. Default: not checked, which is for issuers that serve nobody else. */
+  /** The required `iss` and `aud` values. Default: not checked, which suits only an issuer dedicated to this broker. */
   readonly issuer?: string | undefined;
   readonly audience?: string | undefined;
-  /** The claim with the user name. Default `sub`. */
+  /** The claim that holds the user name. Default `sub`. */
   readonly usernameClaim?: string | undefined;
 }
 
 const ALGORITHMS = /^(HS|RS|PS)(256|384|512)$|^ES(256|384|512)$|^(EdDSA|Ed25519)$/;
 const TOKEN = /^[\w-]+\.[\w-]+\.[\w-]*$/;
-/** Tokens with many claims have 4 KiB. */
+/** A token with many claims is about 4 KiB. */
 const TOKEN_BYTES_MAX = 16 * 1024;
 const JWKS_TIMEOUT_MS = 5000;
 assert(JWKS_TIMEOUT_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a client hears that there are no keys');
-/** Tokens of a key that has gone from the set are accepted for this long. */
+/** Key cache lifetime. Tokens signed with a removed key are accepted for at most this long. */
 const JWKS_AGE_MS_MAX = 600_000;
-/**
- * An unknown key is asked for again when the last answer is so old: strangers with invented ones must not flood the
- * issuer.
- */
+/** Minimum interval between fetches for an unknown key, so that forged key ids cannot flood the issuer. */
 const JWKS_PAUSE_MS = 2000;
 assert(JWKS_PAUSE_MS < JWKS_AGE_MS_MAX, 'a new key is found before the old ones are let go');
-/** Clocks of issuers and brokers differ. */
+/** Allows for clock skew between the issuer and the broker. */
 const CLOCK_TOLERANCE_SECONDS = 5;
 
 export class JwtAuthenticator implements Authenticator {
@@ -70,9 +67,9 @@ export class JwtAuthenticator implements Authenticator {
     this.#keys = keys;
   }
 
-  /** Errors: INVALID_OPTION for algorithms and keys that do not fit each other. */
+  /** Errors: INVALID_OPTION if the algorithms and keys are incompatible. */
   static async open(options: JwtOptions, clock: Clock): Promise<JwtAuthenticator> {
-    const { jwksUrl, keyFile, algorithms = [] } = options; // a program in JavaScript may have left them out
+    const { jwksUrl, keyFile, algorithms = [] } = options; // JavaScript callers may omit algorithms
     const wrong = algorithms.find((one) => !ALGORITHMS.test(one));
     if (wrong !== undefined || algorithms.length === 0) {
       throw invalid(
@@ -97,7 +94,7 @@ export class JwtAuthenticator implements Authenticator {
     try {
       payload = await verify(token, this.#keys, {
         algorithms: [...algorithms],
-        requiredClaims: ['exp'], // a token has an end
+        requiredClaims: ['exp'], // tokens must expire
         clockTolerance: CLOCK_TOLERANCE_SECONDS,
         currentDate: new Date(this.#clock.wallTime()),
         ...(issuer === undefined ? {} : { issuer }),
@@ -114,7 +111,7 @@ export class JwtAuthenticator implements Authenticator {
   }
 }
 
-/** Three parts, of which the first is a JSON object that names an algorithm (RFC 7515, 4.1.1 and 7.1). */
+/** Returns whether the text has three parts and a JSON header that names an algorithm (RFC 7515, 4.1.1 and 7.1). */
 function isToken(text: string): boolean {
   if (!TOKEN.test(text)) return false;
   try {
@@ -142,7 +139,7 @@ function remoteKeys(text: string): JWTVerifyGetKey {
     [customFetch]: async (from: string, options: RequestInit) => {
       const response = await fetch(from, options);
       answers++;
-      // jose does not read what it refuses, and that would hold the socket until garbage is collected.
+      // jose does not read an error body, and an unread body holds its socket until garbage collection.
       if (response.status !== 200) await response.body?.cancel();
       return response;
     },
@@ -164,8 +161,8 @@ function remoteKeys(text: string): JWTVerifyGetKey {
 }
 
 /**
- * Verifies a token. If it names no key and several fit, each is tried. Rejects with a JOSEError when the token is to
- * blame.
+ * Verifies a token. If it has no key id and several keys match, each is tried. Rejects with a JOSEError if the token is
+ * invalid.
  */
 async function verify(token: string, keys: readonly JWTVerifyGetKey[], options: JWTVerifyOptions): Promise<JWTPayload> {
   const candidates = [...keys];

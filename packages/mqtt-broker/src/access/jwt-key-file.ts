@@ -1,4 +1,4 @@
-// The file of `jwt.key_file`: a public key or a certificate in PEM, a JSON Web Key Set, or a shared secret.
+// Reads `jwt.key_file`, which holds a PEM public key or certificate, a JSON Web Key Set, or a shared secret.
 
 import { createPublicKey } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -20,7 +20,7 @@ export async function readKeyFile(file: string, algorithms: readonly string[]): 
   const text = textOf(bytes);
   const symmetric = algorithms.filter((one) => one.startsWith('HS'));
   if (!isPem && symmetric.length === algorithms.length) {
-    // A secret is text as an editor saved it, or raw bytes. Only the issuer knows which, so each is tried.
+    // The secret may be text saved by an editor, or raw bytes. The file does not show which, so both are tried.
     const raw = bytes.at(-1) === 0x0a ? bytes.subarray(0, -1) : bytes;
     const secret = text === undefined ? raw : Buffer.from(text.replace(/[\r\n]+$/, ''));
     if (secret.length < SECRET_BYTES_MIN)
@@ -31,14 +31,14 @@ export async function readKeyFile(file: string, algorithms: readonly string[]): 
   const isJson = !isPem && text?.trimStart().startsWith('{') === true;
   if (!isPem && !isJson)
     throw invalid('is a secret, which jwt.algorithms do not fit: they need a public key in PEM, or a JWKS in JSON');
-  // A public key is no secret: everybody who knows it could sign with it as if it were one.
+  // A public key must not be used as an HMAC secret, because anyone could then sign tokens.
   if (symmetric.length > 0) throw invalid('is a public key, which jwt.algorithms do not fit');
   try {
     if (isJson) return [keySetOf(text)];
     const key = createPublicKey(pem);
     return [async () => key];
   } catch (error) {
-    // The message of a JSON error quotes the file.
+    // A JSON syntax error quotes the file, so its message is omitted.
     throw invalid(`is no public key: ${error instanceof SyntaxError ? 'its JSON is invalid' : errorMessage(error)}`);
   }
 }

@@ -13,15 +13,18 @@ import { decodeUser, KEEP_CONNECTIONS, type UserRecord, withNewHash, withScram }
 interface Replacement {
   readonly record: Buffer;
   readonly value: Buffer;
-  /** The change in words, for the log. */
+  /** A description of the change, for the log. */
   readonly what: string;
 }
 
-/** The users in meta, for authenticate(). A record that cannot be read is a user whom no password lets in. */
+/**
+ * The users stored in the metadata, cached for authentication. A user with an unparsable record matches no password.
+ */
 export class KeptUsers implements UserSource, ScramSource {
   readonly #deps: WatchDeps;
   /**
-   * By user name, the stored records: of 100,000 users few log in at one time, and one record is read in microseconds.
+   * Encoded records by user name. They are decoded on demand, which takes microseconds, because few users authenticate
+   * at the same time.
    */
   readonly #records = new Map<string, Buffer>();
   #watched: WatchedPrefix | undefined;
@@ -61,23 +64,22 @@ export class KeptUsers implements UserSource, ScramSource {
   }
 
   /**
-   * Called with a password that was right. Only the password can give the verifier for SCRAM, and a hash of today's
-   * cost. The login does not wait for the metadata, and a user who was changed meanwhile stays as he is.
+   * Upgrades a user's record after a successful password check, because the SCRAM verifier and a stronger hash both
+   * require the plaintext. Authentication does not wait for the write, and a concurrent update is not overwritten.
    */
   async onVerified(username: string, password: Buffer): Promise<void> {
     const record = this.#records.get(username);
     if (record === undefined) return;
     const text = password.toString('utf8');
     if (this.needsPassword(username)) {
-      const value = await withScram(record, text).catch(() => undefined); // the next login tries again
+      const value = await withScram(record, text).catch(() => undefined); // retried at next login
       if (value !== undefined) void this.#replace(username, { record, value, what: 'what SCRAM-SHA-256 needs' });
     } else if (this.#renewing === 'no' && isOutdated(this.hashOf(username) ?? IMPOSSIBLE)) {
-      // One hash at a time: a fleet that comes back must not wait for this, and users that are passed over have a next
-      // login.
+      // Rehash one user at a time, so that a reconnecting fleet is not delayed. Skipped users are rehashed later.
       this.#renewing = 'yes';
       void withNewHash(record, text)
         .then((value) => this.#replace(username, { record, value, what: "a hash of today's cost" }))
-        .catch(() => {}) // the next login tries again
+        .catch(() => {}) // retried at next login
         .finally(() => {
           this.#renewing = 'no';
         });
@@ -114,7 +116,7 @@ export class KeptUsers implements UserSource, ScramSource {
       if (hasScram(record)) this.scramSize++;
       assert(this.scramSize >= 0, 'a user leaves the count once');
       if (record === undefined) this.#records.delete(username);
-      else this.#records.set(username, ownCopy(record)); // what brought it may be much larger
+      else this.#records.set(username, ownCopy(record)); // the source buffer may be much larger
       assert(this.scramSize <= this.#records.size, 'who can log in by SCRAM is a user');
     }
     this.hasHadUsers ||= this.#records.size > 0;
@@ -122,12 +124,10 @@ export class KeptUsers implements UserSource, ScramSource {
   }
 }
 
-/**
- * Whether the record has a verifier for SCRAM. Does not decode it, because this is asked of every user at the start.
- */
+/** Returns whether the record has a SCRAM verifier. Avoids decoding, because this runs for every user at startup. */
 const hasScram = (record: Buffer | undefined): boolean => record?.includes('"SCRAM-SHA-256$') === true;
 
-/** A hash that no password matches: its key is random, and forgotten. */
+/** A hash with a random key, which no password matches. */
 const IMPOSSIBLE: PasswordHash = {
   kind: 'scrypt',
   cost: 2 ** 14,

@@ -1,18 +1,18 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { AclRule } from './acl-rule.js';
 
-/** A part of the topics that rules are for: up to one level. */
+/** A node of the topic trie, representing one filter level. */
 interface Level {
-  /** `+` and `#` among them. */
+  /** Child nodes by level, including `+` and `#`. */
   readonly below: Map<string, Level>;
-  /** Places in the order, rising, of the rules that end here: by whom they are for. */
+  /** Ascending indexes of the rules whose filter ends at this node, grouped by keyOf(). */
   readonly places: Map<string, number[]>;
 }
 
-/** Whom a rule is for, or who asks. */
+/** The subject of a rule, or the client that makes a request. */
 type Asking = Pick<AclRule, 'clientId' | 'username'>;
 
-/** Rules in their order, found by who asks and by the levels of a topic: of ten thousand a few concern a question. */
+/** An ordered rule list, indexed by client and topic level, so that a check visits only a few of thousands of rules. */
 export class OrderedRules {
   readonly #all: readonly AclRule[];
   readonly #topics = newLevel();
@@ -30,8 +30,7 @@ export class OrderedRules {
   }
 
   /**
-   * Asks the rules that may concern the client, and the topic or topic filter, in their order, and returns the first
-   * answer.
+   * Calls `ask` in rule order for each rule that may apply to the client and topic. Returns the first defined result.
    */
   firstOf<Answer>(topic: string, client: Asking, ask: (rule: AclRule) => Answer | undefined): Answer | undefined {
     const keys = ['', keyOf({ clientId: undefined, username: client.username })];
@@ -59,13 +58,13 @@ function childOf({ below }: Level, name: string): Level {
 
 const widestOf = ({ filter }: AclRule): string => (typeof filter === 'string' ? filter : filter.widest);
 
-/** A rule for a client and a user is found by the client. */
+/** Returns the index key. A rule that names both a client and a user is indexed by the client. */
 function keyOf({ clientId, username }: Asking): string {
   if (clientId !== undefined) return `client ${clientId}`;
   return username === undefined ? '' : `user ${username}`;
 }
 
-/** The places where rules end that have a topic in common with `levels`. A wildcard meets any level, also `$x`. */
+/** Yields the trie nodes whose filters overlap `levels`. Here a wildcard matches any level, including `$x`. */
 function* meeting(topics: Level, levels: readonly string[]): Generator<Level> {
   const open = [{ level: topics, at: 0 }];
   for (let next = open.pop(); next !== undefined; next = open.pop()) {

@@ -1,11 +1,10 @@
-// Users in a file, one a line, as mosquitto_passwd writes them:
-//
+// Loads users from a password file in the mosquitto_passwd format, one user per line:
 //   # a comment
 //   ann:scrypt$16384$8$5$…$…
-//   bob:$7$101$…$…           or another form of password-hash.ts
+//   bob:$7$101$…$…           or any other format in password-hash.ts
 //
-//   - A file is in force whole or not at all: one line that cannot be read, and the users from before stay.
-//   - At start there are none from before, and the start fails.
+//   - A reload is atomic: if any line is invalid, the previous users stay in effect.
+//   - An invalid file at startup makes the startup fail.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -15,7 +14,7 @@ import { MqttError } from '../protocol/errors.js';
 import { type PasswordHash, parsePasswordHash } from './password-hash.js';
 import type { UserSource } from './password-users.js';
 
-/** How often the file is read, in milliseconds. */
+/** The interval at which the file is reread, in milliseconds. */
 const CHECK_INTERVAL_MS = 30_000;
 
 export interface PasswordFileDeps {
@@ -42,7 +41,7 @@ export class PasswordFile implements UserSource {
     this.#arm();
   }
 
-  /** Errors: INVALID_OPTION, with the line that cannot be read. */
+  /** Errors: INVALID_OPTION, with the number of the invalid line. */
   static async open(path: string, deps: PasswordFileDeps): Promise<PasswordFile> {
     return new PasswordFile(path, deps, await read(path));
   }
@@ -55,7 +54,7 @@ export class PasswordFile implements UserSource {
     return this.#hashes.get(username);
   }
 
-  /** Reads the file now. Never rejects. */
+  /** Rereads the file. Never rejects. */
   async reload(): Promise<void> {
     const { logger } = this.#deps;
     let text: string | undefined;
@@ -109,19 +108,19 @@ export async function readPasswordFile(path: string): Promise<ReadonlyMap<string
 }
 
 const HAS_HASH = /:\s*(?:PBKDF2|\$|\{|scrypt\$)/;
-/** The end of a hash that the next line follows at once, as `cat` joins files without a final line end. */
+/** Matches a hash that is directly followed by the next entry, as when `cat` joins files without a final newline. */
 const JOINED_LINES = /(:\$[67]\$[^:\s=]+(?:=+\$[^:\s=]+)?==)(?=[^\s=$])/g;
 
 function remedyFor(path: string, line: string, text: string): string {
   if (HAS_HASH.test(line))
     return 'a hash of another form cannot be used: give the user the password anew, with `mosquitto_passwd` or `users add`';
-  // -U hashes every line, also those that are hashed already.
+  // Do not suggest -U here, because it would also hash the lines that are already hashed.
   if (HAS_HASH.test(text))
     return `remove the line, and add the user with \`mosquitto_passwd ${path} NAME\` or \`users add\``;
   return `passwords in plain text become hashes with \`mosquitto_passwd -U ${path}\`, or add each user with \`users add\``;
 }
 
-/** Errors: INVALID_OPTION, with the number of the line, and never with what stands in it. */
+/** Errors: INVALID_OPTION, with the line number but never the line's content. */
 export function parsePasswordFile(path: string, text: string): ReadonlyMap<string, PasswordHash> {
   const hashes = new Map<string, PasswordHash>();
   for (const [index, written] of text.split('\n').entries()) {
@@ -129,7 +128,7 @@ export function parsePasswordFile(path: string, text: string): ReadonlyMap<strin
     for (const part of written.replace(JOINED_LINES, '$1\ufeff').split('\ufeff')) {
       const line = part.trim(); // Mosquitto ignores white space around the name and the hash
       if (line === '' || line.startsWith('#')) continue;
-      const colon = line.lastIndexOf(':'); // a name may be a MAC address, and no hash holds a colon
+      const colon = line.lastIndexOf(':'); // names may contain colons (MAC addresses), hashes never do
       const hash = colon < 1 ? undefined : parsePasswordHash(line.slice(colon + 1).trimStart());
       if (hash === undefined) {
         throw new MqttError(

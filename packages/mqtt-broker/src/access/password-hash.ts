@@ -1,12 +1,13 @@
-// Passwords as they are kept:
+// Creates, parses and verifies password hashes. hashPassword() produces this format:
 //
-//   scrypt$N$r$p$salt$key     N, r, p decimal; salt and key in base64url. What hashPassword() makes.
+//   scrypt$N$r$p$salt$key     N, r, p decimal; salt and key in base64url
 //
-// and what mosquitto_passwd writes (libcommon/password_common.c of Mosquitto), salt and key in base64:
+// The mosquitto_passwd formats (Mosquitto's libcommon/password_common.c) are also supported, with salt and key in
+// base64:
 //
 //   $6$salt$key                               SHA-512 of password and salt. Mosquitto 1.
 //   $7$iterations$salt$key                    PBKDF2 with SHA-512. Mosquitto 2.
-//   $argon2id$v=19$m=KiB,t=passes,p=lanes$salt$key      the same without padding. Mosquitto 2.1, where it is built with Argon2.
+//   $argon2id$v=19$m=KiB,t=passes,p=lanes$salt$key      unpadded base64. Mosquitto 2.1, if built with Argon2.
 
 import { createHash, pbkdf2, pbkdf2Sync, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -43,15 +44,13 @@ export type PasswordHash =
       readonly lanes: number;
     });
 
-/**
- * One of the settings that OWASP's Password Storage Cheat Sheet calls the least for scrypt: 16 MiB, and 0.1 to 0.2 s.
- */
+/** One of the minimum scrypt settings in OWASP's Password Storage Cheat Sheet. Uses 16 MiB and takes 0.1 to 0.2 s. */
 const COST = { cost: 2 ** 14, blockSize: 8, parallelization: 5 } as const;
 const COST_MAX = 2 ** 20;
-/** scrypt takes 128 bytes for each of cost × block size: 1 GiB. */
+/** Limits scrypt's memory, 128 bytes × cost × block size, to 1 GiB. */
 const BLOCKS_MAX = 2 ** 23;
 const ITERATIONS_MAX = 10_000_000;
-/** Mosquitto takes 101, for a quarter of a millisecond. */
+/** Mosquitto uses 101 iterations, which take about 0.25 ms. */
 const QUICK_ITERATIONS_MAX = 1000;
 const ARGON2_KIB_MAX = 2 ** 20;
 const ARGON2_PASSES_MAX = 16;
@@ -62,22 +61,22 @@ const SALT_BYTES_MAX = 1024;
 const KEY_BYTES_MAX = 1024;
 assert(COST.cost <= COST_MAX && COST.cost * COST.blockSize <= BLOCKS_MAX, 'what is made here can be read back');
 
-/** No password has it: to spend the time of a check on. */
+/** A dummy hash that no password matches. It makes the check of an unknown user take the usual time. */
 export const NOBODY: PasswordHash = { kind: 'scrypt', ...COST, salt: Buffer.alloc(16), key: Buffer.alloc(KEY_BYTES) };
 
-/** The text to configure for a password. `salt` is 16 random bytes. */
+/** Returns the hash string for a password, for use in the configuration. `salt` must be 16 random bytes. */
 export async function hashPassword(password: string, salt: Buffer): Promise<string> {
   const hash: PasswordHash = { kind: 'scrypt', ...COST, salt, key: Buffer.alloc(KEY_BYTES) };
   return formatPasswordHash({ ...hash, key: await newPasswords.run(() => derive(Buffer.from(password), hash)) });
 }
 
-/** Whether trying a password on it costs less than on what hashPassword() makes today. */
+/** Returns whether the hash is not scrypt, or has a lower cost than hashPassword() uses. */
 export function isOutdated(hash: PasswordHash): boolean {
   if (hash.kind !== 'scrypt') return true;
   return hash.cost * hash.blockSize * hash.parallelization < COST.cost * COST.blockSize * COST.parallelization;
 }
 
-/** The text of a hash, which parsePasswordHash() reads. */
+/** Formats a hash. The inverse of parsePasswordHash(). */
 export function formatPasswordHash(hash: PasswordHash): string {
   const [salt, key] = [hash.salt.toString('base64'), hash.key.toString('base64')];
   switch (hash.kind) {
@@ -97,7 +96,7 @@ export function formatPasswordHash(hash: PasswordHash): string {
   }
 }
 
-/** Reads the text of a hash. Undefined for text of another form. */
+/** Parses a hash string. Returns undefined if the format is not supported. */
 export function parsePasswordHash(text: string): PasswordHash | undefined {
   const [scheme, second = '', ...rest] = text.split('$', 8);
   if (scheme === 'scrypt') return parseScrypt([second, ...rest]);
@@ -107,7 +106,7 @@ export function parsePasswordHash(text: string): PasswordHash | undefined {
   return second === 'argon2id' ? parseArgon2(rest) : undefined;
 }
 
-/** Whether the password fits a hash that a millisecond suffices for; false for every other hash. */
+/** Verifies a password synchronously if the hash takes about a millisecond or less. Returns false for slower hashes. */
 export function fitsQuickHash(password: Buffer, hash: PasswordHash): boolean {
   const { kind, salt, key } = hash;
   if (kind === 'sha512') return timingSafeEqual(sha512(password, salt), key);
@@ -117,7 +116,7 @@ export function fitsQuickHash(password: Buffer, hash: PasswordHash): boolean {
 
 const sha512 = (password: Buffer, salt: Buffer): Buffer => createHash('sha512').update(password).update(salt).digest();
 
-/** Call it within a job of a HashQueue. */
+/** Must be called from a HashQueue job. */
 export async function verifyPassword(password: Buffer, hash: PasswordHash): Promise<'equal' | 'different'> {
   const key = await derive(password, hash);
   assert(key.length === hash.key.length, 'what is derived is as long as what it is compared with');
@@ -151,7 +150,9 @@ function parseArgon2([version, costs = '', ...rest]: readonly string[]): Passwor
   return withSaltAndKey(rest, { kind: 'argon2id', memoryKiB, passes, lanes });
 }
 
-/** The last two parts of every form; undefined when there are more, or when one is no base64 or has an odd length. */
+/**
+ * Parses the last two fields, salt and key. Returns undefined for extra fields, invalid base64 or an invalid length.
+ */
 function withSaltAndKey<Costs extends { readonly kind: PasswordHash['kind'] }>(
   [saltText = '', keyText = '', ...more]: readonly string[],
   costs: Costs,
@@ -161,12 +162,12 @@ function withSaltAndKey<Costs extends { readonly kind: PasswordHash['kind'] }>(
   return isLegal && more.length === 0 ? { ...costs, salt, key } : undefined;
 }
 
-/** 0 for what is no count: none of them may be 0. */
+/** Parses a positive integer. Returns 0, which is never a valid count, for any other text. */
 const countOf = (text = ''): number => (/^[1-9]\d{0,9}$/.test(text) ? Number(text) : 0);
 
 /**
- * Either alphabet of base64, with or without padding; nothing for any other text, of which Buffer.from() would skip
- * parts.
+ * Decodes base64 or base64url, padded or not. Returns an empty buffer for invalid text, which Buffer.from() alone would
+ * partly decode.
  */
 function bytesOf(text: string): Buffer {
   const isBase64 = /^(?:[A-Za-z0-9+/]+|[\w-]+)={0,2}$/.test(text) && unpadded(text).length % 4 !== 1;

@@ -8,45 +8,46 @@ import { fitsQuickHash, NOBODY, type PasswordHash, parsePasswordHash, verifyPass
 import { ProvenPasswords } from './proven-passwords.js';
 import { fitsScramVerifier, NOBODYS_VERIFIER, type ScramVerifier } from './scram-verifier.js';
 
-/** Logins of one broker that are queued for hashing. */
+/** Maximum password checks that one broker queues for hashing. */
 const WAITING_MAX = 128;
-/** How long the check of a wrong password takes. */
+/** The expected time to check a wrong password. */
 const CHECK_MS = 200;
 assert(
   (WAITING_MAX / HASHES_AT_ONCE) * CHECK_MS < CONNECTION_OPTIONS.admissionTimeoutMs.standard,
   'the last login that waits is served in time',
 );
 
-/** A place with users and their hashes: the configuration, a file, the metadata. */
+/** A source of users and their hashes: the configuration, a file or the metadata. */
 export interface UserSource {
   readonly size: number;
   /** See Authenticator. */
   readonly hasHadUsers?: boolean;
   hashOf(username: string): PasswordHash | undefined;
-  /** The verifier for SCRAM of this password, where there is one. */
+  /** Returns the user's SCRAM verifier, if there is one. */
   scramOf?(username: string): ScramVerifier | undefined;
-  /** The password was right. Must not reject; the login waits for it. */
+  /** Called after a successful password check. Must not reject. Authentication waits for it. */
   onVerified?(username: string, password: Buffer): Promise<void>;
-  /** Whether onVerified() has use for it: then the password is derived although it is proven. */
+  /** Returns whether onVerified() needs the password. If so, the fast paths are skipped and the hash is computed. */
   needsPassword?(username: string): boolean;
 }
 
 /**
- * Users with a password. The first source that has a name decides what its password is.
+ * Authenticates users by password. The first source that contains the user name supplies the hash.
  *
- *   - A refusal costs the same for a name that does not exist, so that names cannot be found out by timing.
- *   - Checks run in the hash queue; beyond WAITING_MAX queued ones, a login is refused as "server busy".
- *   - A password that was right before needs no derivation (proven-passwords.ts), and neither does one that fits a
- *     quick hash, as Mosquitto writes them: a fleet is let in at once. A wrong one costs a derivation, as for a name
- *     that does not exist; where there is no room for it, it closes this quick way: nobody guesses faster than
- *     the queue allows.
- *   - Where the verifier of SCRAM is kept as well, it is tried first: who has both tries passwords on the cheaper one
- *     anyway, and a fleet that comes back after a restart is let in ten times as fast. A wrong password costs both.
+ *   - Refusing an unknown user takes as long as refusing a wrong password, so that timing does not reveal user names.
+ *   - Checks run in the hash queue. If WAITING_MAX checks are queued, the client is refused with "server busy".
+ *   - A previously verified password (proven-passwords.ts) or one that matches a cheap Mosquitto hash bypasses the
+ *     queue, so that a fleet connects quickly. A wrong password always costs a full hash. If the queue is full, these
+ *     fast paths are disabled for that user, so that an attacker cannot guess faster than the queue allows.
+ *   - A stored SCRAM verifier is tried first, which admits a fleet ten times faster after a restart. This is no weaker,
+ *     because an attacker who has both would attack the cheaper one anyway. A wrong password costs both checks.
  */
 export class PasswordUsers implements Authenticator {
   readonly #sources: readonly UserSource[];
   readonly #proven = new ProvenPasswords();
-  /** Users with a quick hash whose password somebody has guessed at without the cost of a derivation. */
+  /**
+   * Users whose cheap hash is no longer checked synchronously, because a wrong guess avoided the cost of a full hash.
+   */
   readonly #guessed = new Set<string>();
   readonly #queue = new HashQueue(WAITING_MAX);
 
@@ -94,20 +95,20 @@ export class PasswordUsers implements Authenticator {
   }
 }
 
-/** A wrong password costs the same, whatever is stored for the user. */
+/** Checks the SCRAM verifier and the hash. A wrong password takes the same time regardless of what is stored. */
 async function fitsEither(
   given: Buffer,
   known: PasswordHash | undefined,
   scram: ScramVerifier | undefined,
 ): Promise<boolean> {
-  if (scram !== undefined && (await fitsScramVerifier(given, scram))) return true; // the cheaper one first
+  if (scram !== undefined && (await fitsScramVerifier(given, scram))) return true; // cheaper check first
   if ((await verifyPassword(given, known ?? NOBODY)) === 'equal') return true;
   if (scram === undefined) await fitsScramVerifier(given, NOBODYS_VERIFIER);
   if (known?.kind === 'sha512' || known?.kind === 'pbkdf2') await verifyPassword(given, NOBODY);
   return false;
 }
 
-/** Users that are written in the configuration. Errors: INVALID_OPTION for a hash of another form. */
+/** Returns the configured users. Errors: INVALID_OPTION for an unsupported hash format. */
 export function configuredUsers(users: Readonly<Record<string, string>>): UserSource {
   const hashes = new Map<string, PasswordHash>();
   for (const [username, text] of Object.entries(users)) {

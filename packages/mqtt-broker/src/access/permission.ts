@@ -1,4 +1,4 @@
-// Asks an authorizer, so that its mistakes let nobody through.
+// Wraps an authorizer so that its failures never grant access.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -12,7 +12,7 @@ export interface PermissionDeps {
   readonly authorizer: Authorizer;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** A question without an answer is 'undecided' after this, in milliseconds. */
+  /** The time after which a pending check becomes 'undecided', in milliseconds. */
   readonly timeoutMs: number;
 }
 
@@ -21,11 +21,12 @@ const UNANSWERED =
   'QoS 0 is dropped, and subscriptions are refused. See that it runs and can be reached';
 
 /**
- * The authorizer, fail closed:
- *   - An unknown answer is 'deny'.
- *   - A throw, a rejection and a timeout are 'undecided': a bug or an outage must not drop an acknowledged message.
- *   - All of them are logged: some, when there are many.
- *   - An answer at once stays an answer at once: no promise on the fast path.
+ * Calls the authorizer and fails closed:
+ *   - An invalid verdict is 'deny'.
+ *   - An exception, a rejection or a timeout is 'undecided', because a bug or an outage must not cause a message to be
+ *     acknowledged and dropped.
+ *   - These failures are logged, with rate limiting.
+ *   - A synchronous verdict is returned synchronously, so the fast path creates no promise.
  */
 export class Permission {
   readonly #deps: PermissionDeps;
@@ -76,10 +77,10 @@ export class Permission {
 }
 
 const EXCLUSIVE = '$exclusive/';
-/** Prefixes that one more level follows. */
+/** Prefixes that include one further level, such as the group name. */
 const PREFIXES = ['$share/', '$replay/'];
 
-/** The filter whose messages a subscription gets: what permission is asked for. */
+/** Strips the subscription prefix and returns the filter that must be authorized. */
 export function withoutPrefix(topicFilter: string): string {
   if (topicFilter.startsWith(EXCLUSIVE)) return topicFilter.slice(EXCLUSIVE.length);
   const prefix = PREFIXES.find((prefix) => topicFilter.startsWith(prefix));

@@ -1,20 +1,19 @@
-// Passwords that were seen to be right, so that a fleet that comes back after a network failure is let in at once and
-// not at the pace of scrypt.
+// Caches verified passwords, so that a fleet that reconnects after a network failure is not slowed down by scrypt.
 //
-//   mark = HMAC-SHA-256(key, stored hash ‖ "\n" ‖ password)     key: 32 random bytes of this process
+//   mark = HMAC-SHA-256(key, stored hash ‖ "\n" ‖ password)     key: 32 random bytes per process
 //
-// What that costs: whoever reads the memory of the process finds key and marks, and tries passwords on them as fast as
-// HMAC goes, where the stored hash would take 50 ms for each. But that memory also holds the passwords of clients
-// that are just connecting. Nothing of this is written to a disk or sent anywhere, and it ends with the process.
+// The trade-off is that an attacker who can read the process memory can brute-force the marks at HMAC speed, instead of
+// 50 ms per guess. However, that memory also holds the plaintext passwords of connecting clients. The key and the marks
+// are never written to disk or sent anywhere.
 //
-//   - A mark is good for one stored hash: with a new password, or for a user who is gone, it is worth nothing.
-//   - The comparison takes the same time for everybody, also where there is no mark.
+//   - A mark is bound to one stored hash, so changing the password or removing the user invalidates it.
+//   - The comparison takes constant time, even if the user has no mark.
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import { formatPasswordHash, type PasswordHash } from './password-hash.js';
 
-/** As many as clients may be connected by default; about 20 MB. */
+/** Equals the default connection limit. Uses about 20 MB. */
 const MARKS_MAX = 100_000;
 const MARK_BYTES = 32;
 const NO_MARK = '\0'.repeat(MARK_BYTES);
@@ -22,7 +21,7 @@ const NO_MARK = '\0'.repeat(MARK_BYTES);
 export class ProvenPasswords {
   readonly #key = randomBytes(32);
   readonly #marksMax: number;
-  /** By user name, the oldest first. One character a byte: half the memory of a Buffer. */
+  /** Marks by user name, oldest first. A latin1 string uses half the memory of a Buffer. */
   readonly #marks = new Map<string, string>();
 
   constructor(marksMax = MARKS_MAX) {
@@ -47,7 +46,7 @@ export class ProvenPasswords {
   }
 
   #markOf(password: Buffer, hash: PasswordHash): Buffer {
-    // good for this hash only
+    // Including the hash invalidates the mark when the password changes.
     return createHmac('sha256', this.#key).update(formatPasswordHash(hash)).update('\n').update(password).digest();
   }
 }

@@ -1,7 +1,7 @@
-// The users that were removed recently, so that their connections are closed.
+// Tracks recently removed users, so that their connections can be closed.
 //
-// A login that was being verified during the removal must not be admitted afterwards. A removal is therefore remembered
-// for as long as a login may take, and applies to the connections that began before it.
+// A client whose authentication was in progress during the removal must not be admitted afterwards. A removal is
+// therefore retained for as long as authentication can take, and applies to connections that were opened before it.
 
 import type { Clock } from '@robustmq/stdx/clock';
 
@@ -11,7 +11,7 @@ export class RemovedUsers {
   readonly #clock: Clock;
   readonly #rememberMs: number;
   readonly #removals = new Map<string, { readonly generation: number; readonly atMs: number }>();
-  /** Rises with each removal. A connection notes it when it begins. */
+  /** Incremented by each removal. A connection records the value when it opens. */
   generation = 0;
   #onChange: (() => void) | undefined;
 
@@ -24,7 +24,7 @@ export class RemovedUsers {
     if (usernames.length === 0) return;
     const atMs = this.#clock.now();
     for (const [username, removal] of this.#removals) {
-      if (removal.atMs > atMs - this.#rememberMs) break; // in the order of their removal
+      if (removal.atMs > atMs - this.#rememberMs) break; // entries are ordered by removal time
       this.#removals.delete(username);
     }
     this.generation++;

@@ -1,33 +1,33 @@
-// Topics that are the broker's own. Every other topic that begins with `$` is a topic like any, which wildcards at the
-// first level do not match [MQTT-4.7.2-1].
+// Topics that are reserved for the broker. Any other topic that starts with `$` is an ordinary topic, except that
+// first-level wildcards do not match it [MQTT-4.7.2-1].
 
-/**
- * First levels: readings of the broker, what stands before a topic or a filter and is taken off, and what bridges keep
- * here.
- */
+/** Reserved first levels: broker statistics, prefixes that are stripped from topics and filters, and bridge topics. */
 const RESERVED: ReadonlySet<string> = new Set([
   ...['$SYS', '$share', '$queue', '$exclusive', '$replay', '$delayed'],
   ...['$bridge', '$refused'],
 ]);
 
-/** Where bridges publish messages that their other side has refused. */
+/** Returns whether this is a dead-letter topic, where bridges publish messages that their target rejected. */
 export const isRefusedMessage = (topicName: string): boolean => topicName.startsWith('$refused/');
 
 const DOLLAR = 0x24;
 
-/** Whether clients may not publish there. */
+/** Returns whether the topic is reserved, so that clients may not publish to it. */
 export function isReserved(topicName: string): boolean {
   if (topicName.charCodeAt(0) !== DOLLAR) return false;
   const end = topicName.indexOf('/');
   return RESERVED.has(end < 0 ? topicName : topicName.slice(0, end));
 }
 
-/** Below `$SYS`, and yet its client's: a bridge says there whether it is connected, as Mosquitto's do by default. */
+/**
+ * Returns whether this is the client's own state topic under `$SYS`. Mosquitto bridges publish their connection state
+ * there by default.
+ */
 export function isOwnState(clientId: string, topicName: string): boolean {
   return topicName.startsWith(STATES) && topicName === `${STATES}${clientId}/state`;
 }
 
-/** Readings that each broker of a cluster shows its own clients. */
+/** Returns whether this is a `$SYS` statistics topic, which each broker publishes only to its own clients. */
 export function isReading(topicName: string): boolean {
   return topicName.startsWith('$SYS/') && !topicName.startsWith(STATES);
 }

@@ -1,4 +1,4 @@
-// Finds access rules that are in force and probably do not do what their author intended.
+// Finds active access rules that probably do not do what their author intended.
 
 import { shadowedEntry } from '../protocol/entry.js';
 import { covers } from '../protocol/topic-filter.js';
@@ -12,8 +12,8 @@ const ANY_LEVEL = '\0';
 const ANY_NAMES = { clientid: '\0client', username: '\0user' } as const;
 
 /**
- * Returns a sentence for each rule that is ambiguous or never applies, at most 100. `rules` are in their order. With
- * `only`, just the warnings that involve one of those rules.
+ * Returns up to 100 warnings about rules that are ambiguous or never apply. `rules` must be in evaluation order. With
+ * `only`, returns just the warnings that involve one of those rules.
  */
 export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[] = rules): readonly string[] {
   const ordered = new OrderedRules(rules);
@@ -32,7 +32,7 @@ export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[]
   return warnings.slice(0, WARNINGS_MAX);
 }
 
-/** The earlier rules that decide every request of `rule`, one for each of its actions; empty if it can apply. */
+/** Returns the earlier rules that completely shadow `rule`, one per action, or an empty list if `rule` can apply. */
 function shadowsOf(rule: AclRule, ordered: OrderedRules, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
   const names = { clientid: nameOf(rule.clientId, 'clientid'), username: nameOf(rule.username, 'username') };
   const own = filterFor(rule, names);
@@ -42,7 +42,7 @@ function shadowsOf(rule: AclRule, ordered: OrderedRules, earlier: ReadonlySet<Ac
     ordered.firstOf(sample, rule, (other) => {
       if (!earlier.has(other) || (other.action !== 'all' && other.action !== action)) return undefined;
       if (other.username !== undefined && other.username !== rule.username) return undefined;
-      // A final `deny all #` also closes the topics that begin with `$`, which no wildcard opens.
+      // A final `deny all #` still has an effect: it denies `$` topics, which a wildcard allow rule does not match.
       if (own === '#' && rule.permission === 'deny' && other.permission === 'allow') return undefined;
       const filter = filterFor(other, names);
       return filter !== undefined && covers(filter, own) ? other : undefined;

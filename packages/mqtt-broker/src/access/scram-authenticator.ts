@@ -1,23 +1,22 @@
-// SCRAM-SHA-256 (RFC 5802, RFC 7677), the server's side, without channel binding:
+// The server side of SCRAM-SHA-256 (RFC 5802, RFC 7677), without channel binding:
 //
 //   client   n,,n=<user>,r=<nonce>
-//   server   r=<nonce of both>,s=<salt>,i=<iterations>
-//   client   c=biws,r=<nonce of both>,p=<proof>
+//   server   r=<combined nonce>,s=<salt>,i=<iterations>
+//   client   c=biws,r=<combined nonce>,p=<proof>
 //   server   v=<signature>
 //
-//   - Nothing that a client hears tells whether a user exists: an unknown one has a salt, always the same, and a proof
-//     that never fits.
-//   - What is not of the form of the RFC is refused: an extension that is mandatory, a channel binding, a foreign
-//     authzid.
+//   - Responses do not reveal whether a user exists. An unknown user gets a stable fake salt, and its proof always
+//     fails.
+//   - Malformed messages, mandatory extensions, channel binding and another user's authzid are rejected.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { EnhancedAuthenticator, EnhancedExchange, EnhancedStep } from './enhanced-authenticator.js';
 import { saslPrep } from './sasl-prep.js';
 import { hmac, SCRAM_ITERATIONS, type ScramVerifier, sha256 } from './scram-verifier.js';
 
-/** A place with the verifiers of users. */
+/** A source of SCRAM verifiers. */
 export interface ScramSource {
-  /** How many users have one. */
+  /** The number of users that have a verifier. */
   readonly scramSize: number;
   scramOf(username: string): ScramVerifier | undefined;
 }
@@ -30,10 +29,10 @@ export class ScramAuthenticator implements EnhancedAuthenticator {
   readonly method = 'SCRAM-SHA-256';
   readonly #source: ScramSource;
   readonly #newNonce: () => string;
-  /** Makes the salts of users who do not exist. */
+  /** The key from which the fake salts of unknown users are derived. */
   readonly #secret = randomBytes(32);
 
-  /** `newNonce` is printable text without a comma that nobody can guess. */
+  /** `newNonce` must return unpredictable printable text without commas. */
   constructor(source: ScramSource, newNonce: () => string = () => randomBytes(NONCE_BYTES).toString('base64')) {
     this.#source = source;
     this.#newNonce = newNonce;
@@ -58,7 +57,7 @@ export class ScramAuthenticator implements EnhancedAuthenticator {
 
 interface ScramUser {
   readonly verifier: ScramVerifier;
-  /** The reason of a refusal, for the log; the client does not get it. */
+  /** The reason to log on refusal. It is not sent to the client. */
   readonly ifRefused: string;
 }
 
@@ -123,10 +122,7 @@ class ScramExchange implements EnhancedExchange {
 
 const refused = (why: string): EnhancedStep => ({ kind: 'refused', why: `SCRAM-SHA-256: ${why}` });
 
-/**
- * `=2C` is a comma, `=3D` an equals sign, and no other `=` may be there (RFC 5802 §5.1). Undefined for text of another
- * form.
- */
+/** Decodes `=2C` (comma) and `=3D` (equals sign). Returns undefined for any other use of `=` (RFC 5802 §5.1). */
 function decodeName(name: string): string | undefined {
   if (/=(?!2C|3D)/u.test(name)) return undefined;
   return saslPrep(name.replaceAll('=2C', ',').replaceAll('=3D', '='));

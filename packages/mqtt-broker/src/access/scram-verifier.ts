@@ -1,5 +1,4 @@
-// The stored form of a password for SCRAM-SHA-256 (RFC 5802 §3, RFC 7677), in the form of RFC 5803, as PostgreSQL
-// writes it:
+// The SCRAM-SHA-256 verifier of a password (RFC 5802 §3, RFC 7677), in the RFC 5803 format that PostgreSQL also uses:
 //
 //   SCRAM-SHA-256$<iterations>:<salt>$<StoredKey>:<ServerKey>      salt and keys in base64
 
@@ -18,16 +17,21 @@ export interface ScramVerifier {
   readonly serverKey: Buffer;
 }
 
-/** RFC 7677 asks for 4,096 at least and advises 15,000: the client computes them, and may be a small device. */
+/**
+ * RFC 7677 asks for at least 4,096 and advises 15,000. The client computes the iterations and may be a small device.
+ */
 export const SCRAM_ITERATIONS = 15_000;
 const ITERATIONS_MIN = 4096;
 const ITERATIONS_MAX = 10_000_000;
 assert(SCRAM_ITERATIONS >= ITERATIONS_MIN && SCRAM_ITERATIONS <= ITERATIONS_MAX, 'what is made here can be read back');
 const KEY_BYTES = 32;
-/** Strangers send it, and SASLprep takes time: a longer one is compared with the slower hash alone. */
+/**
+ * Unauthenticated clients supply the password and SASLprep is costly, so a longer password is checked only against the
+ * slower hash.
+ */
 const PASSWORD_BYTES_MAX = 1024;
 
-/** No password has it: to spend the time of a check on. */
+/** A dummy verifier that no password matches. It makes every failed check take the same time. */
 export const NOBODYS_VERIFIER: ScramVerifier = {
   iterations: SCRAM_ITERATIONS,
   salt: Buffer.alloc(16),
@@ -38,7 +42,7 @@ export const NOBODYS_VERIFIER: ScramVerifier = {
 export const hmac = (key: Buffer, text: string | Buffer): Buffer => createHmac('sha256', key).update(text).digest();
 export const sha256 = (bytes: Buffer): Buffer => createHash('sha256').update(bytes).digest();
 
-/** `salt` is 16 random bytes. Errors: INVALID_OPTION for a password that SASLprep prohibits. */
+/** Derives a verifier. `salt` must be 16 random bytes. Errors: INVALID_OPTION if SASLprep prohibits the password. */
 export async function scramVerifierOf(
   password: string,
   { salt, iterations = SCRAM_ITERATIONS }: { readonly salt: Buffer; readonly iterations?: number },
@@ -54,7 +58,7 @@ export async function scramVerifierOf(
   return { iterations, salt, storedKey: sha256(hmac(salted, 'Client Key')), serverKey: hmac(salted, 'Server Key') };
 }
 
-/** Whether a password is the one a verifier was made of, as a client would prove it. */
+/** Returns whether the verifier was derived from this password. */
 export async function fitsScramVerifier(
   password: Buffer,
   { salt, iterations, storedKey }: ScramVerifier,
@@ -71,7 +75,7 @@ export function formatScramVerifier({ iterations, salt, storedKey, serverKey }: 
   return `SCRAM-SHA-256$${iterations}:${s}$${stored}:${server}`;
 }
 
-/** Reads the text of a verifier. Undefined for text of another form. */
+/** Parses a verifier string. Returns undefined if it is invalid. */
 export function parseScramVerifier(text: string): ScramVerifier | undefined {
   const [, count, salt = '', stored = '', server = ''] =
     /^SCRAM-SHA-256\$(\d{1,8}):([\w+/=]+)\$([\w+/=]+):([\w+/=]+)$/.exec(text) ?? [];

@@ -1,10 +1,10 @@
-// A user as the metadata keeps it:
+// The format of a user in the metadata:
 //
 //   {"hash": "scrypt$…", "scram": "SCRAM-SHA-256$…", "role": "operate"}
 //
-// `role` says what the user may do in the dashboard; users without one may only log in over MQTT.
-// `scram` is "none" for a user who is to have the slower hash only. It is absent where the password was set before
-// there was SCRAM: the next login with the password brings it (kept-users.ts).
+// `role` is the dashboard role. A user without a role can connect only over MQTT. `scram` is "none" if only the slower
+// hash may be stored. It is absent if the password predates SCRAM support, and the next password login then adds it
+// (kept-users.ts).
 
 import { randomBytes } from 'node:crypto';
 import { newPasswords } from './hash-queue.js';
@@ -14,7 +14,7 @@ import { formatScramVerifier, parseScramVerifier, type ScramVerifier, scramVerif
 import { USER_ROLES, type UserRole } from './user-role.js';
 
 export interface UserRecord {
-  /** Undefined for a hash that cannot be read: no password lets the user in. */
+  /** Undefined if the hash is unparsable, in which case no password matches. */
   readonly hash: PasswordHash | undefined;
   readonly scram: ScramVerifier | 'none' | 'not yet';
   readonly role: UserRole | undefined;
@@ -33,24 +33,24 @@ export async function encodeUser({ password, scram, role }: NewUser): Promise<Bu
   return Buffer.from(JSON.stringify({ hash, scram: verifier, role }));
 }
 
-/** The record of a user whose password was just seen to be right, with what SCRAM needs. */
+/** Returns the record with a SCRAM verifier added. The password must already be verified. */
 export async function withScram(record: Buffer, password: string): Promise<Buffer> {
   return Buffer.from(JSON.stringify({ ...fieldsOf(record), scram: await verifierFor(password) }));
 }
 
-/** The record of such a user with a hash of today's cost. */
+/** Returns the record with the verified password rehashed at the current cost. */
 export async function withNewHash(record: Buffer, password: string): Promise<Buffer> {
   return Buffer.from(JSON.stringify({ ...fieldsOf(record), hash: await hashPassword(password, randomBytes(16)) }));
 }
 
-/** The record of a user who has another role from now on. */
+/** Returns the record with the role replaced. */
 export function withRole(record: Buffer, role: UserRole | undefined): Buffer {
   return Buffer.from(JSON.stringify({ ...fieldsOf(record), role }));
 }
 
 /**
- * Written just before a user is deleted whose connections stay open: brokers see it and the deletion in that order.
- * It has no hash, so no password matches it.
+ * A marker that is written just before a user is deleted, so that brokers leave the user's connections open. Brokers
+ * see the marker before the deletion. It has no hash, so no password matches it.
  */
 export const KEEP_CONNECTIONS = Buffer.from('{"scram":"none","keepConnections":true}');
 
@@ -64,7 +64,9 @@ export function decodeUser(record: Buffer): UserRecord {
   };
 }
 
-/** `none` for a password that no client could send, because SASLprep prohibits it. */
+/**
+ * Returns the formatted verifier, or `none` if SASLprep prohibits the password, because no SCRAM client could use it.
+ */
 async function verifierFor(password: string): Promise<string> {
   if (saslPrep(password) === undefined) return 'none';
   return formatScramVerifier(await newPasswords.run(() => scramVerifierOf(password, { salt: randomBytes(16) })));

@@ -1,14 +1,14 @@
-// Subscriptions that the broker makes for every client that connects: for clients that cannot, or should not have to.
+// Subscriptions that the broker creates automatically for every client that connects.
 //
 //   [qos=N] [nl] [rap] [rh=N] <topic filter>
 //
 //   qos=1 commands/${clientid}/#
 //
-//   - They take the way of a SUBSCRIBE that the client would send behind its CONNECT: topics are rewritten, permission
-//     is asked, limits hold, retained messages follow. Only SUBACK is missing, because nobody asked.
-//   - They are made for new and for resumed sessions. A client may unsubscribe; its next connection subscribes again.
-//   - ${clientid} and ${username} are taken literally and fill a level; an entry that does not fit a client (no user
-//     name, a client id with `/`, `+` or `#`) is left out for it, and the log says so.
+//   - They are processed like a SUBSCRIBE sent right after CONNECT: rewrites, authorization and limits apply, and
+//     retained messages are delivered. No SUBACK is sent.
+//   - They apply to new and resumed sessions. A client may unsubscribe, but is subscribed again when it reconnects.
+//   - ${clientid} and ${username} each fill a whole level. If a client cannot fill a placeholder (no user name, or a
+//     client id with `/`, `+` or `#`), the entry is skipped for that client and this is logged.
 
 import { type ClientNames, levelOf } from '../access/client-placeholder.js';
 import { type EntrySyntax, readEntry, type Warn } from '../protocol/entry.js';
@@ -17,19 +17,19 @@ import type { QoS, RetainHandling, SubscriptionRequest } from '../protocol/packe
 import { parseTopicFilter } from '../protocol/topic-filter.js';
 
 export interface AutoSubscription {
-  /** May hold ${clientid} and ${username}, each a whole level; `$share/<group>/` and other prefixes are legal. */
+  /** May contain ${clientid} and ${username} as whole levels, and a prefix such as `$share/<group>/`. */
   readonly topicFilter: string;
   /** Default 0. */
   readonly qos?: QoS;
-  /** Default false: what the client publishes comes back to it as well. */
+  /** Default false: the client also receives its own messages. */
   readonly noLocal?: boolean;
   /** Default false. */
   readonly retainAsPublished?: boolean;
-  /** Default 0: retained messages with every connection. 1: only when the session is new to the filter. 2: never. */
+  /** When to send retained messages. 0 (default): on every connection. 1: only for a new subscription. 2: never. */
   readonly retainHandling?: RetainHandling;
 }
 
-/** The largest number of entries: each is a subscription of every connection. */
+/** Maximum number of entries. Each entry adds a subscription to every connection. */
 const ENTRIES_MAX = 64;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 const PLACEHOLDER = /^\$\{(.*)\}$/;
@@ -41,7 +41,7 @@ export class AutoSubscribe {
     this.#entries = entries;
   }
 
-  /** Undefined without entries. Errors: INVALID_OPTION. */
+  /** Returns undefined if there are no entries. Errors: INVALID_OPTION. */
   static of(given: readonly (AutoSubscription | string)[], warn?: Warn): AutoSubscribe | undefined {
     if (given.length === 0) return undefined;
     const entries = given.map((entry) => (typeof entry === 'string' ? parseAutoSubscription(entry, warn) : entry));
@@ -53,7 +53,7 @@ export class AutoSubscribe {
     return new AutoSubscribe(entries.map(resolveEntry));
   }
 
-  /** The subscriptions that the broker makes for a client, and the filters that do not fit it. */
+  /** Returns the subscriptions for a client, and the filters whose placeholders the client cannot fill. */
   requestsFor(client: ClientNames): {
     readonly requests: readonly SubscriptionRequest[];
     readonly unfit: readonly string[];
@@ -69,7 +69,7 @@ export class AutoSubscribe {
   }
 }
 
-/** One line of the configuration. Errors: INVALID_OPTION. */
+/** Parses one configuration entry. Errors: INVALID_OPTION. */
 export function parseAutoSubscription(line: string, warn?: Warn): AutoSubscription {
   const entry = readEntry(line, ENTRY, warn);
   if (typeof entry === 'string') throw new MqttError('INVALID_OPTION', entry);
