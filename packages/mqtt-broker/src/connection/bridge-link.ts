@@ -1,6 +1,5 @@
-// The connection of a bridge to its own broker. A bridge is a client like any other, with a durable session, and is a
-// part of this process: it need not prove who it is, and limits and rules for clients from elsewhere do not hold for
-// it.
+// The in-process connection between a bridge and its own broker. A bridge is an ordinary client with a persistent
+// session, except that it skips authentication and is exempt from the limits and rules for external clients.
 
 import { bridgeAuthorizer } from '../access/authorizer.js';
 import { Permission } from '../access/permission.js';
@@ -11,26 +10,29 @@ import { ClientHooks, type ClientHooksDeps, type Recipient } from './client-hook
 import { ClientTopics } from './client-topics.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
-/** Milliseconds since 1970. */
+/** User property with the publish time, in Unix milliseconds. */
 const PUBLISHED_AT = 'published-at';
-/** The place in the log, in front of the time: equal messages of one millisecond have different places. */
+/** User property with the log position. It distinguishes identical messages published in the same millisecond. */
 const STORED_AT = 'stored-at';
 
-/** More may be under way to a bridge, and from it, than to other clients: lines with long round trips need it. */
+/** Bridges may have more messages in flight than other clients, which high-latency connections need. */
 const RECEIVE_MAXIMUM = 65_535;
 
-/** Room for what a bridge adds to a message of the largest size: its path, or the topic and reason of a dead letter. */
+/**
+ * Headroom for the data that a bridge adds to a maximum-size message: its path, or a dead letter's topic and reason.
+ */
 const ADDED = { bytes: 128 * 1024, properties: 16 } as const;
 
 export interface LinkOptions {
   /**
-   * Whether the last user property of each message, `published-at`, says when it was published: a backlog arrives hours
-   * late. In front of it `stored-at` tells equal messages apart. Default: true. Without them a message costs less.
+   * Whether to append the user properties `stored-at` and `published-at` to each message. The first distinguishes
+   * identical messages, and the second gives the publish time, because a backlog can arrive hours late. Default: true.
+   * Turning this off reduces the cost per message.
    */
   readonly publishedAt?: boolean;
 }
 
-/** The parts of a connection, as the link of a bridge has them. */
+/** Returns the connection dependencies, adjusted for a bridge. */
 export function bridgeLinkDeps(
   deps: ConnectionDeps,
   hooks: ClientHooksDeps,
@@ -59,12 +61,12 @@ export function bridgeLinkDeps(
   };
 }
 
-/** Hooks of an embedding program see what a bridge brings in and takes, and do not send it elsewhere. */
+/** The application's hooks see a bridge's traffic, but cannot redirect the bridge. */
 class BridgeHooks extends ClientHooks {
   override readonly mayRedirect = false;
 }
 
-/** Adds to each message when it was published, and where the log has it. */
+/** Adds the log position and the publish time to each delivered message. */
 class DatingHooks extends BridgeHooks {
   readonly #now: () => number;
   override readonly seesDeliver = true;

@@ -1,10 +1,10 @@
-// Asks the hooks of an embedding program, so that their mistakes let no client through.
+// Invokes the embedding application's hooks so that a faulty hook never grants access.
 //
-// - An answer of no known form (hook-answers.ts) is a refusal.
-// - A throw, a rejection and a timeout decide nothing about a message or a subscription, as with an authorizer
-//   (permission.ts): a bug must not drop an acknowledged message. A CONNECT is refused.
-// - All of them are logged: some, when there are many.
-// - An answer at once stays an answer at once: no promise on the fast path.
+//   - An invalid result (hook-answers.ts) is a denial.
+//   - An exception, a rejection or a timeout refuses a CONNECT. It leaves a message or subscription undecided, as for
+//     an authorizer (permission.ts), because a bug must not cause a message to be acknowledged and dropped.
+//   - These failures are logged, with rate limiting.
+//   - A synchronous result is returned synchronously, so the fast path creates no promise.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -24,21 +24,21 @@ export interface ClientHooksDeps {
   readonly hooks: BrokerHooks;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** A question is without an answer after this, in milliseconds. */
+  /** Timeout for one hook call, in milliseconds. */
   readonly timeoutMs: number;
 }
 
 interface Question<Answer> {
   readonly hook: keyof BrokerHooks;
-  /** The outcome of a throw, a rejection and a timeout. */
+  /** The outcome after an exception, a rejection or a timeout. */
   readonly unanswered: Answer | 'deny';
   readonly client: ClientIdentity;
   readonly ask: () => unknown;
-  /** Reads an answer. Undefined for one of no known form. */
+  /** Validates the hook's result. Returns undefined if it is invalid. */
   readonly read: (answer: unknown) => Answer | 'deny' | undefined;
 }
 
-/** A packet as a hook has changed it, or the hook's refusal. */
+/** The packet after a hook's changes, or the reason why it may not proceed. */
 export type Changed<Packet> = Packet | Exclude<Decision, 'allow'>;
 
 const UNANSWERED =
@@ -57,9 +57,9 @@ export interface Recipient extends ClientIdentity, Pick<SessionPort, 'outbox' | 
 export class ClientHooks {
   readonly #deps: ClientHooksDeps;
   readonly #failures: LimitedLog;
-  /** Whether a hook may send clients to other servers. */
+  /** Whether a redirect hook is set. */
   readonly mayRedirect: boolean;
-  /** Whether a CONNECT, a PUBLISH, a SUBSCRIBE, a delivery has to be shown to anybody. */
+  /** Whether the corresponding hook is set. */
   readonly seesConnect: boolean;
   readonly seesPublish: boolean;
   readonly seesSubscribe: boolean;
@@ -124,7 +124,7 @@ export class ClientHooks {
       const isLate = isThenable(answer);
       const change = isLate ? undefined : changedDelivery(message, answer);
       if (change !== undefined) return change;
-      if (isLate) answer.then(undefined, () => {}); // nobody waits for it: its rejection must not end the process
+      if (isLate) answer.then(undefined, () => {}); // avoids an unhandled rejection
       this.#failed('onDeliver', client, `it answered neither 'send' nor 'drop' nor a change, at once`);
       return false;
     } catch (error) {
@@ -136,7 +136,7 @@ export class ClientHooks {
     }
   }
 
-  /** Returns a `maySend` for the client that applies its current one, and then this hook. */
+  /** Returns a `maySend` that applies the client's current `maySend` and then the onDeliver hook. */
   maySendAfter(client: Recipient & Pick<SessionPort, 'maySend'>): SessionPort['maySend'] {
     const earlier = client.maySend;
     return (message, context) => {
@@ -149,7 +149,7 @@ export class ClientHooks {
     };
   }
 
-  /** The delivery completes into a closed outbox: the message is in flight without being sent, and is sent again. */
+  /** Closes the outbox before the delivery completes, so that the message stays in flight unsent and is redelivered. */
   #leaveInFlight(client: Recipient): true {
     client.outbox.flush();
     client.outbox.close();
@@ -171,7 +171,7 @@ export class ClientHooks {
     };
     try {
       const answer = ask();
-      // what was answered at once needs no promise
+      // A synchronous result needs no promise.
       return isThenable(answer) ? settledInTime(answer, this.#deps, { read: judge, failed }) : judge(answer);
     } catch (error) {
       return failed(error);
@@ -189,7 +189,7 @@ export class ClientHooks {
   }
 }
 
-/** The innermost stack frame, which shows the plug-in or hook that has failed. */
+/** Returns the innermost stack frame, which identifies the failed plug-in or hook. */
 const originOf = (error: unknown): string | undefined => /^ +at (.+)$/m.exec(String(Object(error).stack))?.[1];
 
 function verdictOf(answer: unknown): Verdict | undefined {

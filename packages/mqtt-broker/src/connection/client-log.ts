@@ -1,5 +1,5 @@
-// One line for each client that comes, goes, or is closed for what it sent: what an operator looks for first when a
-// device does not work.
+// Logs a line whenever a client connects, disconnects or is closed for a protocol error. Operators check these lines
+// first when a device does not work.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
@@ -10,7 +10,9 @@ import type { MqttError } from '../protocol/errors.js';
 import { addressOf } from '../transport/transport.js';
 import type { End } from './connection-end.js';
 
-/** Lines of each kind in ten seconds: all of a building that comes back together, and little of a storm. */
+/**
+ * Lines per kind in ten seconds: enough for a building that reconnects at once, but only a sample of a larger storm.
+ */
 const LINES_MAX = 100;
 
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
@@ -18,7 +20,7 @@ const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 type Named = Pick<ClientIdentity, 'clientId' | 'username' | 'peer'>;
 
 export class ClientLog {
-  /** Apart, so that a storm of one kind hides no other. */
+  /** Separate rate limits, so that a flood of one kind does not hide the others. */
   readonly #came: LimitedLog;
   readonly #left: LimitedLog;
   readonly #faults: LimitedLog;
@@ -51,25 +53,25 @@ export class ClientLog {
     this.#note('left', client, why);
   }
 
-  /** The broker closed the connection, and not for what the client sent. */
+  /** Logs that the broker closed the connection for a reason other than a protocol error. */
   closed(client: ClientIdentity, why: string): void {
     this.#left.say(() => namesOf(client), `a client was closed: ${why}`);
     this.#note('closed', client, why);
   }
 
-  /** The broker closed the connection, and has written a line of its own about it. */
+  /** Records the event only, because the caller has already logged why the broker closed the connection. */
   sentAway(client: ClientIdentity, why: string): void {
     this.#note('closed', client, why);
   }
 
-  /** Logs a client that was closed because it broke the protocol, perhaps before it had a name. */
+  /** Logs a client that was closed for a protocol violation, possibly before its client id was known. */
   closedFor(fault: Pick<MqttError, 'code' | 'message' | 'clientId'>, { clientId, username, peer }: Named): void {
     const client = { clientId: fault.clientId ?? clientId, username, peer };
     this.#faults.say({ ...namesOf(client), code: fault.code }, `a client was closed: ${fault.message}`);
     this.#note('closed', client, fault.message);
   }
 
-  /** Notes a client that was not let in. */
+  /** Records an event for a refused client. */
   refused(client: ClientIdentity, why: string): void {
     this.#note('refused', client, why, 'connect');
   }

@@ -1,4 +1,4 @@
-// The proof of a client by enhanced authentication, and the time for which a proof of any kind holds.
+// Connects enhanced authentication to a connection, and disconnects the client when its credentials expire.
 
 import type { Timer } from '@robustmq/stdx/clock';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
@@ -11,24 +11,24 @@ import { type ConnectionDeps, countUp } from './connection-deps.js';
 import { EnhancedLogin, type LoginOwner, type Proved } from './enhanced-login.js';
 import type { ProvedIdentity } from './extension.js';
 
-/** The connection, as the proof of its client sees it. */
+/** The connection methods that ClientProof needs. */
 export interface ProofOwner extends SessionPort {
   readonly profile: WireProfile;
-  /** Stops reading until the authenticator has answered. */
+  /** Pauses reading until the authenticator returns. */
   holdForLogin(): void;
   resumeFromLogin(): void;
-  /** Called at the first proof; the client is not let in yet. */
+  /** Called after the initial authentication, before the client is admitted. */
   onProved(proved: ProvedIdentity): void;
   onLoginRefused(reasonCode: ReasonCode, why: string): void;
   refuse(error: unknown): void;
 }
 
-/** Exists for clients whose proof is a conversation or has an end, and for no other. */
+/** Created only for clients that use enhanced authentication or whose credentials expire. */
 export class ClientProof implements LoginOwner {
   readonly #owner: ProofOwner;
   readonly #deps: ConnectionDeps;
   #login: EnhancedLogin | undefined;
-  /** The data of the first exchange, for CONNACK. */
+  /** The server's final data from the initial exchange, sent in CONNACK. */
   #data: Buffer | undefined;
   #expiry: Timer | undefined;
 
@@ -59,7 +59,7 @@ export class ClientProof implements LoginOwner {
     this.#login.onAuth(packet);
   }
 
-  /** Disconnects the client when what it proved itself with expires. */
+  /** Disconnects the client when its credentials expire. */
   expireAt(expiresAtMs: number): void {
     const { clock } = this.#deps;
     this.#expiry?.cancel();
@@ -76,13 +76,13 @@ export class ClientProof implements LoginOwner {
     return authenticationData === undefined ? { authenticationMethod } : { authenticationMethod, authenticationData };
   }
 
-  /** The connection is over. */
+  /** Called when the connection closes. */
   close(): void {
     this.#expiry?.cancel();
     this.#login?.close();
   }
 
-  // Called by the login.
+  // Called by EnhancedLogin.
 
   holdForLogin(): void {
     this.#owner.holdForLogin();
@@ -115,14 +115,14 @@ export class ClientProof implements LoginOwner {
   }
 }
 
-/** AUTH from a client whose CONNECT names no method. */
+/** Returns the error for an AUTH packet from a client whose CONNECT named no method. */
 export function noMethod(): MqttError {
   return new MqttError('PROTOCOL_ERROR', 'AUTH, and no method of authentication is in use', {
     clause: 'MQTT-4.12.0-6',
   });
 }
 
-/** The authenticator of a method. Errors: PROTOCOL_ERROR when there is none that can let clients in. */
+/** Returns the authenticator for a method. Errors: PROTOCOL_ERROR if the method is unknown or has no users. */
 export function offered(by: ConnectionDeps['enhanced'], method: string): EnhancedAuthenticator {
   const authenticator = by.get(method);
   if (authenticator !== undefined && authenticator.knowsNobody !== true) return authenticator;

@@ -1,5 +1,5 @@
-// Turns the topic that a client wrote into the one in force: `$delayed/`, then the rewrite rules. Permission is asked
-// after that.
+// Resolves a client's topic to the effective topic by applying `$delayed/` and then the rewrite rules. Authorization
+// applies to the result.
 
 import type { ClientNames } from '../access/client-placeholder.js';
 import { parseDelayedTopic } from '../protocol/delayed-topic.js';
@@ -7,13 +7,13 @@ import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { AutoSubscribe } from './auto-subscribe.js';
 import type { TopicRewrite } from './topic-rewrite.js';
 
-/** The topic of a PUBLISH, and its delay; no delay means now. */
+/** The effective topic of a PUBLISH, and its delay, if any. */
 export interface PublishAddress {
   readonly topicName: string;
   readonly delaySeconds: number | undefined;
 }
 
-/** There is no such topic; `why` is for people. */
+/** An invalid topic, with a human-readable reason. */
 export interface NoAddress {
   readonly why: string;
 }
@@ -21,12 +21,12 @@ export interface NoAddress {
 export interface ClientTopicsOptions {
   readonly rewrite: TopicRewrite | undefined;
   readonly autoSubscribe: AutoSubscribe | undefined;
-  /** The longest delay a client may ask for, in seconds. */
+  /** The maximum delay that a client may request, in seconds. */
   readonly delayMaxSeconds: number;
 }
 
 const DOLLAR = 0x24;
-/** `$queue/<filter>` is `$share/$queue/<filter>`, as in EMQX: a shared subscription whose group need not be named. */
+/** As in EMQX, `$queue/<filter>` is shorthand for the shared subscription `$share/$queue/<filter>`. */
 const QUEUE = '$queue/';
 const NOT_DELAYED: NoAddress = { why: 'a delayed topic is $delayed/<seconds>/<topic>, within the longest delay' };
 const NOT_REWRITTEN: NoAddress = { why: 'the rewrite rule for it makes no valid topic name for this client' };
@@ -42,12 +42,12 @@ export class ClientTopics {
     this.#delayMaxSeconds = delayMaxSeconds;
   }
 
-  /** Whether a PUBLISH goes where it says, at once: nearly all, so that they cost one comparison. */
+  /** Returns whether the topic needs no resolution. This is the fast path for almost every PUBLISH. */
   isFinal(topicName: string): boolean {
     return this.#rewrite === undefined && topicName.charCodeAt(0) !== DOLLAR;
   }
 
-  /** Rules see the topic behind `$delayed/<seconds>/`, and may make a topic a delayed one. */
+  /** Rewrite rules apply to the topic after `$delayed/<seconds>/`, and may themselves produce a delayed topic. */
   addressOf(topicName: string, client: ClientNames): PublishAddress | NoAddress {
     const written = parseDelayedTopic(topicName, this.#delayMaxSeconds);
     if (written === 'invalid') return NOT_DELAYED;
@@ -58,14 +58,14 @@ export class ClientTopics {
     return made === 'invalid' ? NOT_REWRITTEN : (made ?? { topicName: rewritten, delaySeconds: undefined });
   }
 
-  /** The request with the filter in force; undefined when it is refused. */
+  /** Returns the request with its effective filter, or undefined if the filter cannot be rewritten. */
   requestOf(request: SubscriptionRequest, client: ClientNames): SubscriptionRequest | undefined {
     const topicFilter = this.#filterInForce(request.topicFilter, client);
     if (topicFilter === undefined) return undefined;
     return topicFilter === request.topicFilter ? request : { ...request, topicFilter };
   }
 
-  /** UNSUBSCRIBE names what the client wrote in SUBSCRIBE. One that is refused was never subscribed. */
+  /** Resolves an UNSUBSCRIBE filter as for SUBSCRIBE. A filter that cannot be rewritten was never subscribed. */
   filterOf(topicFilter: string, client: ClientNames): string {
     return this.#filterInForce(topicFilter, client) ?? topicFilter;
   }

@@ -1,38 +1,38 @@
-// Answers the requests of a CONNECT, as a pure function: the terms go into CONNACK.
+// Negotiates the connection parameters for CONNACK from a CONNECT and the server's limits. Has no side effects.
 
 import type { ConnectPacket, Properties } from '../protocol/packets.js';
 
 export interface ConnackLimits {
-  /** Seconds; the longest a session may outlive its connection. */
+  /** The maximum time that a session may outlive its connection, in seconds. */
   readonly sessionExpirySecondsMax: number;
-  /** Seconds; longer intervals, and none at all, become this for clients of MQTT 5. Undefined leaves them. */
+  /** Replaces a longer or disabled keep-alive of an MQTT 5 client, in seconds. Undefined means no limit. */
   readonly keepAliveSecondsMax: number | undefined;
   readonly receiveMaximum: number;
   readonly packetBytesMax: number;
   readonly topicAliasMaximum: number;
-  /** Topic aliases towards a client that takes any; 0 is none. */
+  /** The maximum number of outbound topic aliases per client. 0 disables them. */
   readonly outboundTopicAliasMaximum: number;
   readonly maximumQoS: 0 | 1 | 2;
 }
 
 export interface ConnackTerms {
   readonly sessionExpirySeconds: number;
-  /** Seconds; 0 is no check. */
+  /** 0 disables the keep-alive check. */
   readonly keepAliveSeconds: number;
-  /** Towards the client. */
+  /** The client's limits, which apply to outbound messages. */
   readonly receiveMaximum: number;
   readonly topicAliasMaximum: number;
-  /** The properties of a CONNACK of MQTT 5, without those that only the session knows. */
+  /** The MQTT 5 CONNACK properties, except for those that depend on the session. */
   readonly properties: Properties;
 }
 
-/** MQTT 3 has none. */
+/** MQTT 3 has no properties. */
 const NONE: Properties = {};
-/** Paho for Python rejects a CONNACK that announces more. */
+/** Paho for Python rejects a CONNACK that announces a larger size. */
 const ANNOUNCED_PACKET_BYTES_MAX = 268_435_455;
 const RECEIVE_MAXIMUM_DEFAULT = 65_535; // [MQTT5 §3.1.2.11.3]
 
-/** `clientId` is the one in force: where the client sent none, it is told. [MQTT-3.1.3-7] */
+/** `clientId` is the effective id. If the server assigned it, CONNACK reports it to the client. [MQTT-3.1.3-7] */
 export function terms(
   connect: ConnectPacket,
   { limits, clientId }: { readonly limits: ConnackLimits; readonly clientId: string },
@@ -61,13 +61,13 @@ export function terms(
   };
 }
 
-/** MQTT 3 has no interval: a session without clean start stays as long as it may. */
+/** Returns the requested session expiry. MQTT 3 has no such field, so a persistent session gets the maximum. */
 export function askedExpiry(connect: ConnectPacket): number {
   if (connect.protocolVersion === 5) return connect.properties?.sessionExpiryInterval ?? 0;
   return connect.cleanStart ? 0 : Number.POSITIVE_INFINITY;
 }
 
-/** The granted keep-alive. Only MQTT 5 can be told another interval; a client of MQTT 3 keeps to its own. */
+/** Returns the granted keep-alive. Only MQTT 5 lets the server override the client's value. */
 function grantedKeepAlive(connect: ConnectPacket, limits: ConnackLimits): number {
   const longest = limits.keepAliveSecondsMax;
   if (longest === undefined || connect.protocolVersion !== 5) return connect.keepAlive;

@@ -1,7 +1,7 @@
-// CONNECT, from the decoded packet to the first delivery: `run()` is the list of its steps.
+// Processes a CONNECT, from the decoded packet to the first delivery. `run()` lists the steps.
 //
-// A step may take time, and the connection may end meanwhile. A session that was claimed by then is given back, and no
-// later step is taken.
+// The connection may close during any asynchronous step. In that case a claimed session is released, and the remaining
+// steps are skipped.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -30,7 +30,7 @@ import { mayLeaveWill } from './packet-permission.js';
 import { qosNotSupported } from './qos-not-supported.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
-/** The connection, as these steps see it. */
+/** The connection methods that ConnectSteps needs. */
 export interface ConnectingOwner extends ExtendedConnection {
   clientId: string;
   username: string | undefined;
@@ -39,45 +39,48 @@ export interface ConnectingOwner extends ExtendedConnection {
   readonly profile: WireProfile;
   /** Properties that enhanced authentication adds to CONNACK. */
   readonly proofProperties: Properties;
-  /** Whether the connection still waits for the end of these steps. */
+  /** Returns whether the connection is still waiting for these steps to finish. */
   isAt(steps: ConnectSteps): boolean;
   banFor(username: string | undefined): Ban | undefined;
-  /** Whether its user was removed since CONNECT arrived. */
+  /** Whether the client's user was removed after CONNECT arrived. */
   readonly isUserRemoved: boolean;
-  /** Reads nothing behind CONNECT before CONNACK, and sets the time limit of the client. */
+  /** Pauses reading until CONNACK, and starts the admission timeout. */
   awaitAnswer(terms: ConnackTerms): void;
-  /** Calls steps.onProved() once. Errors: PROTOCOL_ERROR when nobody authenticates by the method. */
+  /**
+   * Starts enhanced authentication, which calls steps.onProved() once. Errors: PROTOCOL_ERROR for an unsupported
+   * method.
+   */
   beginProof(connect: ConnectPacket, method: string): void;
   expireAt(expiresAtMs: number): void;
   noteRedirect(redirect: Redirect): void;
-  /** The client is let in: from now on the connection holds its session. */
+  /** Called when the client is admitted. The connection owns the session link from then on. */
   onAttached(steps: ConnectSteps, link: LinkToSession): void;
-  /** Ends the connection without a packet, not even CONNACK. */
+  /** Closes the connection without sending CONNACK or any other packet. */
   endUnanswered(cause: string): void;
-  /** CONNACK is in the outbox. */
+  /** Called once CONNACK is in the outbox. */
   onAnswered(sessionPresent: boolean, terms: ConnackTerms): void;
-  /** Sends the messages that wait for the client, and makes its automatic subscriptions. */
+  /** Delivers the client's queued messages and creates its automatic subscriptions. */
   startSession(link: LinkToSession): void;
-  /** The packets behind CONNECT are served. */
+  /** Resumes reading the packets that follow CONNECT. */
   readOn(): void;
   refuse(error: unknown): void;
   onRefused(reasonCode: ReasonCode, why: string): void;
 }
 
-/** The steps of one CONNECT; its connection calls run(). */
+/** The processing of one CONNECT. The connection calls run(). */
 export class ConnectSteps {
   readonly #owner: ConnectingOwner;
   readonly #deps: ConnectionDeps;
   #connect: ConnectPacket;
   #terms: ConnackTerms;
   readonly #ticket: ConnectTicket;
-  /** The id of this cluster, for a bridge of another one. */
+  /** This cluster's id, reported in CONNACK to a bridge from another cluster. */
   #clusterId: string | undefined;
   #onProved: ((proved: ProvedIdentity) => void) | undefined;
   phase: 'authenticating' | 'connecting' = 'authenticating';
   /** Undefined while the broker has no extension. */
   tracked: TrackedClient | undefined;
-  /** The link to the claimed session, until the connection has it. */
+  /** The link to the claimed session, held here until the connection takes it over. */
   link: LinkToSession | undefined;
 
   constructor(owner: ConnectingOwner, asked: ConnectPacket, deps: ConnectionDeps) {
@@ -97,8 +100,8 @@ export class ConnectSteps {
     try {
       if (!this.#isWelcome(turnedAway)) return;
       this.#owner.awaitAnswer(this.#terms);
-      // A step that has nobody to ask takes no turn: most clients bring no method and no will, and most brokers have no
-      // hooks.
+      // Steps that do not apply are skipped without an await. Most clients have no authentication method or will, and
+      // most brokers have no hooks.
       const { properties, will: asked } = this.#connect;
       const method = properties?.authenticationMethod;
       const proved = method === undefined ? this.#provedBefore() : await this.#proveByMethod(method);
@@ -109,7 +112,7 @@ export class ConnectSteps {
       const will = asked && (await this.#finalWill(asked));
       if (clusterNamedIn(properties) !== undefined) this.#clusterId = await this.#deps.clusterId();
       const { link, sessionPresent } = await this.#claimSession(will);
-      this.tracked ??= this.#deps.extension.current?.track(this.#owner); // it may have been added meanwhile
+      this.tracked ??= this.#deps.extension.current?.track(this.#owner); // an extension may have been added
       this.tracked?.onSession(link);
       this.#checkStillHere();
       if (!this.#answer(link, sessionPresent)) return;
@@ -121,15 +124,12 @@ export class ConnectSteps {
     }
   }
 
-  /** Enhanced authentication has an answer. */
+  /** Called when enhanced authentication succeeds. */
   onProved(proved: ProvedIdentity): void {
     this.#onProved?.(proved);
   }
 
-  /**
-   * Neither the number and rate of connections, its id nor a ban keeps the client out; the user name is the one it
-   * claims.
-   */
+  /** Checks the connection limits, reserved client ids and bans. The user name is not yet verified at this point. */
   #isWelcome(turnedAway: TurnAway | undefined): boolean {
     if (turnedAway !== undefined) {
       this.#owner.onRefused(turnedAway.reasonCode, turnedAway.why);
@@ -145,12 +145,12 @@ export class ConnectSteps {
     return ban === undefined;
   }
 
-  /** A bridge is a part of this process. */
+  /** A bridge runs in this process and needs no authentication. */
   #provedBefore(): ProvedIdentity | undefined {
     return this.#deps.serves === 'a bridge' ? { username: undefined } : undefined;
   }
 
-  /** Enhanced authentication, where CONNECT names a method. */
+  /** Runs enhanced authentication with the method named in CONNECT. */
   async #proveByMethod(method: string): Promise<ProvedIdentity> {
     const { username } = this.#connect;
     const { enhancedLogins } = this.#deps.counters;
@@ -180,7 +180,7 @@ export class ConnectSteps {
     throw notAuthorized(result.why, result.reasonCode);
   }
 
-  /** Goes on with the CONNECT as a plugin has changed it. */
+  /** Continues with the CONNECT as modified by a plug-in. */
   #goOnWith(changed: ConnectPacket): void {
     const { clientId } = changed;
     const { assignedClientIdentifier } = this.#terms.properties;
@@ -203,7 +203,7 @@ export class ConnectSteps {
   async #askWhereTo(): Promise<void> {
     const redirect = await this.#deps.hooks.redirect(this.#owner);
     if (redirect === 'stay') return;
-    // it may try again: the fault is not its own
+    // This is a server fault, so the client may retry.
     if (redirect === 'deny') throw notAuthorized('the redirect hook failed', ReasonCode.serverUnavailable);
     this.#owner.noteRedirect(redirect);
     const reasonCode = reasonOfRedirect(redirect);
@@ -218,10 +218,7 @@ export class ConnectSteps {
       throw notAuthorized('the onConnect hook refused the client');
   }
 
-  /**
-   * A will is a PUBLISH that comes later: it goes where one would go, and what may not be published may not be left
-   * behind either.
-   */
+  /** Resolves and authorizes the will's topic in the same way as for a PUBLISH. */
   async #finalWill(written: Will): Promise<Will> {
     const { limits, topics } = this.#deps;
     if (written.qos > limits.maximumQoS) throw qosNotSupported(written.qos, limits.maximumQoS, 'MQTT-3.2.2-12');
@@ -232,7 +229,7 @@ export class ConnectSteps {
         'TOPIC_NAME_INVALID',
         `the topic of the will cannot be used: ${wrong?.why}: ${quoted(written.topicName)}`,
       );
-    const will = { ...written, topicName: address.topicName }; // a delay would be one of two: MQTT 5 has its own
+    const will = { ...written, topicName: address.topicName }; // ignores $delayed: MQTT 5 has its own will delay
     const decision = await mayLeaveWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
     if (typeof decision !== 'string')
       return { ...will, topicName: decision.topicName, payload: decision.payload, retain: decision.retain };
@@ -245,7 +242,7 @@ export class ConnectSteps {
   }
 
   /**
-   * An older connection of the client id has ended, and the session is kept as this client's, when it resolves:
+   * Resolves once any older connection with this client id is closed and the session is stored as this client's. See
    * session-registry.ts.
    */
   async #claimSession(will: Will | undefined) {
@@ -285,11 +282,11 @@ export class ConnectSteps {
     const owner = this.#owner;
     const { clientId } = owner;
     const isKnown = error instanceof MqttError;
-    // Refusals because the metadata or storage is away are logged elsewhere, with a limit.
+    // Refusals caused by unavailable metadata or storage are logged elsewhere, with rate limiting.
     const isTold = isKnown || (owner.isAt(this) && isPassing(error));
     if (!isTold) this.#deps.logger.error({ clientId, err: error }, 'a client could not be admitted');
     if (!owner.isAt(this)) {
-      // it was let in; a connection that has ended takes no notice
+      // The client was already admitted. disconnect() does nothing if the connection has closed.
       if (!isKnown) owner.disconnect(ReasonCode.unspecifiedError);
     } else if (this.phase === 'authenticating' && isKnown && error.code === 'PROTOCOL_ERROR') owner.refuse(error);
     else owner.onRefused(isKnown ? error.reasonCode : ReasonCode.serverUnavailable, errorMessage(error));

@@ -1,4 +1,4 @@
-// Parts that all connections of a broker share.
+// The dependencies, limits and counters that all connections of a broker share.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
@@ -34,21 +34,21 @@ export interface ConnectionLimits extends ConnackLimits {
   readonly decoder: Required<FrameDecoderOptions>;
   readonly outbox: OutboxLimits;
   readonly rates: ClientRateLimits;
-  /** Packets above LARGE_BYTES on their way in, of all clients together, in bytes. */
+  /** The total size of inbound packets above LARGE_BYTES that may be buffered across all clients, in bytes. */
   readonly largePacketsBytesMax: number;
-  /** Limits of the topic of a will; the session checks the topics of packets. */
+  /** Topic limits for wills. The session checks the topics of other packets. */
   readonly topics: TopicLimits;
-  /** Time limit from the accepted socket to a whole CONNECT, in milliseconds. */
+  /** Timeout from accepting the socket to receiving a complete CONNECT, in milliseconds. */
   readonly connectTimeoutMs: number;
-  /** Time limit from CONNECT to its answer, in milliseconds. */
+  /** Timeout from CONNECT to CONNACK, in milliseconds. */
   readonly admissionTimeoutMs: number;
-  /** How long the last bytes may take to leave, in milliseconds. */
+  /** Timeout for flushing the remaining output on close, in milliseconds. */
   readonly lingerMs: number;
-  /** Silence after which a client with keep alive 0 is probed; 0: never. */
+  /** Idle time after which a client with keep-alive 0 is probed. 0 disables probing. */
   readonly idleProbeSeconds: number;
 }
 
-/** Counters of all connections, read at every scrape of the metrics. They only rise. */
+/** Monotonic counters across all connections, read on every metrics scrape. */
 export interface ConnectionCounters {
   bytesReceived: number;
   packetsReceived: number;
@@ -56,13 +56,13 @@ export interface ConnectionCounters {
   connectionsOpened: number;
   connectReceived: number;
   connectAccepted: number;
-  /** Refused CONNECT packets, by the reason code the client was told. */
+  /** Refused CONNECT packets, by reason code. */
   readonly connectRefused: Map<ReasonCode, number>;
   /** Connections that ended, by `End.kind`. */
   readonly disconnected: Map<string, number>;
-  /** Enhanced logins by their outcome: `accepted`, `refused`, `renewed`. */
+  /** Enhanced authentications, by outcome: `accepted`, `refused` or `renewed`. */
   readonly enhancedLogins: Map<string, number>;
-  /** Clients that were sent to another server, by the kind of redirect. */
+  /** Redirected clients, by kind of redirect. */
   readonly redirected: Map<string, number>;
   publishRefused: number;
   subscribeRefused: number;
@@ -95,20 +95,20 @@ export interface ConnectionDeps {
   /** Only the bridges of this broker have client ids such as `$bridge/cloud`. */
   readonly serves: 'clients' | 'a bridge';
   readonly engine: SessionEngine;
-  /** `last` is asked after the broker's own authenticators. */
+  /** `last` is tried after the broker's own authenticators. */
   readonly authenticate: (credentials: Credentials, last?: Authenticator) => Promise<Authentication>;
   readonly extension: ExtensionSlot;
   readonly permission: Permission;
-  /** Undefined where everything that was allowed stays allowed. */
+  /** Undefined if permissions are never rechecked. */
   readonly rights: PolicyRights | undefined;
-  /** Methods of enhanced authentication, by name. */
+  /** Enhanced authentication methods, by name. */
   readonly enhanced: ReadonlyMap<string, EnhancedAuthenticator>;
   readonly hooks: ClientHooks;
   readonly topics: ClientTopics;
   readonly wheel: DeadlineWheel;
   readonly turn: WriteTurn;
   readonly reads: ReadTurn;
-  /** Handles ends of connections that clients or the network bring about: thousands may come at the same moment. */
+  /** Spreads the handling of closed sockets over event-loop iterations, because thousands may close at once. */
   readonly ends: PortionedQueue;
   readonly packets: PacketMemory;
   readonly clock: Clock;
@@ -116,21 +116,21 @@ export interface ConnectionDeps {
   readonly clients: ClientLog;
   readonly refusals: LimitedLog;
   /**
-   * Log lines about what clients may not publish or read. They have a limit of their own: a device that goes on trying
-   * must not hide that others cannot connect.
+   * The log for authorization denials. It has its own rate limit, so that a device that keeps retrying does not hide
+   * connection refusals.
    */
   readonly denials: LimitedLog;
   readonly denialCause: DenialCause;
   readonly reached: LimitReport;
   readonly checks: ProtocolChecks;
-  /** Undefined where clients cannot be banned. */
+  /** Undefined if bans do not apply. */
   readonly bans: Bans | undefined;
   readonly removedUsers?: RemovedUsers | undefined;
   readonly ownership: OwnershipCheck;
   readonly limits: ConnectionLimits;
   readonly counters: ConnectionCounters;
-  /** Draws a client id that cannot be guessed, for a client that sent none. [MQTT-3.1.3-6] */
+  /** Generates an unguessable client id for a client that sent none. [MQTT-3.1.3-6] */
   readonly newClientId: () => string;
-  /** The id of the cluster that the broker belongs to. Errors: MetaError. */
+  /** Returns the id of the broker's cluster. Errors: MetaError. */
   readonly clusterId: () => Promise<string>;
 }

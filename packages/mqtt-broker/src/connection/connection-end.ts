@@ -3,16 +3,19 @@ import { MqttError } from '../protocol/errors.js';
 import type { DisconnectPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 
-/** How a connection ends: what the metrics count, what the log says, and whose fault it is. */
+/** Describes why a connection closed, for the metrics, the log and the session. */
 export interface End {
   readonly kind: 'disconnect' | 'client-lost' | 'client-fault' | 'refused' | 'server';
   readonly detach: DetachReason;
   readonly error?: Error;
-  /** Whether a line of its own has said it already. */
+  /** Set if the cause has already been logged. */
   readonly log?: 'said';
 }
 
-/** The end that a client asks for. `expiryInConnect` is its session expiry interval so far. Errors: PROTOCOL_ERROR. */
+/**
+ * Returns the End for a client's DISCONNECT. `expiryInConnect` is the session expiry interval from CONNECT. Errors:
+ * PROTOCOL_ERROR.
+ */
 export function endByDisconnect(packet: DisconnectPacket, expiryInConnect: number, expiryMax: number): End {
   const asked = packet.properties?.sessionExpiryInterval;
   if (asked !== undefined && asked > 0 && expiryInConnect === 0) {

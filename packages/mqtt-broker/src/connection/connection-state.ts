@@ -1,4 +1,4 @@
-// The phases of a connection, and what each knows.
+// The phases of a connection, and the data of each phase.
 
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectSteps } from './connect-steps.js';

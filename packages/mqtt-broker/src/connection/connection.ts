@@ -1,11 +1,12 @@
-// One client on one socket: its life from the accepted socket to the end.
+// The lifecycle of one client connection, from accept to close.
 //
-// - The state only moves forward: awaiting-connect, (authenticating,) connecting, attached, closing, closed.
-// - Nothing but AUTH is sent before CONNACK, and nothing else a client sent behind CONNECT is read before it.
-// - A claimed session is detached exactly once, whoever ends the connection and when.
-// - A fault of the client ends this connection and nothing else.
-// - What a client sent before it closed is served before its connection ends, also where that takes time.
-// - An end has a deadline: what still has to leave may take `lingerMs`, then the socket is destroyed.
+//   - The state only moves forward: awaiting-connect, (authenticating,) connecting, attached, closing, closed.
+//   - Before CONNACK, only AUTH is sent, and other packets that follow CONNECT are not read.
+//   - A claimed session is detached exactly once, regardless of how and when the connection closes.
+//   - A client error closes only this connection.
+//   - Packets that a client sent before closing its socket are processed before the connection ends, even if that takes
+//     time.
+//   - On close, pending output has `lingerMs` to flush, and then the socket is destroyed.
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -39,21 +40,18 @@ import { type LoginPhase, reportLoginTimeout } from './login-timeout.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
 import { type Redirect, reasonOfRedirect } from './redirect.js';
 
-/** Time limit for the CONNECT of a client that is not let in. */
+/** The CONNECT timeout for a client that will be refused because of a connection limit. */
 const TURNED_AWAY_MS = 2_000;
 assert(TURNED_AWAY_MS < CONNECTION_OPTIONS.connectTimeoutMs.standard, 'who is not let in has less time than others');
-/** Time limit for packets that a client sent before it closed: a bounded rate or storage in trouble delays them. */
+/** Timeout for processing the packets of a client that has closed. Rate limits or slow storage can delay them. */
 const LAST_PACKETS_MS = 60_000;
 assert(LAST_PACKETS_MS > CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a slow authorizer judges the last packets');
 
-/**
- * Reason codes whose cause has a line of its own in the log, for both connections of a client id or the whole server.
- */
+/** Reason codes whose cause is logged elsewhere: once per takeover, or once per shutdown. */
 const SAID_FOR_ALL: ReadonlySet<ReasonCode> = new Set([ReasonCode.sessionTakenOver, ReasonCode.serverShuttingDown]);
-/** Nothing is wrong with the client or the server. */
+/** Reason codes that do not indicate an error. */
 const ORDERLY: ReadonlySet<ReasonCode> = new Set([...SAID_FOR_ALL, ReasonCode.administrativeAction]);
 
-/** One network connection, from its first byte to its end. */
 export class Connection
   extends Deadline
   implements PacketHandlerOwner, ConnectingOwner, ProofOwner, TransportReceiver, OutboxOwner
@@ -65,21 +63,21 @@ export class Connection
   readonly #packets: PacketHandler;
   readonly outbox: Outbox;
   #state: ConnectionState = AWAITING;
-  /** The tick of the wheel in which bytes last came. */
+  /** The wheel tick in which data was last received. */
   #lastSeen: number;
   #keepAliveTicks = 0;
   keepAliveSeconds = 0;
-  /** While congested, the bytes that the client had taken at the last check. */
+  /** During congestion, the number of bytes that the client had consumed at the last check. */
   #takenBytes = 0;
-  /** The expiry interval in CONNECT, which the server may have shortened. */
+  /** The session expiry interval requested in CONNECT. The server may have granted a shorter one. */
   sessionExpiryAsked = 0;
   cleanStart = true;
   #usersGeneration = 0;
-  /** Set if CONNECT names a method of authentication, or the client's proof has an end. */
+  /** Set if the client uses enhanced authentication or its credentials expire. */
   #proof: ClientProof | undefined;
-  /** Whether the transport is gone; the connection may live on to serve what was read. */
+  /** Whether the transport has closed. The connection may outlive it to process buffered packets. */
   #isGone = false;
-  /** The server to which the client is sent, for its last packet. */
+  /** The redirect target, sent in the final CONNACK or DISCONNECT. */
   #serverReference: string | undefined;
   receiveMaximum = 0;
   aliases: OutboundAliases | undefined;
@@ -88,7 +86,7 @@ export class Connection
   username: string | undefined;
   claimedName: string | undefined;
 
-  /** `onClosed`: called once, when the transport is gone. A client that is `turnedAway` is read up to its CONNECT. */
+  /** `onClosed` is called once, after the transport has closed. A `turnedAway` client is refused after its CONNECT. */
   constructor(
     transport: ClientTransport,
     deps: ConnectionDeps,
@@ -161,7 +159,7 @@ export class Connection
   tolerates(check: ProtocolCheck): boolean {
     const { clientId, username, peer } = this;
     const who = { clientId, username, address: peer.address };
-    // CONNACK of MQTT 3 names no maximum: who does not know it cannot keep to it.
+    // An MQTT 3 CONNACK has no Receive Maximum, so the client cannot be expected to obey it.
     if (check === 'receive_maximum' && this.version !== 5) return this.#deps.checks.warn(check, who);
     return this.#deps.checks.tolerates(check, who);
   }
@@ -176,10 +174,10 @@ export class Connection
   }
 
   resumed(): void {
-    this.#lastSeen = this.#deps.wheel.tick; // we did not listen: the client may have spoken
+    this.#lastSeen = this.#deps.wheel.tick; // the client may have sent data while reading was paused
   }
 
-  /** Tells the client why, where its version has words for it, and ends the connection. */
+  /** Closes the connection, and sends the reason if the client's protocol version supports that. */
   disconnect(reason: ReasonCode, text?: string): void {
     const cause = text ?? reasonText(reason) ?? `the server disconnects with reason code 0x${reason.toString(16)}`;
     const isSaid = text === undefined && SAID_FOR_ALL.has(reason);
@@ -188,7 +186,7 @@ export class Connection
     this.#endSaying(reason, isSaid ? { ...end, log: 'said' } : end, text);
   }
 
-  /** Disconnects the client, and logs why in one line. */
+  /** Disconnects the client. The caller is responsible for logging the cause. */
   sendAway(reason: ReasonCode, cause: string): void {
     this.#deps.clients.sentAway(this, cause);
     this.#endSaying(reason, { kind: 'server', detach: { kind: 'lost', cause }, log: 'said' });
@@ -199,7 +197,7 @@ export class Connection
   onBytes(chunk: Buffer): void {
     this.#lastSeen = this.#deps.wheel.tick;
     this.#deps.counters.bytesReceived += chunk.length;
-    if (this.#state.phase === 'closing') return; // read and dropped, so that the last bytes to the client arrive
+    if (this.#state.phase === 'closing') return; // discard input so that the final output can still be delivered
     this.#packets.push(chunk);
   }
 
@@ -231,7 +229,7 @@ export class Connection
 
   onCongested(): void {
     this.#takenBytes = this.outbox.takenBytes;
-    this.resumed(); // it has a whole keep alive to show that it reads
+    this.resumed(); // allow a full keep-alive interval to make progress
   }
 
   onResponsesPileUp(): void {
@@ -254,7 +252,7 @@ export class Connection
     });
     const cause = `the client left ${pendingBytes} bytes unread`;
     this.#end({ kind: 'server', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
-    this.#transport.destroy(); // DISCONNECT would wait behind what is not read
+    this.#transport.destroy(); // DISCONNECT would be stuck behind the unread data
   }
 
   onEnd(cause = 'closed by the client without DISCONNECT'): void {
@@ -277,11 +275,11 @@ export class Connection
     });
   }
 
-  /** The client says nothing more: the connection ends when what it has said is served. */
+  /** Handles the end of the client's input. Calls `end` once all received packets are processed. */
   #finish(end: () => void): void {
     if (this.#state.phase === 'closing' || this.#state.phase === 'closed') return;
     this.#packets.finish(end);
-    // before that the steps of CONNECT have a deadline of their own, and #setKeepAlive() follows them
+    // Before the client is attached, the CONNECT timeouts apply, and #setKeepAlive() runs afterwards.
     if (!this.#packets.isFinishing || this.#state.phase !== 'attached') return;
     this.#setKeepAlive(0);
     this.#state.link.onLeaving();
@@ -303,14 +301,16 @@ export class Connection
       case 'attached':
         return this.#packets.isFinishing ? this.#giveUpLastPackets() : this.#checkKeepAlive(tick);
       case 'closing':
-        this.#transport.destroy(); // what had to leave had its time
+        this.#transport.destroy(); // the linger timeout has expired
         return 0;
       case 'closed':
         return 0;
     }
   }
 
-  /** Whether a client with much to read still reads: many libraries cannot ping in the middle of a packet. */
+  /**
+   * Returns whether a congested client is still consuming data. Many libraries cannot ping while receiving a packet.
+   */
   #isReading(): boolean {
     if (!this.outbox.congested && !this.#packets.isHeldBy(Hold.congestion)) return false;
     const before = this.#takenBytes;
@@ -321,7 +321,7 @@ export class Connection
   #checkKeepAlive(tick: number): number {
     assert(this.#keepAliveTicks > 0, 'who has no keep alive has no deadline while it is connected');
     const { engine, rate, admission, permission, turn, memory } = Hold;
-    // its pings wait where we do not look
+    // Reading is paused, so the client's pings may be waiting unread.
     if (this.#packets.isHeldBy(engine | rate | admission | permission | turn | memory)) return this.#keepAliveTicks;
     const idle = tick - this.#lastSeen;
     assert(idle >= 0, 'a client was heard in the past');
@@ -329,7 +329,7 @@ export class Connection
     if (this.#isReading()) return this.#keepAliveTicks;
     const allowed = 2 * this.#keepAliveTicks;
     if (idle < allowed && this.#deps.checks.onlyWarns('keep_alive') && this.tolerates('keep_alive'))
-      return allowed - idle; // late once; a client that is gone is gone then
+      return allowed - idle; // one grace period, then the timeout applies
     if (this.#state.phase === 'attached') this.#state.tracked?.onKeepAliveTimeout();
     return this.#timeOut(ReasonCode.keepAliveTimeout, 'keep alive timeout'); // [MQTT-3.1.2-22]
   }
@@ -338,7 +338,7 @@ export class Connection
     const cause = `closed by the client, and what it had sent could not be served in ${LAST_PACKETS_MS / 1000} s`;
     this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } });
     this.#transport.end();
-    return 0; // the end has set a deadline of its own
+    return 0; // #end() has set its own deadline
   }
 
   #timeOutLogin(phase: LoginPhase): number {
@@ -348,10 +348,10 @@ export class Connection
 
   #timeOut(reason: ReasonCode, cause: string): number {
     this.#endSaying(reason, { kind: 'client-fault', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
-    return 0; // the end has set a deadline of its own
+    return 0; // #end() has set its own deadline
   }
 
-  // Called by the reading side.
+  // Called by PacketHandler.
 
   onConnect(packet: ConnectPacket): void {
     this.#deps.counters.connectReceived++;
@@ -366,7 +366,7 @@ export class Connection
     void steps.run(this.#turnedAway);
   }
 
-  // Called by the steps of CONNECT.
+  // Called by ConnectSteps.
 
   isAt(steps: ConnectSteps): boolean {
     return this.#state === steps;
@@ -397,7 +397,7 @@ export class Connection
     this.#state = { phase: 'attached', tracked: steps.tracked, link };
   }
 
-  /** Introduces a connected client to an extension that was added later. */
+  /** Registers a connected client with an extension that was added later. */
   joinExtension(): void {
     const state = this.#state;
     if (state.phase !== 'attached') return;
@@ -452,7 +452,7 @@ export class Connection
 
   onProved(proved: ProvedIdentity): void {
     const state = this.#state;
-    if (state.phase !== 'authenticating') return; // it ended meanwhile
+    if (state.phase !== 'authenticating') return; // the connection has closed
     this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
     state.onProved(proved);
   }
@@ -476,7 +476,7 @@ export class Connection
   refuse(thrown: unknown): void {
     const error = thrown instanceof Error ? thrown : closedBecause(String(thrown));
     const hasEnded = this.#state.phase === 'closing' || this.#state.phase === 'closed';
-    if (hasEnded && error instanceof MqttError) return; // what follows DISCONNECT means nothing
+    if (hasEnded && error instanceof MqttError) return; // errors after the end are irrelevant
     const reason = error instanceof MqttError ? error.reasonCode : ReasonCode.unspecifiedError;
     const { peer, clientId } = this;
     if (reason === ReasonCode.packetTooLarge)
@@ -494,7 +494,7 @@ export class Connection
     this.#proof.expireAt(expiresAtMs);
   }
 
-  /** Sends a client that is connected elsewhere. */
+  /** Redirects a connected client to another server. */
   redirect(redirect: Redirect): void {
     if (this.#state.phase !== 'attached') return;
     this.noteRedirect(redirect);
@@ -518,7 +518,7 @@ export class Connection
     this.#endSaying(reason, { kind: 'refused', detach: { kind: 'lost', cause: why } });
   }
 
-  /** The ban that concerns the client. `username` need not be proved for that. */
+  /** Returns and counts the ban that matches the client, if any. `username` may be unverified. */
   banFor(username: string | undefined): Ban | undefined {
     const { bans } = this.#deps;
     const ban = bans?.find({ clientId: this.clientId, username, address: this.peer.address });
@@ -546,9 +546,9 @@ export class Connection
     wheel.set(this, this.#keepAliveTicks);
   }
 
-  // The end.
+  // Closing the connection.
 
-  /** Writes CONNACK or DISCONNECT where one is due and the client's version has it, then ends. */
+  /** Sends a final CONNACK or DISCONNECT if the phase and protocol version call for one, and closes the connection. */
   #endSaying(reason: ReasonCode, end: End, reasonString?: string): void {
     const { phase } = this.#state;
     if (phase === 'closing' || phase === 'closed') return;
@@ -562,9 +562,9 @@ export class Connection
     else this.#transport.end();
   }
 
-  /** Ends everything but the socket; bytes in the outbox still leave, within `lingerMs`. */
+  /** Shuts down everything except the socket. The outbox has `lingerMs` to flush. */
   #end(end: End): void {
-    if (this.#state.phase === 'attached') this.#state.link.publishNow(); // behind it may be DISCONNECT
+    if (this.#state.phase === 'attached') this.#state.link.publishNow(); // a DISCONNECT may follow the pending publish
     const state = this.#state;
     if (state.phase === 'closing' || state.phase === 'closed') return;
     assert(state.phase === 'attached' || this.#packets.link === undefined, 'only who was let in reaches a session');
@@ -574,7 +574,7 @@ export class Connection
     this.outbox.releaseDeferred();
     this.outbox.flush();
     this.outbox.close();
-    this.#transport.resume(); // to see the client's end; what it sends is dropped
+    this.#transport.resume(); // to detect the client's close; input is discarded
     this.#deps.wheel.set(this, DeadlineWheel.ticksFor(this.#deps.limits.lingerMs));
     countUp(this.#deps.counters.disconnected, end.kind);
     if (state.phase === 'attached') {

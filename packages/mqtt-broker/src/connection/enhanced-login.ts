@@ -1,10 +1,10 @@
-// A client proves who it is in a conversation, before CONNACK and as often as it likes later (MQTT5 §4.12).
+// Runs the AUTH exchanges of enhanced authentication, before CONNACK and for each re-authentication (MQTT5 §4.12).
 //
-// - The method is the one of CONNECT, in every packet. [MQTT-4.12.0-5] [MQTT-4.12.1-1]
-// - A conversation has ROUNDS_MAX messages of the client at most, and `timeoutMs`; then it has failed.
-// - Whatever an authenticator throws is a refusal, and so is an answer of no known form. A refusal ends the connection.
-//   [MQTT-4.12.1-2]
-// - Who proves again is the same, or is refused: what the session holds was asked for by the first.
+//   - Every packet must use the method named in CONNECT. [MQTT-4.12.0-5] [MQTT-4.12.1-1]
+//   - An exchange fails after more than ROUNDS_MAX client messages, or after `timeoutMs`.
+//   - An exception or an invalid result from the authenticator is a refusal, which closes the connection.
+//     [MQTT-4.12.1-2]
+//   - Re-authentication must yield the same user, because the session's state was authorized for that user.
 
 import { isUint8Array } from 'node:util/types';
 import { assert } from '@robustmq/stdx/assert';
@@ -23,19 +23,19 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 
 export type Proved = Extract<EnhancedStep, { kind: 'accepted' }>;
 
-/** The connection, as its login sees it. */
+/** The connection methods that EnhancedLogin needs. */
 export interface LoginOwner {
-  /** Stops reading until the authenticator has answered. */
+  /** Pauses reading until the authenticator returns. */
   holdForLogin(): void;
   resumeFromLogin(): void;
   sendAuth(packet: AuthPacket): void;
-  /** Called at the first proof; CONNACK follows. */
+  /** Called after the initial authentication, before CONNACK. */
   onProved(proved: Proved): void;
   onProvedAgain(proved: Proved): void;
   onLoginRefused(reasonCode: ReasonCode, why: string): void;
 }
 
-/** SCRAM takes two, Kerberos three or four. */
+/** SCRAM needs two rounds, and Kerberos three or four. */
 const ROUNDS_MAX = 8;
 
 export class EnhancedLogin {
@@ -47,7 +47,7 @@ export class EnhancedLogin {
   #exchange: EnhancedExchange | undefined;
   #rounds = 0;
   #deadline: Timer | undefined;
-  /** The user name of the client's first proof. */
+  /** The user name from the initial authentication. */
   #username: string | undefined;
   #state: 'proving' | 'proved' | 'closed' = 'proving';
 
@@ -71,14 +71,14 @@ export class EnhancedLogin {
     return this.#authenticator.method;
   }
 
-  /** Begins with the data in CONNECT. */
+  /** Starts the initial exchange with the data from CONNECT. */
   begin(data: Buffer | undefined): void {
     assert(this.#state === 'proving', 'the first conversation begins with CONNECT');
     this.#open();
     this.#next(data);
   }
 
-  /** Errors: PROTOCOL_ERROR for an AUTH that has no place here. */
+  /** Errors: PROTOCOL_ERROR for an unexpected AUTH packet. */
   onAuth({ reasonCode, properties }: AuthPacket): void {
     if (properties?.authenticationMethod !== this.method) {
       throw outOfPlace(`AUTH with another method than ${this.method}`, 'MQTT-4.12.0-5');
@@ -92,7 +92,7 @@ export class EnhancedLogin {
     this.#next(properties.authenticationData);
   }
 
-  /** The connection is over. */
+  /** Called when the connection closes. */
   close(): void {
     this.#state = 'closed';
     this.#settle();
@@ -119,7 +119,7 @@ export class EnhancedLogin {
       return;
     }
     this.#owner.holdForLogin();
-    // The data are a view of the chunk that was read, and an authenticator may take its time.
+    // Copy the data, because it is a view of the read buffer and the authenticator may be asynchronous.
     void answerOf(exchange, data === undefined ? undefined : Buffer.from(data)).then((step) => {
       if (this.#exchange === exchange && this.#state !== 'closed') this.#take(step);
     });
@@ -137,7 +137,7 @@ export class EnhancedLogin {
       this.#username = step.username;
       this.#owner.onProved(step);
     } else if (step.username !== this.#username)
-      this.#refuse('who authenticates again is somebody else'); // what the session holds was asked for by the first
+      this.#refuse('who authenticates again is somebody else'); // the session was authorized for the first user
     else {
       this.#settle();
       this.#owner.onProvedAgain(step);
@@ -174,10 +174,10 @@ async function answerOf(exchange: EnhancedExchange, data: Buffer | undefined): P
 
 const UNKNOWN_FORM: EnhancedStep = { kind: 'refused', why: 'the authenticator gave an answer of no known form' };
 
-/** Checks the type of a step: a program without types may answer anything. */
+/** Validates a step, because untyped JavaScript authenticators can return anything. */
 function isStep(step: unknown): step is EnhancedStep {
   if (typeof step !== 'object' || step === null) return false;
-  const { kind, username, data, expiresAtMs } = step as Record<string, unknown>; // an object has any names
+  const { kind, username, data, expiresAtMs } = step as Record<string, unknown>; // fields are validated below
   if (kind === 'refused') return true;
   if (data !== undefined && !(isUint8Array(data) && data.length <= TEXT_BYTES_MAX)) return false;
   if (expiresAtMs !== undefined && !Number.isFinite(expiresAtMs)) return false;

@@ -1,4 +1,4 @@
-// Ends the connections of clients that are banned, or whose user is removed, while they are connected.
+// Disconnects connected clients when they are banned or their user is removed.
 
 import { PortionedLoop } from '@robustmq/stdx/portioned-loop';
 import { bannedBecause } from '../access/ban.js';
@@ -7,7 +7,7 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Connection } from './connection.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
-/** Checks all connections after each change of the bans and each removal of a user. */
+/** Scans all connections after each ban change and each user removal. */
 export function excludeOnChange(connections: Iterable<Connection>, deps: ConnectionDeps): void {
   const pass = new PortionedLoop<Connection>(deps.clock, {
     items: () => connections,

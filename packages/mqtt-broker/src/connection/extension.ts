@@ -1,4 +1,4 @@
-// The interface through which an aedes instance takes part in connections. A broker without one does no work for it.
+// The interface through which an aedes instance hooks into connections. It costs nothing if no extension is set.
 
 import type { Authentication } from '../access/authenticator.js';
 import type { Decision } from '../access/authorizer.js';
@@ -7,15 +7,15 @@ import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
 
-/** The identity that a client has proved. */
+/** A client's authenticated identity. */
 export interface ProvedIdentity {
   /** Undefined for an anonymous client. */
   readonly username: string | undefined;
-  /** When the proof expires, in milliseconds since 1970. */
+  /** When the credentials expire, in Unix milliseconds. */
   readonly expiresAtMs?: number | undefined;
 }
 
-/** The request that may proceed, or why it may not. A promise never rejects. */
+/** The approved request, or the reason why it may not proceed. The promise never rejects. */
 export type Checked<Request> = Outcome<Request> | Promise<Outcome<Request>>;
 type Outcome<Request> = Request | Exclude<Decision, 'allow'>;
 
@@ -28,17 +28,17 @@ export interface ExtendedConnection extends SessionPort {
   closeByExtension(): void;
 }
 
-/** Follows one client from its CONNECT on. */
+/** Receives the lifecycle events of one client, starting at CONNECT. */
 export interface TrackedClient {
-  /** Replaces the broker's authentication. Returns CONNECT too if it was modified. */
+  /** Replaces the broker's authentication. Also returns the CONNECT packet if it was modified. */
   authenticate(
     connect: ConnectPacket,
     proved: ProvedIdentity | undefined,
   ): Promise<{ readonly result: Authentication; readonly modified?: ConnectPacket | undefined }>;
-  /** The client has its session; CONNACK follows. */
+  /** Called once the session is attached, before CONNACK. */
   onSession(link: LinkToSession): void;
   onConnack(sessionPresent: boolean): void;
-  /** onEnd() follows. */
+  /** Called before onEnd(). */
   onKeepAliveTimeout(): void;
   /** `error` is set if the client or the network is at fault. */
   onEnd(error?: Error): void;
@@ -46,7 +46,7 @@ export interface TrackedClient {
 
 export interface Extension {
   track(connection: ExtendedConnection): TrackedClient;
-  /** A connection ended before it was tracked. */
+  /** Called when a connection closes before it was tracked. */
   onEarlyEnd(peer: PeerAddress, error: Error | undefined): void;
   publish(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
   /** Called at CONNECT. */
@@ -63,7 +63,7 @@ export interface ExtensionSlot {
   current: Extension | undefined;
 }
 
-/** Introduces a client that connected before the extension was added. Nothing listens to its events yet. */
+/** Registers a client that connected before the extension was added. The replayed events have no listeners yet. */
 export function trackConnected({ current }: ExtensionSlot, connection: ExtendedConnection, link: LinkToSession) {
   const tracked = current?.track(connection);
   tracked?.onSession(link);

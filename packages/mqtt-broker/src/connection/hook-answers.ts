@@ -1,9 +1,8 @@
-// Applies the answer of a hook to a packet. Undefined for an answer of no known form.
+// Validates a hook's result and applies it to a packet. These functions return undefined for an invalid result.
 //
-// - A change is a plain object that names nothing but fields of the packet, and changes only those it may.
-//   `{ allow: false }` is no change of nothing: it is somebody who meant to refuse.
-// - Every value is one that a client could have sent: what else would fail later, where the message is stored or
-//   delivered.
+//   - A change must be a plain object that contains only packet fields and modifies only the changeable ones. For
+//     example, `{ allow: false }` is invalid rather than an empty change, because its author meant to deny.
+//   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/local-message.js';
@@ -18,7 +17,7 @@ import { checkTopicName, parseTopicFilter } from '../protocol/topic-filter.js';
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
 export function changedPacket(packet: PublishPacket, answer: unknown): PublishPacket | 'deny' | undefined {
-  // what the hook did to it counts, not how it came
+  // Copy the packet, because the hook may have modified it in place.
   if (answer === undefined || answer === 'allow') return { ...packet };
   if (answer === 'deny') return answer;
   if (!isChangeOf(packet, answer, ['topicName', 'payload', 'retain', 'properties'])) return undefined;
@@ -45,8 +44,8 @@ export function changedRequest(
 }
 
 /**
- * Whether an answer changes only fields that may change. It may contain the others unchanged: `{ ...message, payload }`
- * is how people write a change.
+ * Returns whether a result modifies only changeable fields. Other fields may be present if they are unchanged, because
+ * hooks often return `{ ...message, payload }`.
  */
 function isChangeOf<Packet extends object>(
   packet: Packet,
@@ -55,7 +54,7 @@ function isChangeOf<Packet extends object>(
 ): answer is Partial<Packet> {
   if (typeof answer !== 'object' || answer === null) return false;
   const prototype: unknown = Object.getPrototypeOf(answer);
-  // an Error, an array, an instance of a class
+  // Reject errors, arrays and other class instances.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
   return Object.entries(answer).every(
     ([name, value]) =>
@@ -63,7 +62,7 @@ function isChangeOf<Packet extends object>(
   );
 }
 
-/** The changes that a hook has made to a message for one client. */
+/** Returns an onDeliver hook's validated changes to a message. */
 export function changedDelivery(message: DeliveredMessage, answer: unknown): DeliveryChange | undefined {
   if (!isChangeOf<DeliveryChange>(message, answer, ['topicName', 'payload', 'retain'])) return undefined;
   const { topicName = message.topicName, payload = message.payload, retain = message.retain } = answer;
@@ -76,7 +75,7 @@ const isFilter = (text: string): boolean => parseTopicFilter(text, LIMITS).kind 
 
 const isUpToTwo = (value: unknown): boolean => value === 0 || value === 1 || value === 2;
 
-/** Whether a client could have sent it: what the decoder reads back is what was written. */
+/** Returns whether a client could have sent these properties, by checking that they survive encoding and decoding. */
 export function canBeSent(properties: Properties | undefined): boolean {
   if (properties === undefined) return true;
   const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
@@ -89,6 +88,6 @@ export function canBeSent(properties: Properties | undefined): boolean {
       given,
     );
   } catch {
-    return false; // the writer or the decoder would not have it
+    return false; // rejected by the encoder or decoder
   }
 }

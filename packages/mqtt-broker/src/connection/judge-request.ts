@@ -1,4 +1,4 @@
-// Decides about a PUBLISH or SUBSCRIBE as if it had come, for people who ask why it would be refused.
+// Dry-runs the authorization of a PUBLISH or SUBSCRIBE, so that operators can see why it would be rejected.
 
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
 import { withoutPrefix } from '../access/permission.js';
@@ -9,20 +9,20 @@ export interface AskedRequest {
   readonly clientId: string;
   readonly username: string | undefined;
   readonly action: 'publish' | 'subscribe';
-  /** A topic, or a filter. */
+  /** A topic name or topic filter. */
   readonly topic: string;
 }
 
 export interface JudgedAnswer {
-  /** `invalid`: there is no such topic or filter. */
+  /** `invalid` means that the topic or filter cannot be resolved. */
   readonly decision: Decision | 'invalid';
   /** The topic after the rewrite rules. */
   readonly topic: string;
-  /** The reason of a refusal. */
+  /** The reason for a rejection. */
   readonly why: string | undefined;
 }
 
-/** Stands for a client that need not be connected: it has no address, and speaks the newest version. */
+/** Placeholder address and protocol version, because the client need not be connected. */
 const ABSENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 const PACKET = {
   payload: Buffer.alloc(0),
@@ -34,7 +34,7 @@ const PACKET = {
 } as const;
 const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
 
-/** Hooks are not asked: they may do something. */
+/** Does not call hooks, because they may have side effects. */
 export async function judgeRequest(
   { permission, topics, denialCause }: Pick<ConnectionDeps, 'permission' | 'topics' | 'denialCause'>,
   { clientId, username, action, topic }: AskedRequest,

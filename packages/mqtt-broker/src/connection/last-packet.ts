@@ -1,4 +1,4 @@
-// The packet that tells a client why its connection ends.
+// Encodes the final packet, which reports to a client why its connection is being closed.
 
 import { encodeConnack, encodeDisconnect, type WireProfile } from '../protocol/encode.js';
 import type { Properties, ProtocolVersion } from '../protocol/packets.js';
@@ -25,7 +25,7 @@ interface Receiver {
   readonly profile: WireProfile;
 }
 
-/** DISCONNECT for a client that was let in, and CONNACK for others; undefined where its version has neither. */
+/** Returns DISCONNECT for an admitted client and CONNACK for any other, or undefined if no packet should be sent. */
 export function lastPacket(
   { reason, ...said }: Ending,
   { phase, version, profile }: Receiver,

@@ -19,7 +19,7 @@ export function reportLoginTimeout(
   { refusals, limits }: Pick<ConnectionDeps, 'refusals' | 'limits'>,
 ): { readonly reason: ReasonCode; readonly cause: string } {
   const timeout = TIMEOUTS[phase];
-  if (isTurnedAway) return timeout; // the limit on connections is logged, and sets a shorter timeout
+  if (isTurnedAway) return timeout; // already logged as a connection limit, with a shorter timeout
   if (phase === 'awaiting-connect') refusals.say({ address }, connectTimedOut('its CONNECT'));
   else refusals.say({ clientId, address, limitMs: limits.admissionTimeoutMs }, `a client was closed: ${timeout.cause}`);
   return timeout;

@@ -1,11 +1,12 @@
-// The reading side of a connection: packets in the order of the wire, with permission, to the session.
+// The inbound side of a connection. Decodes and authorizes packets, and passes them to the session in wire order.
 //
-// - Whatever takes time (admission, permission, a full journal, a large message on its way to other brokers) stops the
-//   decoder and the transport; the packets behind it wait in a buffer of bounded size, and none overtakes another.
-// - What is refused still reaches the session, with the reason: its ack has a place in the order of acks.
-// - Without a session, packets are dropped: the connection has ended and what follows means nothing.
-// - What was read before the client closed is served before the connection ends: its last packet may be DISCONNECT.
-// - A subscription is granted under the rights of that moment: what changed while its answer took time counts.
+//   - Any wait (admission, authorization, a full journal, forwarding a large message to peers) pauses the decoder and
+//     the transport. Later packets stay in a bounded buffer and are never reordered.
+//   - A rejected packet is still passed to the session, with its reason code, so that acknowledgements stay in order.
+//   - After the connection has ended there is no session, and packets are dropped.
+//   - Packets read before the client closed are processed before the connection ends, because the last may be
+//     DISCONNECT.
+//   - A subscription is rechecked if permissions change while its authorization is pending.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { SessionPort } from '../delivery/client-port.js';
@@ -42,7 +43,7 @@ import { qosNotSupported } from './qos-not-supported.js';
 import { FREE_PACKETS, type TurnReader } from './read-turn.js';
 import { TopicAliases } from './topic-aliases.js';
 
-/** Reasons to stop reading; several may hold at once, as bits. */
+/** Reasons to pause reading, as bit flags. Several can be set at once. */
 export const Hold = {
   admission: 1,
   permission: 2,
@@ -62,35 +63,37 @@ assert(
 const subscriptionInWords = ({ topicFilter, qos }: SubscribePacket['subscriptions'][number]): string =>
   `${topicFilter} at QoS ${qos}`;
 
-/** The connection, as its reading side sees it. */
+/** The connection methods that PacketHandler needs. */
 export interface PacketHandlerOwner extends SessionPort {
   readonly phase: string;
   onConnect(packet: ConnectPacket): void;
   /** Errors: PROTOCOL_ERROR. */
   onAuth(packet: AuthPacket): void;
   onDisconnect(packet: DisconnectPacket): void;
-  /** Called after a pause in reading: the client may have spoken meanwhile. */
+  /** Called when reading resumes. Resets the idle time, because the client may have sent data during the pause. */
   resumed(): void;
-  /** The decoder or a rule of the protocol refuses what was read; nothing is read after it. */
+  /** Called on a decoding error or protocol violation. No further input is processed. */
   refuse(error: unknown): void;
 }
 
-/** Gives the packets of one connection to the session, one after the other. */
+/** Passes the packets of one connection to its session, in order. */
 export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderPace, TurnReader, LargeReader {
   readonly #owner: PacketHandlerOwner;
   readonly #transport: ClientTransport;
   readonly #deps: ConnectionDeps;
   readonly #decoder: FrameDecoder;
-  /** Undefined where no rate is bounded. */
+  /** Undefined if no rate limit is set. */
   readonly #rates: ClientRates | undefined;
   #holds = 0;
-  /** The last turn in which this connection was read. */
+  /** The last event-loop iteration in which this connection was read. */
   #turn = -1;
   freePackets = FREE_PACKETS;
-  /** Whether a large packet has asked for its place in memory; a carrier may gather one before we see any of it. */
+  /**
+   * Whether memory has been requested for a large packet. `gathering`: the transport is still assembling the packet.
+   */
   #large: 'none' | 'asked' | 'gathering' = 'none';
   #aliases: TopicAliases | undefined;
-  /** Set while the last packets of a client that has closed wait. */
+  /** Set while the remaining packets of a closed client are being processed. */
   #onServed: (() => void) | undefined;
   /** Set from CONNACK until the connection ends. */
   link: LinkToSession | undefined;
@@ -103,7 +106,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#rates = ClientRates.of(deps.limits.rates, { clock: deps.clock, reader: this });
   }
 
-  /** The version CONNECT named, as far as it was read; undefined before. */
+  /** The protocol version from CONNECT, or undefined until that field has been decoded. */
   get version() {
     return this.#decoder.version;
   }
@@ -128,14 +131,14 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#decoder.allow(this.freePackets);
   }
 
-  /** Counts a frame of the carrier: one that holds no packet costs a part of the turn, too. */
+  /** Charges a transport frame to the read budget, because even a frame without a packet takes time. */
   countFrame(): void {
     this.#lookAtTurn();
     this.#decoder.countFrame();
   }
 
   morePackets(): number {
-    if (this.isHeldBy(Hold.end)) return FREE_PACKETS; // the rest of what was read is dropped, and needs no turn
+    if (this.isHeldBy(Hold.end)) return FREE_PACKETS; // the remaining input is dropped and needs no budget
     const packets = this.#deps.reads.ask(this);
     if (packets === 0) this.hold(Hold.turn);
     return packets;
@@ -143,7 +146,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   mayReadLarge(bytes: number): boolean {
     if (this.isHeldBy(Hold.end)) {
-      this.#decoder.pause(); // nobody would give back its place
+      this.#decoder.pause(); // a reservation would never be released
       return false;
     }
     const { packets, reached, limits } = this.#deps;
@@ -156,7 +159,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     return false;
   }
 
-  /** A carrier that hands on whole messages has much of one already. */
+  /** Reserves memory when a message-based transport has buffered a large part of a message. */
   gather(): void {
     if (this.#large === 'gathering') return;
     this.#large = 'gathering';
@@ -179,7 +182,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     );
   }
 
-  /** A place is kept until what the packet brought is stored. */
+  /** Releases the memory reservation once the large packet has been read and stored. */
   #leavePlace(): void {
     if (!this.hasRead || this.isHeldBy(Hold.engine | Hold.permission | Hold.memory)) return;
     this.#large = 'none';
@@ -194,7 +197,9 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.unhold(Hold.turn);
   }
 
-  /** CONNECT was accepted: packets may be as large as configured, and go to the session. */
+  /**
+   * Called when CONNECT is accepted. From then on, the full packet size limit applies and packets go to the session.
+   */
   accept(link: LinkToSession): void {
     assert(this.link === undefined, 'a connection has one session');
     assert(!this.isHeldBy(Hold.end), 'a connection that has ended gets no session');
@@ -204,22 +209,22 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   /**
-   * Called when nothing more will come: calls `onServed` when all that was read is served, unless the connection ends
-   * before. It replaces the callback of an earlier call.
+   * Called at the end of input. Calls `onServed` once all buffered packets are processed, unless the connection ends
+   * first. Replaces any earlier callback.
    */
   finish(onServed: () => void): void {
     assert(!this.isHeldBy(Hold.end), 'a connection that has ended serves nothing');
     this.#onServed = onServed;
-    this.unhold(Hold.congestion); // few answers can follow, and who has closed may never read them
+    this.unhold(Hold.congestion); // few responses remain, and a closed client may never read them
     this.#checkServed();
   }
 
-  /** Whether the last packets of a client that has closed wait. */
+  /** Whether the remaining packets of a closed client are being processed. */
   get isFinishing(): boolean {
     return this.#onServed !== undefined;
   }
 
-  /** Whether packets of the client wait, read or still in its socket, and not because it does not read. */
+  /** Whether the client may have unprocessed packets, buffered or in its socket, for a reason other than congestion. */
   get isBehind(): boolean {
     const { permission, engine, rate, turn, memory } = Hold;
     return this.#decoder.hasWaiting || this.isHeldBy(permission | engine | rate | turn | memory);
@@ -233,12 +238,12 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     onServed();
   }
 
-  /** The connection has ended: what still comes means nothing. */
+  /** Called when the connection ends. Further input is ignored. */
   end(): void {
     assert(!this.isHeldBy(Hold.end), 'a connection ends once');
     this.link = undefined;
     this.#onServed = undefined;
-    this.#holds |= Hold.end; // for ever: what was read and waits is not decoded
+    this.#holds |= Hold.end; // permanent: buffered input is never decoded
     this.#rates?.close();
     if (this.#large !== 'none') this.#deps.packets.leave(this);
   }
@@ -255,7 +260,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.unhold(Hold.rate);
   }
 
-  /** Whether at least one of these holds is set. */
+  /** Returns whether any of these hold flags is set. */
   isHeldBy(holds: number): boolean {
     return (this.#holds & holds) !== 0;
   }
@@ -277,11 +282,11 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     if (this.#holds !== 0) return;
     this.#deps.ownership.refresh();
     try {
-      this.#decoder.resume(); // what waited may make somebody hold again
+      this.#decoder.resume(); // a buffered packet may set a hold again
     } catch (error) {
       this.#owner.refuse(error);
     }
-    if (this.#large !== 'none') this.#leavePlace(); // the end of a packet may have waited
+    if (this.#large !== 'none') this.#leavePlace(); // the rest of a large packet may have been buffered
     if (this.#holds === 0) this.#transport.resume();
     this.#checkServed();
   }
@@ -343,7 +348,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#count('UNSUBSCRIBE', packet.packetId, () => packet.topicFilters)?.onUnsubscribe({ ...packet, topicFilters });
   }
 
-  /** Makes the automatic subscriptions of a client, behind its CONNACK. */
+  /** Creates the client's automatic subscriptions, after CONNACK. */
   autoSubscribe(link: LinkToSession): void {
     const { topics, logger } = this.#deps;
     if (topics.autoSubscribe === undefined) return;
@@ -385,7 +390,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#deps.turn.traces.note(this.#owner, { way: 'in', say });
   }
 
-  /** Refuses a packet before CONNACK: a client that authenticates sends only AUTH and DISCONNECT. */
+  /** Rejects a packet before CONNACK, because an authenticating client may send only AUTH and DISCONNECT. */
   #checkPlace(what: string): void {
     if (this.#owner.phase !== 'authenticating') return;
     throw new MqttError('PROTOCOL_ERROR', `${what} before CONNACK, while the client authenticates`, {
@@ -402,7 +407,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     return this.#aliases.resolve(packet);
   }
 
-  /** The topic is rewritten or delayed: permission is asked for the final one. */
+  /** Resolves a rewritten or delayed topic, and authorizes the effective topic. */
   #publishElsewhere(link: LinkToSession, packet: PublishPacket): void {
     const { topicName: topic } = packet;
     const address = this.#deps.topics.addressOf(topic, this.#owner);
@@ -419,7 +424,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
         this.#publishAs(live, { packet, verdict: settled, delaySeconds }),
       );
     else if (typeof verdict !== 'string' && delaySeconds === undefined)
-      link.onPublish(verdict); // nearly all
+      link.onPublish(verdict); // common case
     else this.#publishAs(link, { packet, verdict, delaySeconds });
   }
 
@@ -433,17 +438,16 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #refusePublish(link: LinkToSession, packet: PublishPacket): void {
     this.#deps.counters.publishRefused++;
     reportDenied(this.#deps, this.#owner, { action: 'publish', topic: packet.topicName });
-    link.onPublish(packet, NOT_AUTHORIZED); // the ack has its place in the order of acks
+    link.onPublish(packet, NOT_AUTHORIZED); // keeps acknowledgements in order
   }
 
   /**
-   * Leaves a message with its client when nobody could say whether it may be published. PUBACK would end the message at
-   * the client, also with a reason code [MQTT-4.4.0-2], so none is sent: the client sends the message again when it is
-   * back.
+   * Handles an undecided PUBLISH by disconnecting without an acknowledgement, so that the client resends the message.
+   * Even a PUBACK with an error code would make the client discard it [MQTT-4.4.0-2].
    */
   #leaveWithClient({ qos }: PublishPacket): void {
     this.#deps.counters.publishRefused++;
-    if (qos === 0) return; // nobody would send it again
+    if (qos === 0) return; // QoS 0 is never resent
     this.#owner.disconnect(ReasonCode.serverBusy, 'whether it may publish cannot be said now: it is to send it again');
   }
 
@@ -455,7 +459,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     if (settled.length === judged.length) this.#subscribe(link, packet, settled);
     else
       this.#afterPermission(Promise.all(judged), (live, all) => {
-        // what changed while the answer took time counts
+        // Recheck if permissions changed while the authorization was pending.
         const isStale = rights !== undefined && rights.changes !== asOf;
         this.#subscribe(live, packet, isStale ? all.map((one) => judgedAgain(rights, this.#owner, one)) : all);
       });
@@ -475,7 +479,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     else link.onSubscribe(final, judged.map(refusalOf));
   }
 
-  /** Waits for an answer, and decodes nothing behind the packet meanwhile. The answer never rejects. */
+  /** Pauses decoding until the authorization completes. `answer` must never reject. */
   #afterPermission<Answer>(answer: Promise<Answer>, go: (link: LinkToSession, answer: Answer) => void): void {
     assert(!this.isHeldBy(Hold.permission), 'one packet at a time waits for permission');
     this.hold(Hold.permission);

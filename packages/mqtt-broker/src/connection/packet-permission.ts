@@ -1,7 +1,6 @@
-// Decides what a client may publish and subscribe to. It asks the rewrite rules, hooks and the authorizer, in that
-// order.
+// Runs a client's PUBLISH or SUBSCRIBE through the rewrite rules, the hooks and the authorizer, in that order.
 //
-// An answer at once stays one: no promise on the fast path.
+// Synchronous results are returned synchronously, so the fast path creates no promise.
 
 import type { Decision } from '../access/authorizer.js';
 import type { PolicyRights } from '../access/current-rights.js';
@@ -14,15 +13,15 @@ import type { Changed } from './client-hooks.js';
 import type { ConnectionDeps } from './connection-deps.js';
 import type { Checked } from './extension.js';
 
-/** Whom to ask. */
+/** The dependencies that take part in authorization. */
 type Askable = Pick<ConnectionDeps, 'hooks' | 'permission' | 'topics' | 'extension'>;
 
-/** The packet that may be published, or why none may. */
+/** The packet to publish, or the reason why it may not be published. */
 export type PublishVerdict = Changed<PublishPacket>;
 
 export interface JudgedRequest {
   readonly request: SubscriptionRequest;
-  /** The answer of the authorizer, or `invalid` where no filter comes out of the rewrite rules. */
+  /** The authorizer's decision, or `invalid` if the rewrite rules produce no valid filter. */
   readonly answer: Decision | 'invalid';
 }
 
@@ -46,7 +45,8 @@ export function mayLeaveWill(deps: Askable, client: SessionPort, will: PublishPa
 function permitted(deps: Askable, client: SessionPort, packet: PublishPacket): Checked<PublishPacket> {
   const { current } = deps.extension;
   if (current === undefined) return authorized(deps, client, packet);
-  return current.publish(client, packet, authorized.bind(undefined, deps, client)); // a closure would cost every caller
+  // a closure would allocate on every call
+  return current.publish(client, packet, authorized.bind(undefined, deps, client));
 }
 
 function authorized(
@@ -60,7 +60,7 @@ function authorized(
   return verdict.then((settled) => (settled === 'allow' ? packet : settled));
 }
 
-/** Rewrite rules, then the hook, then permission for what comes out of them. */
+/** Applies the rewrite rules and the hook, and then authorizes the resulting subscription. */
 export function judgeSubscription(
   deps: Askable,
   client: SessionPort,
@@ -93,8 +93,8 @@ function maySubscribe(
 }
 
 /**
- * Checks an answer again that took time, when rights have changed since it was asked for. A request that was denied may
- * be allowed now, but the client has to ask again for that.
+ * Rechecks an allowed subscription after permissions changed during its authorization. A denial is not rechecked, so
+ * the client must subscribe again.
  */
 export function judgedAgain(rights: PolicyRights, client: SessionPort, judged: JudgedRequest): JudgedRequest {
   const { request, answer } = judged;
@@ -102,20 +102,20 @@ export function judgedAgain(rights: PolicyRights, client: SessionPort, judged: J
   return { request, answer: rights.maySubscribe(client, withoutPrefix(request.topicFilter), request) };
 }
 
-/** The reason code of a refusal; undefined where the subscription is allowed. */
+/** Returns the reason code for a rejected subscription, or undefined if it is allowed. */
 export function refusalOf({ answer }: JudgedRequest): ReasonCode | undefined {
   return answer === 'allow' ? undefined : REFUSALS[answer];
 }
 
 const REFUSALS = {
   deny: ReasonCode.notAuthorized,
-  undecided: ReasonCode.unspecifiedError, // the only refusal that does not say it is for good
+  undecided: ReasonCode.unspecifiedError, // the only code that does not imply a permanent failure
   invalid: ReasonCode.topicFilterInvalid,
 } as const;
 
 /**
- * Logs a refused request. The client gets a reason code at best, and nothing for a PUBLISH in MQTT 3: the log is the
- * place to look for the fault.
+ * Logs a rejected request. The log is the only source of details, because the client gets at most a reason code, and
+ * nothing for an MQTT 3 PUBLISH.
  */
 export function reportRefused(
   { denials, reached }: Pick<ConnectionDeps, 'denials' | 'reached'>,

@@ -1,31 +1,30 @@
-// Divides each turn of the event loop among all connections.
+// Shares the read time of each event-loop iteration fairly among all connections.
 //
-// Node hands on up to 2 MiB of one socket in a turn, which may be a quarter of a million packets: ten clients that send
-// without a pause would have all others wait for seconds. So a connection that has more than a few packets asks here
-// whether it may go on, and where it may not, what was read of it waits in line.
+// Node.js delivers up to 2 MiB per socket and iteration, which can be 250,000 packets. Ten clients that send
+// continuously could delay all others by seconds. A connection with more than a few packets must therefore request a
+// budget here, and is queued if it gets none.
 //
-// - A few packets of a connection are read in every turn: a client that sends little never waits for one that sends
-//   much. How many is a matter of what they cost, not of how long the turn has taken: on a busy machine most of that is
-//   not ours.
-// - A connection goes on while no other waits in line and the turn is not over. In line each has SLICE_MS, one after
-//   the other.
-// - A turn takes TURN_MS. Those in line have a part of it also where the others have used it up.
+//   - Every connection may read a few packets per iteration, so a light sender never waits for a heavy one. The number
+//     depends on the cost of its packets, not on the iteration's elapsed time, which other processes can inflate.
+//   - A connection continues while the queue is empty and the iteration has time left. Queued connections get SLICE_MS
+//     each, round-robin.
+//   - An iteration has a budget of TURN_MS. Queued connections get a minimum share even if that budget is used up.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** Packets that a connection may read in a turn without asking, and at most. */
+/** The packets that a connection may read per iteration without requesting a budget, and the overall maximum. */
 export const FREE_PACKETS = 16;
 export const PACKETS_MAX = 8192;
-/** A connection below both in a turn never waits for the others. */
+/** A connection that stays below both limits in an iteration is never queued. */
 const SMALL_PACKETS = 256;
 const SMALL_MS = 2;
 
 const TURN_MS = 6;
 const LINE_MS_MIN = 2;
 const SLICE_MS = 1;
-/** How often a connection looks at the clock. */
+/** The target interval between clock checks. */
 const LOOK_MS = 0.2;
 const STRIDE_MAX = 256;
 const FIRST_STRIDE = 8;
@@ -33,39 +32,42 @@ const FIRST_STRIDE = 8;
 assert(FREE_PACKETS < SMALL_PACKETS && SMALL_PACKETS < PACKETS_MAX, 'who sends little never waits for who sends much');
 assert(SLICE_MS < LINE_MS_MIN && LINE_MS_MIN < TURN_MS, 'of those in line more than one is served in a turn');
 
-/** The reading side of a connection. */
+/** The inbound side of a connection. */
 export interface TurnReader {
-  /** Packets that the connection may read in its next turn without asking: fewer where its packets are dear. */
+  /**
+   * The packets that the connection may read in the next iteration without a budget. Lower if its packets are
+   * expensive.
+   */
   freePackets: number;
-  /** Called when the connection has its turn: it reads on, and asks again. */
+  /** Called when the connection is dequeued. It resumes reading and requests a new budget. */
   takeTurn(): void;
 }
 
 export class ReadTurn {
   readonly #clock: Clock;
-  /** A connection stands in it once, so the line is never longer than there are connections. */
+  /** A connection is queued at most once, so the number of connections bounds the length. */
   readonly #line = new BoundedQueue<TurnReader>(Number.MAX_SAFE_INTEGER);
   #phase: 'quiet' | 'reading' | 'serving' = 'quiet';
   #endsAtMs = 0;
-  /** The connection that is being read, since when, and how many packets it was allowed since. */
+  /** The connection being read, when it started, and how many packets it has been granted since. */
   #reader: TurnReader | undefined;
   #sinceMs = 0;
   #packets = 0;
-  /** Rises with each turn in which a connection asked. */
+  /** Incremented for each iteration in which a connection requested a budget. */
   number = 0;
-  /** How often a connection had to wait for the next turn. */
+  /** The number of times that a connection was deferred to a later iteration. */
   postponed = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** How many connections wait in line. */
+  /** The number of queued connections. */
   get waiting(): number {
     return this.#line.length;
   }
 
-  /** How many packets more the connection may read before it asks again; 0 puts it in line, and takeTurn() follows. */
+  /** Returns how many more packets the connection may read. 0 means that it is queued until takeTurn() is called. */
   ask(reader: TurnReader): number {
     const nowMs = this.#clock.now();
     if (this.#phase === 'quiet') this.#begin(nowMs);
@@ -87,14 +89,14 @@ export class ReadTurn {
   }
 
   #mayGoOn(nowMs: number, tookMs: number): boolean {
-    // who sends little never waits for who sends much
+    // A light sender never waits for a heavy one.
     if (this.#packets < SMALL_PACKETS && tookMs < SMALL_MS) return true;
     if (this.#packets >= PACKETS_MAX) return false;
     if (this.#line.length === 0) return nowMs < this.#endsAtMs;
     return this.#phase === 'serving' && tookMs < SLICE_MS;
   }
 
-  /** As many packets as take LOOK_MS at the pace seen so far, and at most four times as many as before. */
+  /** Returns the number of packets that take LOOK_MS at the observed rate, capped at four times the number so far. */
   #stride(tookMs: number): number {
     if (this.#packets === 0) return FIRST_STRIDE;
     const atPace = tookMs === 0 ? STRIDE_MAX : Math.ceil((this.#packets * LOOK_MS) / tookMs);
@@ -117,14 +119,14 @@ export class ReadTurn {
     this.#clock.setImmediate(() => this.#serve());
   }
 
-  /** Every socket of the turn was read: those in line go on, in their order, each once. */
+  /** Runs after the iteration's socket reads. Resumes queued connections in order, each at most once. */
   #serve(): void {
     assert(this.#phase === 'reading', 'who waits is served after the turn');
     this.#phase = 'serving';
     this.number++;
     this.#reader = undefined;
     let nowMs = this.#clock.now();
-    // those in line have a part of the turn also where others have used it up
+    // Queued connections get a minimum share even if the budget is used up.
     this.#endsAtMs = Math.max(this.#endsAtMs, nowMs + LINE_MS_MIN);
     for (let left = this.#line.length; left > 0 && nowMs < this.#endsAtMs; left--) {
       this.#line.shift()?.takeTurn();

@@ -7,7 +7,7 @@ import { PortionedQueue } from '../limits/portioned-queue.js';
 import type { ConnectionDeps } from './connection-deps.js';
 import { ReadTurn } from './read-turn.js';
 
-/** Time, turns of the event loop, and memory, of which each connection has its part. */
+/** Creates the timer wheel, I/O schedulers and packet memory that all connections share. */
 export function sharedByConnections(
   clock: Clock,
   memory: { readonly waiting: WaitingMemory | undefined; readonly packetBytesMax: number },

@@ -2,9 +2,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPacket } from '../protocol/packets.js';
 
-/**
- * The aliases a client has bound on this connection (MQTT5 §3.3.2.3.4). They end with it. [MQTT-3.3.2-7]
- */
+/** The inbound topic aliases of one connection (MQTT5 §3.3.2.3.4). They do not outlive it. [MQTT-3.3.2-7] */
 export class TopicAliases {
   readonly #maximum: number;
   #topicNames: Map<number, string> | undefined;
@@ -13,10 +11,13 @@ export class TopicAliases {
     this.#maximum = maximum;
   }
 
-  /** The packet with its real topic name; binds the alias where the packet has both. Errors: TOPIC_ALIAS_INVALID. */
+  /**
+   * Returns the packet with its topic name resolved. Binds the alias if the packet has both. Errors:
+   * TOPIC_ALIAS_INVALID.
+   */
   resolve(packet: PublishPacket): PublishPacket {
     const alias = packet.properties?.topicAlias;
-    if (alias === undefined) return packet; // the decoder refuses an empty topic name without an alias
+    if (alias === undefined) return packet; // the decoder rejects an empty topic without an alias
     if (alias === 0 || alias > this.#maximum) {
       throw new MqttError('TOPIC_ALIAS_INVALID', `topic alias ${alias} is not within 1 to ${this.#maximum}`, {
         clause: 'MQTT-3.3.2-9',

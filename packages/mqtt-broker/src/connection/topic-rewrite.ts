@@ -1,21 +1,20 @@
-// Topics that are rewritten on their way in, for devices that cannot be taught another topic.
+// Rewrites inbound topics, for devices whose topics cannot be reconfigured.
 //
 //   <publish|subscribe|both> <topic filter> -> <template>
 //
 //   publish y/+/z/#        -> y/z/${2}
 //   both    old/#          -> sites/${username}/${1}
 //
-// The wildcards of the filter are numbered from the left: `${1}` is what the first one stands for, and what a `#`
-// stands for may be several levels, or none. ${clientid} and ${username} are what the client is.
+// Wildcards are numbered from the left, so `${1}` is the text matched by the first one. A `#` matches zero or more
+// levels. ${clientid} and ${username} are the client's id and user name.
 //
-//   - The first rule whose filter covers what the client wrote decides, and is the only one: a result is not rewritten
-//     again. (EMQX lets the last one decide.) A subscription is rewritten only by a filter that covers all of it.
-//   - Permission is asked for the result, never for what the client wrote: a rule cannot be a way around the access
-//     rules, nor past them. (EMQX asks before.)
-//   - Work is linear in the topic for each rule. There is no expression language, so none that can be made to run long.
-//   - A placeholder fills a level, so a captured `+` or `#` of a subscription is a wildcard in the result as well, and
-//     nothing else becomes one. Where a value does not fit a level (a client id with `/`, `+` or `#`, no user name) the
-//     request is refused: to leave the topic as it was would let a client choose whether a rule concerns it.
+//   - Only the first rule whose filter covers the client's topic applies (EMQX uses the last), and the result is not
+//     rewritten again. A subscription is rewritten only by a filter that covers all of it.
+//   - Authorization applies to the result, so that a rewrite cannot bypass the access rules. (EMQX authorizes first.)
+//   - Each rule takes time linear in the topic length. There are no regular expressions that could run for long.
+//   - A placeholder fills a whole level. A `+` or `#` captured from a subscription stays a wildcard, and nothing else
+//     can become one. If a value cannot fill a level (a client id with `/`, `+` or `#`, or no user name), the request
+//     is rejected. Otherwise a client could evade a rule through its choice of name.
 
 import { type ClientNames, levelOf } from '../access/client-placeholder.js';
 import { type EntrySyntax, readEntry, type Warn, warnOfShadowed } from '../protocol/entry.js';
@@ -23,7 +22,7 @@ import { MqttError } from '../protocol/errors.js';
 import { covers, parseTopicFilter } from '../protocol/topic-filter.js';
 import { capturesOf, fillTemplate, parseTopicTemplate, type TopicTemplate } from '../protocol/topic-template.js';
 
-/** A rule costs every message a look: a table of hundreds belongs into the devices. */
+/** Limits the number of rules, because every message may be tested against each of them. */
 const RULES_MAX = 256;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
@@ -44,7 +43,7 @@ export class TopicRewrite {
     this.#subscribe = rules.filter(({ on }) => on !== 'publish');
   }
 
-  /** Undefined without rules. Errors: INVALID_OPTION, with the line and what is wrong with it. */
+  /** Returns undefined if there are no rules. Errors: INVALID_OPTION, with the line and the reason. */
   static of(lines: readonly string[], warn?: Warn): TopicRewrite | undefined {
     if (lines.length === 0) return undefined;
     if (lines.length > RULES_MAX)
@@ -59,15 +58,17 @@ export class TopicRewrite {
     return new TopicRewrite(rules);
   }
 
-  /** The topic name in force; undefined when it is refused. */
+  /** Returns the effective topic name, or undefined if it must be rejected. */
   topicName(topicName: string, client: ClientNames): string | undefined {
     return rewrite(this.#publish, topicName, client);
   }
 
-  /** The topic filter in force, its `$share/<group>/` and other prefixes kept; undefined when it is refused. */
+  /**
+   * Returns the effective filter, preserving prefixes such as `$share/<group>/`, or undefined if it must be rejected.
+   */
   topicFilter(topicFilter: string, client: ClientNames): string | undefined {
     const target = parseTopicFilter(topicFilter, LIMITS);
-    if (target.kind === 'invalid') return topicFilter; // refused where it is parsed, with the right code
+    if (target.kind === 'invalid') return topicFilter; // rejected later with the right reason code
     const rewritten = rewrite(this.#subscribe, target.filter, client);
     return rewritten && topicFilter.slice(0, topicFilter.length - target.filter.length) + rewritten;
   }
@@ -76,7 +77,8 @@ export class TopicRewrite {
 function rewrite(rules: readonly Rule[], topic: string, client: ClientNames): string | undefined {
   const rule = rules.find(({ template }) => covers(template.from, topic));
   if (rule === undefined) return topic;
-  const valueNamed = (name: string) => levelOf(name as (typeof CLIENT_NAMES)[number], client); // RULE knows no others
+  // RULE accepts no other names
+  const valueNamed = (name: string) => levelOf(name as (typeof CLIENT_NAMES)[number], client);
   return fillTemplate(rule.template, capturesOf(rule.template.from, topic), valueNamed);
 }
 

@@ -1,49 +1,49 @@
-// Messages that publishers send faster than somebody takes them: a storage, a subscriber, or another broker.
+// Applies backpressure to publishers that send faster than storage, a subscriber or a peer can consume.
 //
 // Invariants:
-//   - While a backlog is full, publishers that add to it are not read from, until half of it is free. So messages pile
-//     up in the sockets of their publishers, not in the memory of this broker.
-//   - A reader that has not taken half within `waitMsMax` is not slow but stuck: publishers do not wait for it again
-//     until half is free.
-//   - Publishers go on in a turn of their own, because their messages must not overtake what is being taken out. The
-//     one that has waited longest is first, and sends at once what was read of it. If the backlog is full again before
-//     all had a turn, the others wait on: each waits less than twice as long as `waitMsMax`.
+//   - Once a backlog is full, reading from publishers that add to it is paused until it is half empty. Messages then
+//     accumulate in the publishers' sockets instead of the broker's memory.
+//   - A consumer that does not drain to half within `waitMsMax` is considered stuck. It causes no further backpressure
+//     until the backlog is half empty.
+//   - Publishers resume in a later event-loop iteration, so that their messages cannot overtake those being dequeued.
+//     The longest-waiting publisher resumes first and processes its buffered input immediately. If the backlog fills up
+//     again, the others keep waiting, but for less than twice `waitMsMax` in total.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { WaitAllowances } from './wait-allowances.js';
 
-/** Longer than a burst, and shorter than any keep alive. */
+/** Longer than a burst, but shorter than any keep-alive timeout. */
 const SLOW_MS_MAX = 1000;
-/** Publishers wait above this share of the memory for messages, so that nothing is dropped before they have stopped. */
+/** Backpressure starts at this fraction of the limit, so that publishers stop before messages are dropped. */
 const FULL_SHARE = 0.75;
 const FREE_SHARE = 0.5;
 assert(FREE_SHARE < FULL_SHARE, 'publishers go on when there is more room than when they were held back');
 
-/** A connection that can be held back from reading. */
+/** A connection whose reading can be paused. */
 export interface HeldPublisher {
-  /** True while the publisher has not acknowledged messages that it was sent. */
+  /** True while the publisher has unacknowledged deliveries. */
   readonly owesAcks: boolean;
   holdReading(backlog: Backlog): void;
   releaseReading(backlog: Backlog): void;
-  /** Called when a publisher at another broker was told to wait, and more of it comes. */
+  /** Called when more messages arrive from a remote publisher that has already been asked to pause. */
   sendsOn?(): void;
 }
 
-/** What all backlogs of one kind have in common. */
+/** The settings and counter shared by all backlogs of one kind. */
 export interface BacklogKind {
   readonly clock: Clock;
-  /** The share of the limits above which a backlog is full. */
+  /** The fraction of the limits above which a backlog is full. */
   readonly fullShare: number;
-  /** The longest time for which a backlog is full before it counts as stuck. */
+  /** How long a backlog may stay full before it is considered stuck. */
   readonly waitMsMax: number;
-  /** Set where a publisher waits for one backlog of the kind at a time, and not for long. */
+  /** If set, a publisher waits for only one backlog of this kind at a time, within a time budget. */
   readonly allowances?: WaitAllowances;
-  /** How often a publisher was held back. */
+  /** The number of times that a publisher was paused. */
   held: number;
 }
 
-/** The kinds of backlogs of one broker. The names are labels of a metric. */
+/** A broker's backlog kinds. The names are used as metric labels. */
 export type BacklogKinds = ReturnType<typeof backlogKinds>;
 
 export function backlogKinds(clock: Clock) {
@@ -51,20 +51,20 @@ export function backlogKinds(clock: Clock) {
     return { clock, fullShare, waitMsMax, ...(allowances && { allowances }), held: 0 };
   };
   return {
-    /** Messages that a storage is yet to keep. */
+    /** Messages waiting to be stored. */
     storage: kind(1, Number.POSITIVE_INFINITY),
-    /** Messages in memory for all subscribers of this broker together. */
+    /** Messages queued in memory for all of this broker's subscribers. */
     queues: kind(FULL_SHARE, SLOW_MS_MAX),
-    /** Messages in memory for one subscriber. */
+    /** Messages queued in memory for one subscriber. */
     subscriber: kind(FULL_SHARE, SLOW_MS_MAX, new WaitAllowances(clock)),
-    /** Messages in the queues of another broker, which says who is to wait. */
+    /** Messages queued on a peer, which reports the publishers to pause. */
     elsewhere: kind(FULL_SHARE, Number.POSITIVE_INFINITY),
-    /** Messages that another broker is yet to confirm. */
+    /** Messages that a peer has not yet acknowledged. */
     brokers: kind(FULL_SHARE, Number.POSITIVE_INFINITY),
   };
 }
 
-/** By kind, how often a publisher was held back. */
+/** Returns the number of publisher pauses, by kind. */
 export const heldTimes = ({ storage, queues, subscriber, elsewhere, brokers }: BacklogKinds) => ({
   storage: storage.held,
   queues: queues.held,
@@ -86,11 +86,11 @@ export const NO_LIMITS: BacklogLimits = {
 export class Backlog {
   readonly #kind: BacklogKind;
   readonly #limits: BacklogLimits;
-  /** Milliseconds of a wait that take nothing of what a publisher is allowed. */
+  /** The part of each wait that is not charged to the publisher's time budget. */
   readonly #freeMs: number;
   #state: 'free' | 'full' | 'stuck' = 'free';
   #timer: Timer | undefined;
-  /** Publishers that wait, and since when; the longest first. */
+  /** Paused publishers and the time at which each was paused, oldest first. */
   #waiting: Map<HeldPublisher, number> | undefined;
   bytes = 0;
   messages = 0;
@@ -105,7 +105,7 @@ export class Backlog {
     return this.#state === 'full';
   }
 
-  /** Whether a publisher waits. */
+  /** Whether any publisher is paused on this backlog. */
   get isAwaited(): boolean {
     return this.#waiting !== undefined && this.#waiting.size > 0;
   }
@@ -123,7 +123,7 @@ export class Backlog {
     if (this.#state !== 'free' && !this.#isAbove(FREE_SHARE)) this.#end('free');
   }
 
-  /** Has publishers wait although the limits are not reached. */
+  /** Marks the backlog as full, even if its limits are not reached. */
   fill(): void {
     if (this.#state !== 'free') return;
     this.#state = 'full';
@@ -131,19 +131,19 @@ export class Backlog {
     if (waitMsMax !== Number.POSITIVE_INFINITY) this.#timer = clock.setTimer(waitMsMax, () => this.#end('stuck'));
   }
 
-  /** Holds the publisher back while the backlog is full. To be called after the publisher has added to it. */
+  /** Pauses the publisher if the backlog is full. Call this after adding the publisher's message. */
   holdIfFull(publisher: HeldPublisher): void {
     if (this.#state === 'full') this.hold(publisher);
   }
 
-  /** Holds the publisher back until half is free, or until release(). */
+  /** Pauses the publisher until the backlog is half empty or release() is called. */
   hold(publisher: HeldPublisher): void {
     const { clock, allowances } = this.#kind;
     if (this.#waiting?.has(publisher) || allowances?.isWaiting(publisher)) {
       publisher.sendsOn?.();
       return;
     }
-    // others may wait for acknowledgements that come behind its messages
+    // Do not pause a publisher with pending acknowledgements, because other clients may be waiting for them.
     if (allowances !== undefined && (publisher.owesAcks || allowances.begin(publisher) === 'spent')) return;
     this.#waiting ??= new Map();
     this.#waiting.set(publisher, clock.now());
@@ -155,7 +155,7 @@ export class Backlog {
     if (this.forget(publisher) === 'waited') publisher.releaseReading(this);
   }
 
-  /** Releases all publishers, however much waits. */
+  /** Resumes all publishers, regardless of the backlog's size. */
   releaseAll(): void {
     if (!this.isAwaited) return;
     this.#kind.clock.setImmediate(() => {
@@ -163,7 +163,7 @@ export class Backlog {
     });
   }
 
-  /** Called when the connection of a publisher has ended. */
+  /** Removes a publisher without resuming it, for example when its connection has closed. */
   forget(publisher: HeldPublisher): 'waited' | 'unknown' {
     if (!this.#waiting?.delete(publisher)) return 'unknown';
     this.#kind.allowances?.end(publisher, this.#freeMs);

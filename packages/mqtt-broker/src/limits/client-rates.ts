@@ -1,4 +1,4 @@
-// How fast one client may send. What is over it is not read for a while, or ends the connection.
+// Per-client rate limits. A client that exceeds a limit is throttled or disconnected.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -6,22 +6,22 @@ import { MqttError } from '../protocol/errors.js';
 import { TokenBucket } from './token-bucket.js';
 
 export interface ClientRateLimits {
-  /** PUBLISH packets in a second; 0 sets no bound. */
+  /** PUBLISH packets per second. 0 means no limit. */
   readonly messagesPerSecond: number;
-  /** Bytes of packets in a second; 0 sets no bound. */
+  /** Bytes per second. 0 means no limit. */
   readonly bytesPerSecond: number;
-  /** `slow` stops reading until the debt is gone, and TCP tells the client; `disconnect` says 0x96. */
+  /** `slow` pauses reading until the rate is met, which causes TCP backpressure. `disconnect` closes with 0x96. */
   readonly exceeded: 'slow' | 'disconnect';
 }
 
-/** The reading side of a connection. */
+/** The inbound side of a connection. */
 export interface RatedReader {
-  /** Holds the client back; onRateAllows() follows. */
+  /** Pauses reading until onRateAllows() is called. */
   onRateExceeded(limit: 'message_rate' | 'byte_rate'): void;
   onRateAllows(): void;
 }
 
-/** The shortest pause, in milliseconds: one timer for a handful of messages, not for each. */
+/** The minimum pause in milliseconds, which avoids setting a timer for every message. */
 const PAUSE_MS_MIN = 20;
 
 export class ClientRates {
@@ -43,7 +43,7 @@ export class ClientRates {
     if (limits.bytesPerSecond > 0) this.#bytes = new TokenBucket(limits.bytesPerSecond, nowMs);
   }
 
-  /** Undefined where no rate is bounded: then nothing is counted. */
+  /** Returns undefined if no limit is set, so that nothing needs to be counted. */
   static of(
     limits: ClientRateLimits,
     deps: { readonly clock: Clock; readonly reader: RatedReader },
@@ -51,19 +51,19 @@ export class ClientRates {
     return limits.messagesPerSecond === 0 && limits.bytesPerSecond === 0 ? undefined : new ClientRates(limits, deps);
   }
 
-  /** Errors: RATE_EXCEEDED where the connection is to end. */
+  /** Errors: RATE_EXCEEDED if the client must be disconnected. */
   onMessage(): void {
     const bucket = this.#messages;
     if (bucket !== undefined) this.#judge('message_rate', bucket.charge(1, this.#clock.now()));
   }
 
-  /** Errors: RATE_EXCEEDED where the connection is to end. */
+  /** Errors: RATE_EXCEEDED if the client must be disconnected. */
   onBytes(bytes: number): void {
     const bucket = this.#bytes;
     if (bucket !== undefined) this.#judge('byte_rate', bucket.charge(bytes, this.#clock.now()));
   }
 
-  /** The connection is over. */
+  /** Called when the connection closes. */
   close(): void {
     this.#pause?.cancel();
     this.#pause = undefined;

@@ -1,4 +1,4 @@
-// Decides whether one more client may connect: by the number of clients, and by how fast they come.
+// Limits the number of connections and the rate of new connections.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -8,20 +8,20 @@ import { TokenBucket } from './token-bucket.js';
 
 export interface ConnectLimits {
   readonly connectionsMax: number;
-  /** New connections of a node in a second; 0 sets no bound. */
+  /** New connections per second for the node. 0 means no limit. */
   readonly connectsPerSecond: number;
-  /** New connections from one address in a second; 0 sets no bound. */
+  /** New connections per second from one address. 0 means no limit. */
   readonly connectsPerSecondPerAddress: number;
 }
 
-/** Why a client is refused, and the reason code for its CONNECT. */
+/** Why a client is refused, and the reason code for its CONNACK. */
 export interface TurnAway {
   readonly limit: LimitName;
   readonly reasonCode: ReasonCode;
   readonly why: string;
 }
 
-/** A listener, as far as its clients are counted. */
+/** A listener's connection count and limit. */
 export interface ListenerLoad {
   readonly name: string;
   readonly connectionsMax: number;
@@ -29,8 +29,8 @@ export interface ListenerLoad {
 }
 
 /**
- * Addresses whose rate is known. An address that has been quiet for a second is forgotten. Beyond this number the
- * oldest goes, and may come faster than it should: the rate of the node bounds a client with so many addresses.
+ * Maximum number of tracked addresses. At the limit, addresses that have been idle for a second are evicted, or else
+ * the oldest. An evicted address may exceed its rate, but the node-wide rate limit still applies.
  */
 const ADDRESSES_MAX = 16_384;
 
@@ -47,8 +47,8 @@ export class ConnectLimiter {
   }
 
   /**
-   * Decides about one client; undefined lets it in. The narrowest limit is checked first: a client that it refuses
-   * costs the others nothing.
+   * Returns the reason to refuse a client, or undefined to accept it. The narrowest limit is checked first, so that a
+   * client it refuses does not consume the shared budget.
    */
   judge(client: {
     readonly address: string;
@@ -82,7 +82,7 @@ export class ConnectLimiter {
     return made;
   }
 
-  /** A few of the oldest that have been quiet, and the oldest of all where none has. */
+  /** Evicts the idle addresses among the 64 oldest. If none is idle, evicts the oldest. */
   #forget(nowMs: number): void {
     let looked = 0;
     for (const [address, bucket] of this.#byAddress) {

@@ -11,8 +11,9 @@ interface Counted {
 }
 
 /**
- * Counts by name, and writes at most one line in ten seconds for each name, which says how often it was since the last.
- * For what has a few known causes: a frequent one hides no rare one. Events with a line each go to a LimitedLog.
+ * Counts events by name, and logs at most one line per name every ten seconds, with the count since the previous line.
+ * Suits a small set of known causes, where a frequent cause must not hide a rare one. To log individual events, use
+ * LimitedLog.
  */
 export class CountedLines<Name extends string> {
   readonly #clock: Clock;
@@ -24,7 +25,7 @@ export class CountedLines<Name extends string> {
     this.#write = write;
   }
 
-  /** `who` is what the line says beside the name: client id, address, topic. */
+  /** `who` supplies additional log fields, such as the client id, address and topic. */
   count(name: Name, who: object | (() => object)): void {
     const nowMs = this.#clock.now();
     let known = this.#counted.get(name);
@@ -33,7 +34,7 @@ export class CountedLines<Name extends string> {
       this.#counted.set(name, known);
     }
     known.count++;
-    if (nowMs - known.lineAtMs < LINE_EVERY_MS) return; // a flood must not become a flood of lines
+    if (nowMs - known.lineAtMs < LINE_EVERY_MS) return; // rate limit
     const times = known.count - known.countAtLine;
     assert(times > 0, 'a line is about what happened since the last one');
     known.lineAtMs = nowMs;

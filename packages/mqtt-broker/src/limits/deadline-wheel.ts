@@ -1,30 +1,29 @@
-// Many deadlines, one timer.
+// A timer wheel that serves the deadlines of all connections with a single timer.
 //
-// A connection has one deadline at a time: its CONNECT must arrive, its session must attach, its client
-// must show life [MQTT-3.1.2-22], its last bytes must leave. They sit in slots of half a second on a wheel,
-// and traffic moves none of them: a connection stamps `lastSeen` with the current tick, and when its slot
-// comes up it says how much longer it may stay. So a packet costs one store and an idle connection one
-// look per keep-alive interval.
+// A connection has one deadline at a time: for CONNECT, admission, keep-alive [MQTT-3.1.2-22] or the final flush.
+// Deadlines are stored in half-second slots, and traffic does not move them. Instead, a connection records the current
+// tick in `lastSeen`, and returns its remaining time when its slot is due. A packet therefore costs one assignment, and
+// an idle connection costs one check per keep-alive interval.
 //
-//   - A deadline is never due early, and at most one tick late.
-//   - Time in which the event loop stood still does not count: the process was stopped, the machine slept, or one turn
-//     took long. What clients sent meanwhile waits in their sockets, and is read before anybody is judged.
-//   - An entry sits in at most one slot; removing it is O(1), so a closed connection leaves nothing behind.
+//   - A deadline never fires early, and fires at most one tick late.
+//   - Event-loop stalls (a suspended process or machine, or a long iteration) do not count. Data that arrived during a
+//     stall is read before any deadline fires.
+//   - An entry is in at most one slot. Removal is O(1), so a closed connection leaves no entry behind.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
 export const TICK_MS = 500;
-/** Deadlines beyond one revolution (256 s) stay in their slot and are looked at once per revolution. */
+/** Deadlines beyond one revolution (256 s) stay in their slot and are checked once per revolution. */
 const SLOTS = 512;
 
 export abstract class Deadline {
-  /** The tick in which it is looked at. */
+  /** The tick in which the deadline is due. */
   dueTick = 0;
-  /** Neighbours in the slot; both undefined when it is on no wheel. */
+  /** Links in the slot's list. Both are undefined if the deadline is not scheduled. */
   next: Deadline | undefined;
   previous: Deadline | undefined;
-  /** Called when due; returns how many ticks later it wants to be looked at again, or 0 when it is over. */
+  /** Called when due. Returns the number of ticks until the next call, or 0 for none. */
   abstract onDue(tick: number): number;
 }
 
@@ -39,13 +38,13 @@ class SlotHead extends Deadline {
 export class DeadlineWheel {
   readonly #clock: Clock;
   readonly #slots: SlotHead[] = [];
-  /** The time of tick 0; later by all the time that does not count. */
+  /** The time of tick 0, moved forward by the duration of each stall. */
   #startMs: number;
   #timer: Timer | undefined;
-  /** While the wheel is empty it is at rest: there is no timer, and the tick stands still. */
+  /** An empty wheel is at rest: it has no timer, and the tick does not advance. */
   #motion: 'at rest' | 'turning' = 'at rest';
   #count = 0;
-  /** The current half second. Stamped by connections when their clients show life. */
+  /** The current tick. Connections record it when they receive data. */
   tick = 0;
 
   constructor(clock: Clock) {
@@ -58,12 +57,12 @@ export class DeadlineWheel {
     return this.#count;
   }
 
-  /** Ticks until at least `ms` have passed, also when this tick is nearly over. */
+  /** Returns enough ticks to cover at least `ms`, even if the current tick is almost over. */
   static ticksFor(ms: number): number {
     return Math.ceil(ms / TICK_MS) + 1;
   }
 
-  /** Puts the deadline `ticks` ahead, wherever it was before. */
+  /** Schedules or reschedules the deadline to fire in `ticks` ticks. */
   set(deadline: Deadline, ticks: number): void {
     assert(ticks > 0, 'a deadline lies ahead');
     if (this.#motion === 'at rest') this.#wakeUp();
@@ -72,7 +71,7 @@ export class DeadlineWheel {
     this.#count++;
   }
 
-  /** Takes it off the wheel; harmless when it is not on it. */
+  /** Removes the deadline. Does nothing if it is not scheduled. */
   cancel(deadline: Deadline): void {
     if (deadline.next === undefined || deadline.previous === undefined) return;
     unlink(deadline);
@@ -99,7 +98,7 @@ export class DeadlineWheel {
     assert(dueTick > this.tick, 'a deadline lies ahead');
     assert(deadline.next === undefined, 'a deadline is on the wheel once');
     deadline.dueTick = dueTick;
-    const head = this.#slots[dueTick % SLOTS] as SlotHead; // there are SLOTS of them
+    const head = this.#slots[dueTick % SLOTS] as SlotHead; // the index is below SLOTS
     deadline.previous = head.previous;
     deadline.next = head;
     head.previous.next = deadline;
@@ -115,11 +114,11 @@ export class DeadlineWheel {
   #turn(): void {
     const missed = this.#tickOfNow() - this.tick - 1;
     if (missed < 0)
-      this.#arm(); // a timer may be early by less than a millisecond
+      this.#arm(); // timers can fire up to a millisecond early
     else if (missed === 0) this.#advance();
     else {
       this.#startMs += missed * TICK_MS;
-      // In a turn of the event loop timers come first, then sockets, then this.
+      // Immediates run after socket I/O, so data that arrived during the stall is read first.
       this.#clock.setImmediate(() => {
         if (this.#timer !== undefined) this.#advance();
       });
@@ -129,14 +128,14 @@ export class DeadlineWheel {
   #advance(): void {
     this.tick++;
     assert(this.tick <= this.#tickOfNow(), 'a deadline is never due early');
-    this.#visit(this.#slots[this.tick % SLOTS] as SlotHead); // there are SLOTS of them
+    this.#visit(this.#slots[this.tick % SLOTS] as SlotHead); // the index is below SLOTS
     if (this.#count > 0) this.#arm();
     else this.#motion = 'at rest';
   }
 
   #visit(head: SlotHead): void {
     if (head.next === head) return;
-    // The slot is emptied first: entries that stay are linked anew, and onDue may cancel any entry.
+    // Empty the slot first, because remaining entries are relinked and onDue may cancel any entry.
     const visiting = new SlotHead();
     visiting.next = head.next;
     visiting.previous = head.previous;
@@ -150,7 +149,7 @@ export class DeadlineWheel {
   #fireIfDue(entry: Deadline): void {
     unlink(entry);
     if (entry.dueTick > this.tick) {
-      this.#link(entry, entry.dueTick); // not in this revolution
+      this.#link(entry, entry.dueTick); // due in a later revolution
       return;
     }
     this.#count--;

@@ -9,10 +9,10 @@ export type ResolvedFlappingOptions = Readonly<Required<FlappingOptions>>;
 export const resolveFlapping = (given: FlappingOptions): ResolvedFlappingOptions =>
   resolveOptions(FLAPPING_OPTIONS, given, 'flapping.');
 
-/** Client ids that are watched at one time; the one that ended longest ago goes for the next. */
+/** Maximum number of tracked client ids. At the limit, the least recently disconnected one is evicted. */
 const WATCHED_MAX = 65_536;
 
-/** Counts how often the connections of each client id end, in windows that begin with the first end. */
+/** Counts disconnects per client id, in fixed windows that start at the first disconnect. */
 export class FlapDetector {
   readonly #options: ResolvedFlappingOptions;
   readonly #watched = new Map<string, { readonly sinceMs: number; ends: number }>();
@@ -21,12 +21,12 @@ export class FlapDetector {
     this.#options = options;
   }
 
-  /** A connection that was let in is over. */
+  /** Records the disconnect of an admitted client, and returns whether the client is flapping. */
   ended(clientId: string, nowMs: number): 'flapping' | 'calm' {
     const { disconnectsMax, windowMs } = this.#options;
     if (disconnectsMax === 0) return 'calm';
     const known = this.#watched.get(clientId);
-    this.#watched.delete(clientId); // the newest is the last in the map
+    this.#watched.delete(clientId); // reinserted below to keep LRU order
     if (known === undefined || nowMs - known.sinceMs >= windowMs) {
       const { done, value: oldest } = this.#watched.keys().next();
       if (this.#watched.size >= WATCHED_MAX && done !== true) this.#watched.delete(oldest);
@@ -35,7 +35,7 @@ export class FlapDetector {
       return 'calm';
     }
     known.ends++;
-    if (known.ends > disconnectsMax) return 'flapping'; // forgotten: after the ban it begins anew
+    if (known.ends > disconnectsMax) return 'flapping'; // not reinserted: counting restarts after the ban
     this.#watched.set(clientId, known);
     return 'calm';
   }

@@ -1,17 +1,20 @@
-// Timers on what clients leave undone.
+// Detects timers that fire late because the process or machine stalled.
 //
-// When the process was stopped, or its machine stood still, all that came due meanwhile fires before a socket is read.
-// What clients, and other brokers for them, sent in time waits there. So a timer that fires late is set once more.
+// After a stall, all overdue timers fire before any socket is read. Data that clients or peers sent in time may still
+// be unread, so a client timeout that fires late is rearmed once.
 
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** A turn of the event loop that takes longer than this is a standstill, too. */
+/** A timer that is later than this indicates a stall, which includes a long event-loop iteration. */
 const LATE_MS = 500;
 
-/** After this time all packets are read that had come, and most are served: a CONNECT may wait for a check. */
+/**
+ * The grace period after a stall. It is enough to read all pending packets and to process most of them, although a
+ * CONNECT may still be waiting for authentication.
+ */
 export const READING_MS = 2_000;
 
-/** `dueMs`: by the monotonic clock. */
+/** `dueMs` is on the monotonic clock. */
 export function isLate(clock: Clock, dueMs: number): boolean {
   return clock.now() - dueMs > LATE_MS;
 }

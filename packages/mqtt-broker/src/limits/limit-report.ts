@@ -1,13 +1,11 @@
-// Which limit was reached, how often and by whom: one count and one line for all of them.
+// Counts and logs in one place which limits are reached, how often and by which client.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { EventLog } from '../diagnostics/event-log.js';
 import { CountedLines } from './counted-lines.js';
 
-/**
- * Every limit a client can run into, and the setting it is raised with. docs/reference/limits.md has a row for each.
- */
+/** Maps each limit that a client can reach to the setting that raises it. docs/reference/limits.md lists them all. */
 export const LIMIT_SETTINGS = {
   connections: 'mqtt.limits.max_connections',
   listener_connections: 'mqtt.listeners.<name>.max_connections',
@@ -33,11 +31,11 @@ export const LIMIT_SETTINGS = {
 
 export type LimitName = keyof typeof LIMIT_SETTINGS;
 
-export const LIMIT_NAMES = Object.keys(LIMIT_SETTINGS) as readonly LimitName[]; // its own keys
+export const LIMIT_NAMES = Object.keys(LIMIT_SETTINGS) as readonly LimitName[]; // the object's own keys
 
-/** Counts each time a limit is reached, and writes at most one line in ten seconds for each limit. */
+/** Counts each time a limit is reached, and logs at most one line per limit every ten seconds. */
 export class LimitReport {
-  /** Events that people look up later: the limits that clients reach, and all others. */
+  /** The broker's event log, which records reached limits as well as all other client events. */
   readonly events: EventLog;
   readonly #lines: CountedLines<LimitName>;
 
@@ -48,11 +46,15 @@ export class LimitReport {
     );
   }
 
-  /** `who` is what the line says besides the limit: client id, address, topic. A function is called for a line only. */
+  /**
+   * `who` supplies log fields such as the client id, address and topic. A function is called only if a line is logged.
+   */
   reached(limit: LimitName, who: object | (() => object)): void {
     this.#lines.count(limit, who);
-    if (limit === 'queue' || limit === 'node_queue' || typeof who === 'function') return; // the messages that are dropped for it are events
-    const { clientId, username, address, topic } = who as Readonly<Record<string, unknown>>; // by name, as in the log
+    // dropped messages have their own events
+    if (limit === 'queue' || limit === 'node_queue' || typeof who === 'function') return;
+    // same names as the log fields
+    const { clientId, username, address, topic } = who as Readonly<Record<string, unknown>>;
     const named = { client: textOf(clientId), user: textOf(username), address: textOf(address), topic: textOf(topic) };
     this.events.add('limit', { ...named, reason: limit });
   }

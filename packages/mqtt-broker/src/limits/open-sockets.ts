@@ -1,13 +1,11 @@
-// The sockets that the clients of a broker have open, whichever listener they came through.
+// Tracks and limits a broker's open client sockets across all listeners.
 //
-//   - A socket counts from the moment it was accepted, also while it does not speak MQTT yet: in a TLS handshake,
-//     before the request of a WebSocket, before a PROXY header. It costs a file descriptor all the same, and the
-//     journal needs some, too.
+// A socket counts as soon as it is accepted, including during the TLS handshake, WebSocket upgrade or PROXY header. It
+// already uses a file descriptor then, and the journal needs descriptors too.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnSet } from '@robustmq/stdx/churn-map';
 
-/** The part of a socket that matters here. */
 interface Closable {
   destroy(): unknown;
 }
@@ -16,10 +14,10 @@ export class OpenSockets {
   readonly socketsMax: number;
   readonly #onRefused: (address: string) => void;
   readonly #open = new ChurnSet<Closable>();
-  /** The listener for the end of all sockets; `this` is the socket. */
+  /** One `close` listener shared by all sockets. `this` is the socket. */
   readonly #onClose: (this: Closable) => void;
 
-  /** `onRefused` is told for each socket that found no room. */
+  /** `onRefused` is called for each socket that exceeds the limit. */
   constructor(socketsMax: number, onRefused: (address: string) => void) {
     const open = this.#open;
     this.socketsMax = socketsMax;
@@ -29,7 +27,9 @@ export class OpenSockets {
     };
   }
 
-  /** Counts a socket, or destroys it where there is no room. A socket that has entered is taken off by leave(). */
+  /**
+   * Registers a socket, or destroys it if the limit is reached. The caller must call leave() for a registered socket.
+   */
   enter(socket: Closable, address: string): 'entered' | 'full' {
     if (this.#open.size >= this.socketsMax) {
       this.#onRefused(address);
@@ -46,7 +46,7 @@ export class OpenSockets {
     this.#open.delete(socket);
   }
 
-  /** Does what `enter()` does for a socket that reports when it is closed. */
+  /** Like `enter()`, but unregisters the socket automatically when it closes. */
   admit(
     socket: Closable & { on(event: 'close', listener: (this: Closable) => void): unknown },
     address: string,
@@ -56,7 +56,7 @@ export class OpenSockets {
     return outcome;
   }
 
-  /** Ends the remaining sockets when all clients have gone: a handshake need not be waited for then. */
+  /** Destroys the remaining sockets. Call this after all clients have disconnected, to abort unfinished handshakes. */
   close(): void {
     for (const socket of this.#open) socket.destroy();
   }

@@ -2,16 +2,16 @@ import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { Clock } from '@robustmq/stdx/clock';
 
-/** Time in each turn of the event loop, in milliseconds: packets of clients wait no longer for this queue. */
+/** The time budget per event-loop iteration, which bounds how long this queue delays client packets. */
 const PORTION_MS = 3;
 
 /**
- * Does the steps that it is given, in their order: at once while they have taken little of this turn of the event loop,
- * and the rest in the next turns. For work that many clients bring at one moment, and that none waits for.
+ * Runs tasks in order, within a time budget per event-loop iteration. Tasks run immediately while budget remains, and
+ * are otherwise deferred. Intended for non-urgent work that many clients trigger at once.
  */
 export class PortionedQueue {
   readonly #clock: Clock;
-  /** A connection adds its end and its closing, so the queue is never longer than twice their number. */
+  /** Each connection adds at most two tasks (end and close), which bounds the length. */
   readonly #waiting = new BoundedQueue<() => void>(Number.MAX_SAFE_INTEGER);
   #turn: 'new' | 'begun' = 'new';
   #tookMs = 0;

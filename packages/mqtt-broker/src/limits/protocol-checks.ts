@@ -1,15 +1,15 @@
-// Rules of the protocol that real devices break without harm to others. A broker enforces them, unless it is told for
-// one of them to warn: then the device is served, counted and named, until it is mended.
+// Protocol rules that real devices violate without harming other clients. Each is enforced unless it is set to `warn`,
+// in which case the violation is tolerated, counted and logged.
 //
-//   - Nothing that protects is among them: no limit, no rule of access, no text that a log or another client would
-//     choke on.
+// Protective checks are never relaxed: limits, access rules, and the validation of text that could break a log or
+// another client.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { CountedLines } from './counted-lines.js';
 import type { CHECK_OPTIONS, OptionsOf } from './option-tables.js';
 
-/** The fault of the client, in words. docs/reference/limits.md says what follows from it either way. */
+/** A description of each violation. docs/reference/limits.md describes the effects of both modes. */
 const FAULTS = {
   receive_maximum: 'has more packets unacknowledged than CONNACK allowed',
   keep_alive: 'was silent for longer than one and a half keep alives',
@@ -20,7 +20,7 @@ const FAULTS = {
 
 export type ProtocolCheck = keyof typeof FAULTS;
 
-export const PROTOCOL_CHECKS = Object.keys(FAULTS) as readonly ProtocolCheck[]; // its own keys
+export const PROTOCOL_CHECKS = Object.keys(FAULTS) as readonly ProtocolCheck[]; // the object's own keys
 
 export type CheckOptions = OptionsOf<typeof CHECK_OPTIONS>;
 
@@ -33,7 +33,7 @@ export class ProtocolChecks {
   constructor(modes: CheckOptions, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#modes = modes;
     this.#lines = new CountedLines(clock, (name, fields) => {
-      const [check, outcome] = name.split(' ') as [ProtocolCheck, Outcome]; // as count() puts it together
+      const [check, outcome] = name.split(' ') as [ProtocolCheck, Outcome]; // the format passed to count()
       const setting = `mqtt.checks.${check}`;
       logger.warn({ check, outcome, ...fields, setting }, `a client is ${outcome}: it ${FAULTS[check]}`);
     });
@@ -43,13 +43,13 @@ export class ProtocolChecks {
     return this.#modes[check] === 'warn';
   }
 
-  /** Serves a client that cannot know the rule, and says so: always true. */
+  /** Reports and tolerates a violation by a client that cannot know the rule. Always returns true. */
   warn(check: ProtocolCheck, who: object): true {
     this.#lines.count(`${check} served`, who);
     return true;
   }
 
-  /** Whether a client that broke the rule is still served. */
+  /** Reports a violation, and returns whether it is tolerated. */
   tolerates(check: ProtocolCheck, who: object): boolean {
     const outcome = this.onlyWarns(check) ? 'served' : 'refused';
     this.#lines.count(`${check} ${outcome}`, who);

@@ -1,4 +1,4 @@
-// Whom a listener refuses before CONNECT: a line of the log says why, and an event for who looks it up later.
+// Writes a log line and records an event for each client that a listener refuses before CONNECT.
 
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { LimitReport } from './limit-report.js';
@@ -7,7 +7,7 @@ export interface RefusalLog {
   say(fields: { readonly address: string; readonly [field: string]: unknown }, message: string): void;
 }
 
-/** The log message for a connection that is closed because `step` was not complete within the connect timeout. */
+/** Returns the log message for a connection whose `step` did not complete within the connect timeout. */
 export const connectTimedOut = (step: string): string =>
   `a client was closed: ${step} was not complete in time. For slow links, raise mqtt.limits.connect_timeout_ms`;
 

@@ -1,10 +1,10 @@
 import { assert } from '@robustmq/stdx/assert';
 
 /**
- * Allows a number of units a second, with one second's worth saved up, which an idle client may send at once.
+ * A token bucket whose capacity is one second's worth of tokens, which an idle client may use in one burst.
  *
- * charge() may go below zero, because what has arrived has arrived; the debt is waited off. Time is an argument, in
- * milliseconds of one monotonic clock.
+ * charge() may overdraw the bucket, because the data has already arrived. The caller then waits until the debt is
+ * repaid. All times are in milliseconds on one monotonic clock.
  */
 export class TokenBucket {
   readonly #perSecond: number;
@@ -20,7 +20,7 @@ export class TokenBucket {
     this.#atMs = nowMs;
   }
 
-  /** Takes one where there is one. */
+  /** Takes one token if one is available. */
   take(nowMs: number): 'taken' | 'empty' {
     this.#fill(nowMs);
     if (this.#tokens < 1) return 'empty';
@@ -28,7 +28,7 @@ export class TokenBucket {
     return 'taken';
   }
 
-  /** Takes so many, and returns how long to wait until the debt is gone, in milliseconds; 0 without one. */
+  /** Takes `amount` tokens. Returns the milliseconds until any debt is repaid, or 0 if there is none. */
   charge(amount: number, nowMs: number): number {
     assert(amount >= 0, 'no less than nothing is taken');
     this.#fill(nowMs);
@@ -36,7 +36,7 @@ export class TokenBucket {
     return this.#tokens >= 0 ? 0 : (-this.#tokens * 1000) / this.#perSecond;
   }
 
-  /** True when the bucket is full: forgetting it changes nothing then. */
+  /** Returns whether the bucket is full, in which case it can be discarded without effect. */
   isFull(nowMs: number): boolean {
     this.#fill(nowMs);
     return this.#tokens >= this.#burst;

@@ -1,21 +1,21 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
 const ALLOWED_MS = 1000;
-/** Milliseconds that a publisher gets back for each one that passes. */
+/** The budget that a publisher regains per elapsed millisecond. */
 const GIVEN_BACK = 0.1;
 
 interface Allowance {
-  /** Below 0 after a wait that took longer than was allowed. */
+  /** The remaining budget. Negative after a wait that exceeded it. */
   readonly leftMs: number;
   readonly atMs: number;
   readonly state: 'waits' | 'goes on';
 }
 
 /**
- * Limits how long publishers wait for single subscribers.
+ * Limits how long individual slow subscribers can pause a publisher.
  *
- * A publisher waits for a second at most, and gets back a tenth of the time that passes. So it waits out bursts, and
- * slow subscribers, however many, take a tenth of its time in the long run.
+ * A publisher has a wait budget of one second, which refills at a tenth of the elapsed time. This absorbs bursts, while
+ * any number of slow subscribers can pause a publisher for only a tenth of the time in the long run.
  */
 export class WaitAllowances {
   readonly #clock: Clock;
@@ -29,7 +29,10 @@ export class WaitAllowances {
     return this.#allowances.get(publisher)?.state === 'waits';
   }
 
-  /** Begins a wait, which end() ends. `spent`: the publisher does not wait. */
+  /**
+   * Starts a wait, which end() finishes. Returns `spent` if no budget is left, in which case the publisher must not
+   * wait.
+   */
   begin(publisher: object): 'waits' | 'spent' {
     const atMs = this.#clock.now();
     const known = this.#allowances.get(publisher);
@@ -39,7 +42,7 @@ export class WaitAllowances {
     return 'waits';
   }
 
-  /** `freeMs`: milliseconds of the wait that do not count. */
+  /** `freeMs` is the part of the wait that is not charged to the budget. */
   end(publisher: object, freeMs: number): void {
     const begun = this.#allowances.get(publisher);
     if (begun?.state !== 'waits') return;
